@@ -176,6 +176,35 @@ function bitpos(context: CommandContext, args: CommandArguments, out: ReplyWrite
   out.integer(found < 0 && bit === 0 && !endGiven ? range.to + 1 : found)
 }
 
+const bitOperations: Record<string, (result: number, byte: number) => number> = {
+  and: (result, byte) => result & byte,
+  or: (result, byte) => result | byte,
+  xor: (result, byte) => result ^ byte,
+  not: (_, byte) => ~byte,
+}
+
+/** Shorter values count as filled up with zeros. */
+function bitop(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  const name = Object.keys(bitOperations).find((word) => args.is(1, word))
+  if (name === undefined || (name === 'not' && args.count !== 4)) {
+    out.error(name === undefined ? syntaxError : 'ERR BITOP NOT must be called with a single source key.')
+    return
+  }
+  let result = Buffer.alloc(0)
+  for (let i = 3; i < args.count; i++) {
+    const record = lookup(context, args, i)
+    const value = record?.bytes.subarray(record.valueStart, record.valueEnd) ?? new Uint8Array()
+    if (value.length > result.length) result = Buffer.concat([result], value.length)
+    const combine = bitOperations[i === 3 && name === 'and' ? 'or' : name]!
+    for (let at = 0; at < value.length; at++) result[at] = combine(result[at]!, value[at]!)
+    if (name === 'and') result.fill(0, value.length)
+  }
+  const { store, now } = context
+  if (result.length > 0) store.putSync(args.view(2), result, { tag: valueTag.raw, writtenAt: now })
+  else if (store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined) store.deleteSync(args.view(2))
+  out.integer(result.length)
+}
+
 const key1 = [1, 1, 1] as const
 
 export const bitsCommands: readonly KeyCommandSpec[] = [
@@ -222,5 +251,16 @@ export const bitsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(N) where N is the length of the range.',
     summary: 'Find the first one or zero in a value',
     runOnKeys: bitpos,
+  },
+  {
+    name: 'bitop',
+    arity: -4,
+    flags: 'write denyoom',
+    keys: [2, -1, 1],
+    keyFlags: ['OW update', 'RO access'],
+    since: '2.6.0',
+    complexity: 'O(N) where N is the length of all values.',
+    summary: 'Combine values bit by bit, and store the result',
+    runOnKeys: bitop,
   },
 ]

@@ -34,8 +34,9 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
   const specs = command.keyFlags ?? []
   out.set(specs.length)
   for (const [i, flags] of specs.entries()) {
-    const single = specs.length > 1
-    const index = command.firstKey + (single ? i : 0)
+    // The last entry is for all remaining keys.
+    const single = i < specs.length - 1
+    const index = command.firstKey + i
     out.map(3)
     out.bulkText('flags')
     writeSet(out, flags.split(' '))
@@ -54,7 +55,7 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
     out.bulkText('spec')
     out.map(3)
     out.bulkText('lastkey')
-    out.integer(single ? 0 : command.lastKey < 0 ? command.lastKey : command.lastKey - command.firstKey)
+    out.integer(single ? 0 : command.lastKey < 0 ? command.lastKey : command.lastKey - index)
     out.bulkText('keystep')
     out.integer(command.keyStep)
     out.bulkText('limit')

@@ -23,8 +23,8 @@ export const partsOf = (partitions: Partitions, command: Command, args: CommandA
 /** Whether a command only overwrites the key that is its argument `index`, and never looks at the record before. */
 function overwrites({ name, keyFlags = [], firstKey, keyStep }: Command, count: number, index: number): boolean {
   if (name === 'set') return count === 3
-  // It has the same flag as in Redis, but looks whether the key is free.
-  if (name === 'copy') return false
+  // They have the same flag as in Redis, but look whether the key is free.
+  if (name === 'copy' || name === 'bitop') return false
   return (keyFlags[(index - firstKey) / keyStep] ?? keyFlags.at(-1)) === 'OW update'
 }
 

@@ -165,6 +165,7 @@ export class RandomCommands {
       ['BITPOS', key, () => pick(['0', '1', '2', 'x'])],
       ['BITPOS', key, () => pick(['0', '1']), integer],
       ['BITPOS', key, () => pick(['0', '1']), integer, integer, word('BYTE', 'BIT', 'junk')],
+      ['BITOP', () => pick(['AND', 'or', 'XOR', 'NOT', 'junk']), key, key, [() => [key()]]],
       ['EXPIRE', key, seconds, conditions],
       ['PEXPIRE', key, milliseconds, conditions],
       ['EXPIREAT', key, unixSeconds, conditions],
