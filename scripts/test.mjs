@@ -52,10 +52,14 @@ const firstLine = (message = '') => message.trim().split('\n')[0]
 
 function simulate(seeds) {
   const program = join(root, 'test/dist/simulator/sim-main.js')
-  const { status, stdout } = spawnSync(process.execPath, [program, '--seeds', seeds, '--json'], {
-    stdio: ['inherit', 'pipe', 'inherit'],
-    encoding: 'utf8',
-  })
+  const { status, stdout } = spawnSync(
+    process.execPath,
+    ['--single-threaded-gc', program, '--seeds', seeds, '--json'],
+    {
+      stdio: ['inherit', 'pipe', 'inherit'],
+      encoding: 'utf8',
+    },
+  )
   process.stdout.write(stdout)
   if (status === 0) return checked(0)
   const { failingSeeds = [] } = stdout === '' ? {} : JSON.parse(stdout)

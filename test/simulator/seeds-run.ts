@@ -9,6 +9,9 @@ export interface SeedsReport {
   counts: Record<string, number>
 }
 
+/** Most objects of a run live for a short time. With more room for them, fewer are copied. */
+const resourceLimits = { maxYoungGenerationSizeMb: 96 }
+
 /** Runs the seeds from `first` to `last` on several threads. `onSeed` is called after each run, in any order. */
 export async function seedsRun(
   first: number,
@@ -20,7 +23,7 @@ export async function seedsRun(
   const report: SeedsReport = { seeds: 0, violations: 0, failingSeeds: [], counts: {} }
   let next = first
   const work = async () => {
-    const worker = new Worker(new URL('./sim-worker.js', import.meta.url), { workerData: options })
+    const worker = new Worker(new URL('./sim-worker.js', import.meta.url), { workerData: options, resourceLimits })
     try {
       while (next <= last) {
         const summary = await ask(worker, next++)

@@ -119,15 +119,15 @@ export class PullPass {
       this.#asked ??= this.#open.pop()!
       const { level, indexes } = this.#asked
       const hashes = tree.of(n).hashesOf(level, indexes)
-      return { type: repairType.compare, body: encodeCompare({ ...header, level, indexes, hashes }) }
+      return { type: repairType.compare, body: encodeCompare({ level, indexes, hashes, ...header }) }
     }
     if (this.#wanted.length > 0) {
       const keys = this.#wanted.slice(0, fetchedMax)
-      return { type: repairType.fetch, body: encodeFetch({ ...header, keys }) }
+      return { type: repairType.fetch, body: encodeFetch({ keys, ...header }) }
     }
     const leaves = this.#streams ? undefined : this.#leaves
     const readable = this.#onDamaged !== undefined
-    return { type: repairType.list, body: encodeList({ ...header, leaves, after: this.#after, readable }) }
+    return { type: repairType.list, body: encodeList({ leaves, after: this.#after, readable, ...header }) }
   }
 
   #header(): PullHeader {

@@ -65,7 +65,7 @@ export class PullSource {
       if (tree.isReady) differing = tree.of(message.n).differing(level, indexes, hashes)
       else status = tree.isDamaged ? this.#unreadable(message.partition) : replyStatus.overloaded
     }
-    this.#send(peer, repairType.compared, encodeCompared({ ...answerTo(message), status, differing }), true)
+    this.#send(peer, repairType.compared, encodeCompared({ status, differing, ...answerTo(message) }), true)
   }
 
   onList(peer: NodeId, message: List): void {
@@ -103,7 +103,7 @@ export class PullSource {
     } catch (error) {
       status = this.#damageOf(error, message.partition)
     }
-    const answer = { ...answerTo(message), status, isLast, upTo: upTo ?? nothing, keys, records }
+    const answer = { status, isLast, upTo: upTo ?? nothing, keys, records, ...answerTo(message) }
     this.#send(peer, repairType.listed, encodeListed(answer), true)
   }
 
@@ -134,7 +134,7 @@ export class PullSource {
     } catch (error) {
       status = this.#damageOf(error, message.partition)
     }
-    this.#send(peer, repairType.fetched, encodeFetched({ ...answerTo(message), status, looked, records }), true)
+    this.#send(peer, repairType.fetched, encodeFetched({ status, looked, records, ...answerTo(message) }), true)
   }
 
   /** Turns an error of the store into a status. @throws all other errors */

@@ -119,7 +119,7 @@ function readHeader(reader: ByteReader): RepairHeader {
 }
 
 function readPullHeader(reader: ByteReader): PullHeader {
-  return { ...readHeader(reader), n: reader.u8(), ask: reader.u32() }
+  return Object.assign(readHeader(reader), { n: reader.u8(), ask: reader.u32() })
 }
 
 function readerOf(body: Uint8Array): ByteReader {
@@ -175,7 +175,7 @@ export function decodeCompare(body: Uint8Array): Compare {
   if (reader.remaining !== 8 * indexes.length)
     throw new MalformedFrameError(reader.position, `${indexes.length} hashes in ${reader.remaining} bytes`)
   const hashes = Uint32Array.from({ length: 2 * indexes.length }, () => reader.u32())
-  return { ...header, level, indexes, hashes }
+  return Object.assign(header, { level, indexes, hashes })
 }
 
 export const encodeCompared = (message: Compared): Uint8Array =>
@@ -187,7 +187,7 @@ export const encodeCompared = (message: Compared): Uint8Array =>
 
 export function decodeCompared(body: Uint8Array): Compared {
   const reader = readerOf(body)
-  const message = { ...readPullHeader(reader), status: reader.u8(), differing: readIndexes(reader) }
+  const message = Object.assign(readPullHeader(reader), { status: reader.u8(), differing: readIndexes(reader) })
   reader.expectEnd()
   return message
 }
@@ -215,12 +215,11 @@ export function decodeList(body: Uint8Array): List {
   const after = reader.shortBytes()
   const leaves = readIndexes(reader)
   reader.expectEnd()
-  return {
-    ...header,
+  return Object.assign(header, {
     after: flags & hasAfter ? after : undefined,
     leaves: flags & allLeaves ? undefined : leaves,
     readable: (flags & readableOnly) !== 0,
-  }
+  })
 }
 
 export const encodeListed = (message: Listed): Uint8Array =>
@@ -251,7 +250,7 @@ export function decodeListed(body: Uint8Array): Listed {
   }))
   const records = readRecords(reader)
   reader.expectEnd()
-  return { ...header, status, isLast, upTo, keys, records }
+  return Object.assign(header, { status, isLast, upTo, keys, records })
 }
 
 export const encodeFetch = (message: Fetch): Uint8Array =>
@@ -266,7 +265,7 @@ export function decodeFetch(body: Uint8Array): Fetch {
   const header = readPullHeader(reader)
   const keys = Array.from({ length: readCount(reader, 2) }, () => reader.shortBytes())
   reader.expectEnd()
-  return { ...header, keys }
+  return Object.assign(header, { keys })
 }
 
 export const encodeFetched = (message: Fetched): Uint8Array =>
@@ -280,7 +279,7 @@ export const encodeFetched = (message: Fetched): Uint8Array =>
 export function decodeFetched(body: Uint8Array): Fetched {
   const reader = readerOf(body)
   const header = readPullHeader(reader)
-  const message = { ...header, status: reader.u8(), looked: reader.u16(), records: readRecords(reader) }
+  const message = Object.assign(header, { status: reader.u8(), looked: reader.u16(), records: readRecords(reader) })
   reader.expectEnd()
   return message
 }
@@ -294,7 +293,7 @@ export const encodeRoundMessage = (message: RoundMessage): Uint8Array =>
 
 export function decodeRoundMessage(body: Uint8Array): RoundMessage {
   const reader = readerOf(body)
-  const message = { ...readHeader(reader), throughMs: reader.u53(), status: reader.u8() }
+  const message = Object.assign(readHeader(reader), { throughMs: reader.u53(), status: reader.u8() })
   reader.expectEnd()
   return message
 }

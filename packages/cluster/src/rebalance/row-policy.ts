@@ -139,10 +139,12 @@ function settle(topology: Topology, { self, isSettled }: RowView): RowStep[] {
 
 function changeOwners(topology: Topology, view: RowView): RowStep[] {
   const { self, isLevel } = view
+  const changes = ownerChanges(topology, view)
+  if (changes.length === 0) return []
   const last = lastRows(topology)
   const counts = countLeaders(last.map(({ leader }) => leader))
   const steps: RowStep[] = []
-  for (const { partition, add, remove } of ownerChanges(topology, view)) {
+  for (const { partition, add, remove } of changes) {
     const { term, leader, owners, settled } = last[partition]!
     if (leader !== self || !settled) continue
     if (add !== undefined) {
@@ -175,9 +177,8 @@ interface OwnerChange {
 function ownerChanges(topology: Topology, alive: Alive): OwnerChange[] {
   const changes: OwnerChange[] = []
   for (const [partition, row] of lastRows(topology).entries()) {
-    if (!works(alive, row)) continue
     const change = ownerChange(row, topology.target[partition]!, alive)
-    if (change !== undefined) changes.push({ partition, ...change })
+    if (change !== undefined && works(alive, row)) changes.push({ partition, ...change })
   }
   return changes
     .sort((a, b) => Number(a.remove === undefined) - Number(b.remove === undefined))
