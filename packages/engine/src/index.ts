@@ -1,5 +1,6 @@
 export { expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor } from './bytes/bytes.js'
+export { copyBytes, ownedCopy } from './bytes/copy-bytes.js'
 export {
   hybridTimeOf,
   versionMax,

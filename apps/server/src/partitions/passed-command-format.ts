@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { ByteReader, ByteWriter, sharedVersionOf, WriteCursor, WriteListBuilder } from '@caskade/cluster'
-import { CaskadeError, type Entry, writtenAtOf } from '@caskade/engine'
+import { CaskadeError, copyBytes, type Entry, writtenAtOf } from '@caskade/engine'
 import type { Condition } from '../http/condition.js'
 import { HttpError } from '../http/http-error.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
@@ -37,7 +37,7 @@ function encodeArguments(kind: number, args: CommandArguments, indexes?: readonl
   for (let i = 0; i < count; i++) {
     const index = indexes?.[i] ?? i
     writeU32(bytes, headerBytes + lengthBytes * i, args.length(index))
-    at += args.bytes.copy(bytes, at, args.start(index), args.end(index))
+    at = copyBytes(args.bytes, args.start(index), args.end(index), bytes, at)
   }
   return bytes
 }

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import type { PartitionStore, RunCommand } from '@caskade/cluster'
-import { CaskadeError, versionOf } from '@caskade/engine'
+import { CaskadeError, ownedCopy, versionOf } from '@caskade/engine'
 import {
   commandKind,
   decodeTransaction,
@@ -30,7 +30,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   const partitions = node.partitions!
   const at = command.firstKey
   const parts = command.lastKey === at ? undefined : partsOf(partitions, command, args)
-  const merge = merges.get(command.name)
+  const merge = parts && merges.get(command.name)
   const isTransaction = parts !== undefined && parts.size > 1 && merge === undefined
   if (isTransaction && replies.count > 0) return false
   node.counters.commands++
@@ -114,9 +114,6 @@ export function commandRunner(node: RespNode): RunCommand {
       throw error
     }
     run(bytes)
-    // Short ones share memory, which costs a third of memory of their own.
-    const reply = Buffer.allocUnsafe(out.length)
-    out.bytes.copy(reply, 0, 0, out.length)
-    return reply
+    return ownedCopy(out.bytes, 0, out.length)
   }
 }

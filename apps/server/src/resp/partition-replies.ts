@@ -82,7 +82,7 @@ export class PartitionReplies implements Asker {
     // The connection has been closed meanwhile.
     if (this.#missing === 0) return
     const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
-    this.#replies[place] = this.#silent.has(place) ? none : bytes
+    this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
     this.#missing--
     this.#count(bytes.length)
     if (this.#missing === 0 && this.#replies.length > 0) this.#complete()
@@ -92,7 +92,7 @@ export class PartitionReplies implements Asker {
   writeTo(out: ReplyWriter, written: () => void): void {
     const replies = this.#replies
     for (let place = 0; place < replies.length; place++) {
-      const split = this.#splits.get(place)
+      const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
       if (split === undefined) out.raw(replies[place]!)
       else {
         const last = place + split.parts.length

@@ -190,6 +190,8 @@ export class CommandRouter {
   readonly #fullUntilMs = new Map<MemberNumber, number>()
   /** Several messages, if they are long or had to wait. */
   readonly #answers = new Map<MemberNumber, ByteWriter[]>()
+  /** Empty ones for the next answers: new memory costs more than a short message. */
+  readonly #spareBodies: ByteWriter[] = []
   #unsentBytes = 0
   /** Commands wait only because the message of this turn is full. */
   #hasMore = false
@@ -394,7 +396,7 @@ export class CommandRouter {
   #runGuest(from: MemberNumber, passed: PassedCommand, refused: Set<number>): void {
     const { partition, isStep, isFirst, command, remainingMs } = passed
     const route = routeNumber(passed)
-    if (isFirst) refused.delete(route)
+    if (isFirst && refused.size > 0) refused.delete(route)
     const guest = this.#guestOf(from, passed, this.#now.monotonicMs + remainingMs, command)
     const store = !refused.has(route) && this.#canBegin(partition, isStep) ? this.#begin(partition) : undefined
     if (store === undefined) {
@@ -421,11 +423,14 @@ export class CommandRouter {
   }
 
   #answer(to: MemberNumber, answer: CommandAnswer): void {
-    const bodies = this.#answers.get(to) ?? []
-    this.#answers.set(to, bodies)
+    let bodies = this.#answers.get(to)
+    if (bodies === undefined) {
+      bodies = []
+      this.#answers.set(to, bodies)
+    }
     let body = bodies.at(-1)
     if (body === undefined || body.length + answer.reply.length > bodyBytes) {
-      body = new ByteWriter()
+      body = this.#spareBodies.pop() ?? new ByteWriter()
       bodies.push(body)
     }
     writeAnswer(body, answer)
@@ -545,16 +550,21 @@ export class CommandRouter {
     if (count === 0) return
     route.leader = leader
     route.isRefused = false
-    for (const command of route.waiting.splice(0, count)) {
+    const writer = writerOf(this.#commands, leader)
+    for (let i = 0; i < count; i++) {
+      const command = route.waiting[i]!
       const { bytes, client, deadlineMs } = command
       const remainingMs = Math.max(0, Math.floor(deadlineMs - this.#now.monotonicMs))
       const id = this.#firstId + command.id
       const passed = { id, partition, isStep, isFirst, client, remainingMs, command: bytes }
-      writeCommand(writerOf(this.#commands, leader), passed)
+      writeCommand(writer, passed)
       this.#sent.set(command.id, command)
       route.sent++
       isFirst = false
     }
+    // Unlike `splice`, `pop` keeps the memory for the next commands.
+    if (count < route.waiting.length) route.waiting.splice(0, count)
+    else while (route.waiting.length > 0) route.waiting.pop()
   }
 
   /** How many of the waiting commands fit into the message of this turn. Those that fit into none end here. */
@@ -602,7 +612,11 @@ export class CommandRouter {
       const unsent = bodies.filter((body) => !this.#sink.sendAnswers(to, body.copy()))
       for (const { length } of unsent) this.#unsentBytes += length
       if (unsent.length > 0) this.#answers.set(to, unsent)
-      else this.#answers.delete(to)
+      else {
+        this.#answers.delete(to)
+        bodies[0]!.clear()
+        this.#spareBodies.push(bodies[0]!)
+      }
     }
   }
 

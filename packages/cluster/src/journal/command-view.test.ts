@@ -45,6 +45,7 @@ test('a command reads what entries have written that are not committed, and depe
   const write = (text: string, value: string) => {
     view.begin(owner, pending, 0)
     view.putSync(key(text), key(value))
+    pending.expect(owner, view.writes)
     owner.journal.append({ term: 1, time: view.version, writes: view.writes }, owner.journal.last)
   }
   const look = (text: string) => {

@@ -57,22 +57,21 @@ export class Following {
    * this node begins anew. After a start, a learner does not know which of its entries the store has: it may be any.
    */
   #compare(owner: Owner, before: number, beforeTerm: number, entries: readonly Entry[]): boolean {
-    const { journal, commit, appliedBefore, promised, rows } = owner
+    const { journal, commit, appliedBefore, promised, row } = owner
     if (owner.damaged) {
       this.giveUp(owner)
       return true
     }
     const end = before + entries.length
-    const baseTerm = journal.termAt(journal.base)!
     for (let number = before; number <= Math.min(Math.max(commit, appliedBefore), end); number++) {
       const term = number === before ? beforeTerm : entries[number - before - 1]!.term
       // Of entries before the base it is only known that their terms are not higher.
-      if (number < journal.base ? term <= baseTerm : (journal.termAt(number) ?? term) === term) continue
+      if (number < journal.base ? term <= journal.termAt(journal.base)! : (journal.termAt(number) ?? term) === term)
+        continue
       if (number > commit) {
         // No leader lacks what an owner had applied. So an owner only has to cut its journal.
-        const row = rows.at(-1)
         if (row === undefined || row.term < promised) return false
-        if (row.owners.includes(this.#parts.self)) break
+        if (owner.isOwner) break
       }
       this.#data.markWhole(owner, false)
       this.giveUp(owner)

@@ -80,6 +80,7 @@ export class Leading {
     const { term } = office
     const number = owner.journal.last + 1
     const { writes } = view
+    office.pending.expect(owner, writes)
     this.#data.append(owner, { term, time: view.version, writes })
     if (view.wroteHidden) owner.locks!.note(writes, number, owner.commit, this.#parts.now.monotonicMs)
     view.clear()
@@ -158,9 +159,7 @@ export class Leading {
     // Nobody becomes whole through this leader before it has reported what may be lost.
     const boot = commit < office.first ? 0 : (this.#boots.get(member) ?? 0)
     const isLevel = progress.has === journal.last && progress.applied === commit && progress.boot >= boot
-    // If it has all entries, it only has to hear that they are committed. The next entry will probably say so.
-    const patienceMs = progress.has === journal.last ? commitPatience * config.retryMs : config.retryMs
-    const isLost = !isLevel && now.monotonicMs - progress.sentAtMs >= patienceMs
+    const isLost = !isLevel && now.monotonicMs >= this.#lostAtMs(owner, progress)
     if (isLost) {
       setUnanswered(progress, 0)
       // It probably lacks only the newest entry. If not, it says what it has. It does not answer entries that it has
@@ -198,6 +197,20 @@ export class Leading {
     progress.commit = commit
     progress.boot = boot
     return false
+  }
+
+  /** From then on, what was sent last counts as lost. */
+  #lostAtMs({ journal }: Owner, { has, sentAtMs }: Progress): number {
+    // If it has all entries, it only has to hear that they are committed. The next entry will probably say so.
+    return sentAtMs + (has === journal.last ? commitPatience : 1) * this.#parts.config.retryMs
+  }
+
+  /** When `replicate` should be called again if no message comes. */
+  repeatsAtMs(owner: Owner, { progress }: Office): number {
+    const { now, config } = this.#parts
+    let atMs = Number.POSITIVE_INFINITY
+    for (const each of progress.values()) atMs = Math.min(atMs, this.#lostAtMs(owner, each))
+    return Math.max(atMs, now.monotonicMs + config.retryMs)
   }
 
   #sendPiece(owner: Owner, { term }: Office, to: MemberNumber, progress: Progress, snapshot: SnapshotSender): void {
@@ -342,7 +355,8 @@ export class Leading {
         reads[kept++] = deadlineMs
       }
     }
-    reads.length = kept
+    // Unlike a new length, this keeps the memory for the next reads.
+    while (reads.length > kept) reads.pop()
   }
 
   /**

@@ -37,6 +37,7 @@ export interface Progress {
 /** The leadership of a partition in one term. It is only in memory. */
 export class Office {
   readonly row: Row
+  readonly term: number
   /** The first of the terms in which this node has led without interruption. */
   readonly since: number
   /** False while it asks for promises. */
@@ -72,16 +73,13 @@ export class Office {
   /** `before`: the same node's leadership in the term before, which goes on. */
   constructor(row: Row, patienceMs: number, before?: Office) {
     this.row = row
+    this.term = row.term
     this.patienceMs = patienceMs
     this.since = before?.since ?? row.term
     this.progress = before?.progress ?? new Map()
     this.pending = before?.pending ?? new PendingWrites()
     this.pendingBytes = before?.pendingBytes ?? 0
     this.reads = before?.reads ?? []
-  }
-
-  get term(): number {
-    return this.row.term
   }
 
   get goesOn(): boolean {

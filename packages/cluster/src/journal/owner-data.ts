@@ -141,10 +141,13 @@ export class OwnerData {
     const { waits, journal } = owner
     const { sink } = this.#parts
     const endTerm = journal.termAt(end)!
-    owner.waits = waits.filter(({ number, term }) => number > end && term >= endTerm)
-    for (const { id, number, term } of waits)
-      if (number <= end || term < endTerm)
-        sink.answer(id, number <= end && journal.termAt(number) === term ? 'ok' : 'elsewhere')
+    let kept = 0
+    for (const wait of waits) {
+      const { id, number, term } = wait
+      if (number > end && term >= endTerm) waits[kept++] = wait
+      else sink.answer(id, number <= end && journal.termAt(number) === term ? 'ok' : 'elsewhere')
+    }
+    while (waits.length > kept) waits.pop()
   }
 
   // The records

@@ -4,7 +4,7 @@ import type { Receipt } from './following.js'
 import type { Locks } from './locks.js'
 import type { Office } from './office.js'
 import type { PartitionJournal } from './partition-journal.js'
-import type { Rows } from './row.js'
+import type { Row, Rows } from './row.js'
 import type { Eraser } from './store-pass.js'
 
 /** What a node knows of one strong partition that it owns, owned or learns. */
@@ -36,6 +36,9 @@ export class Owner {
   /** Parts of the journal were lost through damage. Then it is not whole, and given up as soon as another node leads. */
   damaged = false
   rows: Rows = []
+  /** The last of the rows, and whether this node is one of its owners. */
+  row: Row | undefined
+  isOwner = false
   /** Nodes that get the entries but do not count. */
   learners: readonly MemberNumber[] = []
   office: Office | undefined
@@ -48,7 +51,7 @@ export class Owner {
   /** A snapshot is arriving. */
   receipt: Receipt | undefined
   /** Answers that wait for an entry to be committed. */
-  waits: Wait[] = []
+  readonly waits: Wait[] = []
   /** Messages about the partition may leave once this is synced: the promise. */
   promiseTicket = 0
   /** The last term of the journal, and a reservation of its times, are on disk once this is synced. */
@@ -57,8 +60,8 @@ export class Owner {
   isTouched = false
   /** A command has read in this turn, and wrote nothing. */
   isRead = false
-  /** Nobody waits for anything. Only other owners may lack something. */
-  isQuiet = false
+  /** Without an input, there is nothing to do before this time. */
+  quietUntilMs = 0
   /** When a lease on the partition was last granted, if no more are. Otherwise: see `Leases`. */
   leasedAtMs: number | undefined
 

@@ -1,4 +1,4 @@
-import { type Entry, type EntryId, entryBytes, noEntry } from './entry.js'
+import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { JournalStorage } from './journal-storage.js'
 
 /**
@@ -6,8 +6,15 @@ import type { JournalStorage } from './journal-storage.js'
  * no longer be read; the store has them.
  */
 export class PartitionJournal {
+  // Each command needs these four. They are fields, although the lists tell them too: with a thousand partitions, a list is
+  // seldom in the cache of the processor.
+  #base = 0
+  #last = 0
+  #lastTerm = 0
+  /** The entries from this one on have the last term. */
+  #lastTermFrom = 0
+  #baseTerm = 0
   readonly #storage: Pick<JournalStorage, 'read'>
-  #base = noEntry
   /** Of the entries after `base`. */
   #places: number[] = []
   /** Where another term begins, ascending. */
@@ -20,55 +27,58 @@ export class PartitionJournal {
   }
 
   get base(): number {
-    return this.#base.number
+    return this.#base
   }
 
   get last(): number {
-    return this.#base.number + this.#places.length
+    return this.#last
   }
 
   get lastTerm(): number {
-    return (this.#terms.at(-1) ?? this.#base).term
+    return this.#lastTerm
   }
 
   /** `undefined`: there is no such entry here. */
   entry(number: number): Entry | undefined {
-    const recent = this.#recent[number - this.last + this.#recent.length - 1]
-    if (recent !== undefined) return recent
-    const place = this.#places[number - this.#base.number - 1]
+    const recent = number - this.#last + this.#recent.length - 1
+    if (recent >= 0) return this.#recent[recent]
+    const place = this.#places[number - this.#base - 1]
     return place === undefined ? undefined : this.#storage.read(place)
   }
 
   /** `undefined`: not known. */
   termAt(number: number): number | undefined {
-    if (number < this.#base.number || number > this.last) return undefined
+    if (number < this.#base || number > this.last) return undefined
+    if (number >= this.#lastTermFrom) return this.#lastTerm
     for (let i = this.#terms.length - 1; i >= 0; i--) {
       const begin = this.#terms[i]!
       if (begin.number <= number) return begin.term
     }
-    return this.#base.term
+    return this.#baseTerm
   }
 
   /** Where the entry is in the log. */
   placeOf(number: number): number {
-    return this.#places[number - this.#base.number - 1]!
+    return this.#places[number - this.#base - 1]!
   }
 
   /** The first place in the log that is needed to read the entries after `number`. `undefined`: there are none. */
   placeAfter(number: number): number | undefined {
     let first: number | undefined
-    for (let i = Math.max(number - this.#base.number, 0); i < this.#places.length; i++)
+    for (let i = Math.max(number - this.#base, 0); i < this.#places.length; i++)
       if (first === undefined || this.#places[i]! < first) first = this.#places[i]!
     return first
   }
 
   /** The entry has been written to the log once more. */
   move(number: number, place: number): void {
-    this.#places[number - this.#base.number - 1] = place
+    this.#places[number - this.#base - 1] = place
   }
 
   /** Entries that follow `number`: at least one, if there is any, and about `bytesMax`. */
   after(number: number, bytesMax: number): Entry[] {
+    // An empty array would get room for 17 with its first entry.
+    if (number + 1 === this.#last && bytesMax > 0) return [this.entry(this.#last)!]
     const entries: Entry[] = []
     for (let next = number + 1, bytes = 0; next <= this.last && bytes < bytesMax; next++) {
       const entry = this.entry(next)!
@@ -98,16 +108,27 @@ export class PartitionJournal {
   }
 
   #note(term: number, place: number): void {
-    if (term !== this.lastTerm) this.#terms.push({ number: this.last + 1, term })
     this.#places.push(place)
+    this.#last++
+    if (term === this.#lastTerm) return
+    this.#terms.push({ number: this.#last, term })
+    this.#findLastTerm()
+  }
+
+  #findLastTerm(): void {
+    const begin = this.#terms.at(-1)
+    this.#lastTerm = begin?.term ?? this.#baseTerm
+    this.#lastTermFrom = begin?.number ?? this.#base
   }
 
   /** Removes the entries after `number`. */
   cutAfter(number: number): void {
     if (number >= this.last) return
     this.#recent.length = Math.max(this.#recent.length - (this.last - number), 0)
-    this.#places.length = number - this.#base.number
+    this.#places.length = number - this.#base
     while (this.#terms.length > 0 && this.#terms.at(-1)!.number > number) this.#terms.pop()
+    this.#last = number
+    this.#findLastTerm()
   }
 
   /** Forgets entries whose places in the log are before `place`. */
@@ -115,17 +136,21 @@ export class PartitionJournal {
     let count = 0
     while (count < this.#places.length && this.#places[count]! < place) count++
     if (count === 0) return
-    const number = this.#base.number + count
-    this.#base = { number, term: this.termAt(number)! }
+    const number = this.#base + count
+    this.#baseTerm = this.termAt(number)!
+    this.#base = number
     this.#places = this.#places.slice(count)
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
 
   /** Begins again after an entry that the store has. */
   reset(base: EntryId): void {
-    this.#base = base
+    this.#base = base.number
+    this.#baseTerm = base.term
+    this.#last = base.number
     this.#places = []
     this.#terms = []
     this.#recent.length = 0
+    this.#findLastTerm()
   }
 }

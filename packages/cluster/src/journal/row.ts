@@ -19,15 +19,11 @@ export const majorityOf = (owners: readonly MemberNumber[]): number => (owners.l
 
 /** The highest number that a majority of the owners has reached. */
 export function reachedByMajority(owners: readonly MemberNumber[], reachedBy: (owner: MemberNumber) => number): number {
-  // `sort` takes three times as long, and each partition needs this in each turn.
-  const descending: number[] = []
-  for (const owner of owners) {
-    const reached = reachedBy(owner)
-    let i = descending.length
-    for (; i > 0 && descending[i - 1]! < reached; i--) descending[i] = descending[i - 1]!
-    descending[i] = reached
-  }
-  return descending[majorityOf(owners) - 1]!
+  if (owners.length !== 3) return owners.map(reachedBy).sort((a, b) => (a > b ? -1 : 1))[majorityOf(owners) - 1]!
+  // Each write needs this, so the usual case makes no list.
+  const a = reachedBy(owners[0]!)
+  const b = reachedBy(owners[1]!)
+  return Math.max(Math.min(a, b), Math.min(Math.max(a, b), reachedBy(owners[2]!)))
 }
 
 /** The rows whose leaders may have acknowledged a write: the last settled one before `term`, and all since. */

@@ -2,7 +2,7 @@ import type { ByteReader } from '../wire/byte-reader.js'
 import type { ByteWriter } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import type { Entry, EntryId } from './entry.js'
-import type { Append, Beaten, PartitionMessage, Piece, StrongMessage } from './strong-message.js'
+import type { Append, Appended, Beaten, PartitionMessage, Piece, StrongMessage } from './strong-message.js'
 
 /* docs/cluster/strong-format.md */
 
@@ -21,17 +21,20 @@ const kinds = [
   'beaten',
   'hello',
 ] as const satisfies readonly StrongMessage['kind'][]
-const codes = Object.fromEntries(kinds.map((kind, code) => [kind, code])) as Record<StrongMessage['kind'], number>
 
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
-  writer.u8(codes[message.kind])
-  if (message.kind === 'beat') {
+  const { kind } = message
+  writer.u8(kinds.indexOf(kind))
+  // Each write causes these two. A function that sees only one kind of object finds its fields faster.
+  if (kind === 'append') writeAppend(writer, message)
+  else if (kind === 'appended') writeAppended(writer, message)
+  else if (kind === 'beat') {
     writer.varint(message.boot)
     writer.varint(microseconds(message.sentMs))
     writer.varint(message.known)
     writer.varint(message.time)
-  } else if (message.kind === 'beaten') writeBeaten(writer, message)
-  else if (message.kind === 'hello') writer.varint(message.boot)
+  } else if (kind === 'beaten') writeBeaten(writer, message)
+  else if (kind === 'hello') writer.varint(message.boot)
   else {
     writer.varint(message.partition)
     writer.varint(message.term)
@@ -54,20 +57,27 @@ function writeBeaten(writer: ByteWriter, { boot, sentMs, version, follows, refus
   }
 }
 
+function writeAppend(writer: ByteWriter, message: Append): void {
+  const { partition, term, last, before, commit, beforeTerm, toBoot, entries } = message
+  writer.varint(partition)
+  writer.varint(term)
+  writer.varint(last)
+  writer.varint(last - before)
+  writer.varint(last - commit)
+  writer.varint(term - beforeTerm)
+  writer.varint(toBoot)
+  writeEntries(writer, entries)
+}
+
+function writeAppended(writer: ByteWriter, { partition, term, has, applied }: Appended): void {
+  writer.varint(partition)
+  writer.varint(term)
+  writer.varint(has)
+  writer.varint(applied)
+}
+
 function writeOfPartition(writer: ByteWriter, message: PartitionMessage): void {
   switch (message.kind) {
-    case 'append':
-      writer.varint(message.last)
-      writer.varint(message.last - message.before)
-      writer.varint(message.last - message.commit)
-      writer.varint(message.term - message.beforeTerm)
-      writer.varint(message.toBoot)
-      writeEntries(writer, message.entries)
-      return
-    case 'appended':
-      writer.varint(message.has)
-      writer.varint(message.applied)
-      return
     case 'lacks':
       writer.varint(message.before)
       writer.varint(message.applied)
@@ -197,12 +207,14 @@ function readPiece(reader: ByteReader, partition: number, term: number): Piece {
 const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
 
 function readEntries(reader: ByteReader): Entry[] {
-  const entries: Entry[] = []
+  const count = reader.varint()
+  if (count > reader.remaining) throw new MalformedFrameError(reader.position, 'more entries than bytes')
+  const entries = new Array<Entry>(count)
   let time = 0
-  for (let count = reader.varint(); count > 0; count--) {
+  for (let i = 0; i < count; i++) {
     const term = reader.varint()
     time += reader.varint()
-    entries.push({ term, time, writes: reader.bytes(reader.varint()) })
+    entries[i] = { term, time, writes: reader.bytes(reader.varint()) }
   }
   return entries
 }

@@ -13,7 +13,7 @@ import { OwnerData } from './owner-data.js'
 import { PartitionJournal } from './partition-journal.js'
 import type { Rows } from './row.js'
 import { StorePass } from './store-pass.js'
-import type { PartitionMessage, Release, StrongMessage } from './strong-message.js'
+import type { Append, Appended, PartitionMessage, Release, StrongMessage } from './strong-message.js'
 import { judgingMs, type StrongConfig, type StrongParts, type StrongSink } from './strong-parts.js'
 import { serves, TakingOffice } from './taking-office.js'
 import type { AttemptId } from './transaction-format.js'
@@ -94,8 +94,6 @@ export class StrongNode {
   /** Partitions where something is under way. They are looked at now and then, also without an input. */
   readonly #open = new Set<Owner>()
   #lookedAtMs = Number.NEGATIVE_INFINITY
-  /** The same for quiet ones. */
-  #lookedAtAllMs = Number.NEGATIVE_INFINITY
   /** At the last look. Answers may wait for it. */
   #syncedTicket = 0
   #beatenAtMs = Number.NEGATIVE_INFINITY
@@ -182,8 +180,10 @@ export class StrongNode {
     const owner = this.#ownerOf(partition)
     this.#touch(owner)
     const row = rows.at(-1)!
-    if (row.term < (owner.rows.at(-1)?.term ?? 0)) return
+    if (row.term < (owner.row?.term ?? 0)) return
     owner.rows = rows
+    owner.row = row
+    owner.isOwner = row.owners.includes(self)
     owner.learners = learners
     const { office } = owner
     if (office !== undefined && office.term < row.term && !(office.leads && row.leader === self))
@@ -228,11 +228,10 @@ export class StrongNode {
   /** See `StrongPartitions.readHere`. */
   readHere(partition: number, since: number, { wallMs }: Now): RecordView | undefined {
     const owner = this.#owners[partition]
-    const row = owner?.rows.at(-1)
-    if (owner === undefined || row === undefined) return undefined
+    if (owner === undefined) return undefined
     const { commit, appliedTime, partial, damaged, appliedBefore, learners } = owner
     if (partial || damaged || commit === 0 || commit < appliedBefore || appliedTime < since) return undefined
-    if (![...row.owners, ...learners].includes(this.#parts.self)) return undefined
+    if (!owner.isOwner && !learners.includes(this.#parts.self)) return undefined
     // A transaction that the client has seen may not have reached its keys here.
     if (since > 0 && locksOf(owner, this.#parts).mayLack(Number.POSITIVE_INFINITY, commit)) return undefined
     this.#here.begin(owner, undefined, judgingMs(this.#parts, wallMs))
@@ -326,34 +325,48 @@ export class StrongNode {
   /** `now` must be read after the messages have arrived: a lease is granted from then on. */
   receive(from: MemberNumber, messages: readonly StrongMessage[], now: Now): void {
     this.#parts.now = now
-    const { leases } = this.#parts
     for (const message of messages) {
-      if (message.kind === 'beat') {
-        const answer = leases.answer(from, message, this.#present(), now.monotonicMs)
-        this.#send(from, { ...answer, refuses: this.refuses(this.#parts.self) })
-      } else if (message.kind === 'beaten') {
-        if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
-        else this.#refusedAtMs.delete(from)
-        if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from))
-      } else if (message.kind === 'hello') {
-        const isNew = this.#leading.noteBoot(from, message.boot)
-        this.#each((owner) => this.#leading.onHello(owner, from, isNew))
-      } else this.#attempt(() => this.#receiveOne(from, message))
+      const { kind } = message
+      try {
+        if (kind === 'append') this.#onAppend(from, message)
+        else if (kind === 'appended') this.#onAppended(from, message)
+        else if (kind === 'beat' || kind === 'beaten' || kind === 'hello') this.#receiveOfNode(from, message)
+        else this.#receiveOfPartition(from, message)
+      } catch (error) {
+        this.#refused(error)
+      }
     }
   }
 
-  #receiveOne(from: MemberNumber, message: PartitionMessage): void {
+  #onAppend(from: MemberNumber, message: Append): void {
     const owner = this.#ownerOf(message.partition)
-    if (message.kind === 'append') {
-      this.#following.onAppend(owner, from, message)
-      // Entries usually change nothing here but journal and records.
-      if (owner.partial || owner.rows.at(-1)?.owners.includes(this.#parts.self) !== true) this.#touch(owner)
-      return
+    this.#following.onAppend(owner, from, message)
+    // Entries usually change nothing here but journal and records.
+    if (owner.partial || !owner.isOwner) this.#touch(owner)
+  }
+
+  #onAppended(from: MemberNumber, message: Appended): void {
+    const owner = this.#ownerOf(message.partition)
+    if (this.#leading.onAppended(owner, from, message)) this.#touch(owner)
+  }
+
+  #receiveOfNode(from: MemberNumber, message: Exclude<StrongMessage, PartitionMessage>): void {
+    const { leases, now, self } = this.#parts
+    if (message.kind === 'beat') {
+      const answer = leases.answer(from, message, this.#present(), now.monotonicMs)
+      this.#send(from, { refuses: this.refuses(self), ...answer })
+    } else if (message.kind === 'beaten') {
+      if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
+      else this.#refusedAtMs.delete(from)
+      if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from))
+    } else {
+      const isNew = this.#leading.noteBoot(from, message.boot)
+      this.#each((owner) => this.#leading.onHello(owner, from, isNew))
     }
-    if (message.kind === 'appended') {
-      if (this.#leading.onAppended(owner, from, message)) this.#touch(owner)
-      return
-    }
+  }
+
+  #receiveOfPartition(from: MemberNumber, message: Exclude<PartitionMessage, Append | Appended>): void {
+    const owner = this.#ownerOf(message.partition)
     this.#touch(owner)
     if (message.kind === 'lacks') this.#leading.onLacks(owner, from, message)
     else if (message.kind === 'ask') this.#takingOffice.onAsk(owner, from, message)
@@ -372,11 +385,10 @@ export class StrongNode {
     this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes))
     const { syncedTicket } = storage
     if (syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
-      const isForAll = syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtAllMs >= config.retryMs
+      const isForAll = syncedTicket > this.#syncedTicket
       this.#syncedTicket = syncedTicket
       this.#lookedAtMs = now.monotonicMs
-      if (isForAll) this.#lookedAtAllMs = now.monotonicMs
-      for (const owner of this.#open) if (isForAll || !owner.isQuiet) this.#touch(owner)
+      for (const owner of this.#open) if (isForAll || now.monotonicMs >= owner.quietUntilMs) this.#touch(owner)
     }
     const touched = this.#touched
     this.#touched = []
@@ -384,6 +396,7 @@ export class StrongNode {
     this.#read = []
     // Before any answer.
     const isKept = this.#attempt(() => storage.commit())
+    let needsSync = false
     for (const owner of touched) {
       owner.isTouched = false
       this.#endWaits(owner)
@@ -391,6 +404,7 @@ export class StrongNode {
       if (isKept) this.#attempt(() => (isOpen = this.#endTurn(owner)))
       if (isOpen) this.#open.add(owner)
       else this.#open.delete(owner)
+      needsSync ||= owner.office !== undefined && owner.termTicket > syncedTicket
     }
     for (const owner of read) {
       owner.isRead = false
@@ -398,12 +412,12 @@ export class StrongNode {
       if (office === undefined || office.reads.length === 0) continue
       if (isKept) this.#leading.answerReads(owner, office)
       if (office.reads.length === 0 && owner.waits.length === 0) continue
-      owner.isQuiet = false
+      owner.quietUntilMs = 0
       this.#open.add(owner)
     }
     this.#beat()
     this.#attempt(() => this.#data.trimLog())
-    this.#flush()
+    this.#flush(needsSync)
   }
 
   /** Returns whether something is under way in the partition. */
@@ -411,9 +425,9 @@ export class StrongNode {
     this.#dropOthers(owner)
     if (owner.partial) this.#following.finish(owner)
     this.#takingOffice.takeUp(owner)
-    owner.isQuiet = false
+    owner.quietUntilMs = 0
     const { office } = owner
-    const row = owner.rows.at(-1)
+    const row = owner.row
     if (office === undefined) return owner.partial || owner.waits.length > 0 || row?.leader === this.#parts.self
     if (!office.leads) {
       this.#takingOffice.goOn(owner, office)
@@ -434,8 +448,9 @@ export class StrongNode {
     if (isUnsettled && row.term === office.term && owner.commit >= office.first)
       this.#parts.sink.settled(owner.partition, office.term)
     const isPending = owner.commit < owner.journal.last || owner.waits.length > 0 || office.reads.length > 0
-    owner.isQuiet = !isPending && !isUnsettled
-    return !owner.isQuiet || !isLevel
+    if (isPending || isUnsettled) return true
+    if (!isLevel) owner.quietUntilMs = this.#leading.repeatsAtMs(owner, office)
+    return !isLevel
   }
 
   /** What the storage refuses has changed nothing. Returns whether it has worked. */
@@ -486,11 +501,11 @@ export class StrongNode {
 
   /** Rule 8: gives up what this node neither owns nor learns any more. The promise stays. */
   #dropOthers(owner: Owner): void {
-    const { rows, learners, promised, journal } = owner
-    const row = rows.at(-1)
+    if (owner.isOwner) return
+    const { row, learners, promised, journal } = owner
     if (row === undefined || !row.settled || row.term < promised || (journal.last === 0 && !owner.damaged)) return
-    const { term, leader, owners } = row
-    if (owners.includes(this.#parts.self) || learners.includes(this.#parts.self)) return
+    const { term, leader } = row
+    if (learners.includes(this.#parts.self)) return
     this.#leave(owner)
     this.#data.promise(owner, term, leader)
     this.#following.giveUp(owner)
@@ -563,7 +578,8 @@ export class StrongNode {
     else queue.waiting.push({ ticket, message })
   }
 
-  #flush(): void {
+  /** `needsSync`: a leader waits until its own entries are on disk. */
+  #flush(needsSync: boolean): void {
     const { storage, config, sink } = this.#parts
     if (!this.#attempt(() => storage.commit())) return
     const { syncedTicket } = storage
@@ -579,7 +595,6 @@ export class StrongNode {
       queue.ready = []
       sink.send(to, ready)
     }
-    for (const { office, termTicket } of this.#open) isWaiting ||= office !== undefined && termTicket > syncedTicket
-    if (isWaiting) storage.sync()
+    if (isWaiting || needsSync) storage.sync()
   }
 }

@@ -72,7 +72,7 @@ export class TakingOffice {
   /** Rules 9 to 11: begins to lead the newest row if it names this node, and this node has not promised its term yet. */
   takeUp(owner: Owner): void {
     const { self, config } = this.#parts
-    const row = owner.rows.at(-1)
+    const row = owner.row
     if (row === undefined || row.leader !== self || row.term <= owner.promised) return
     const { office } = owner
     if (office !== undefined && serves(owner, office) && office.term === row.term - 1) {

@@ -57,13 +57,24 @@ export class ByteReader {
 
   /** What `ByteWriter.varint` wrote. */
   varint(): number {
+    // Up to 28 bits without floating point. Otherwise each field that keeps the number would need memory of its own.
     let value = 0
-    for (let factor = 1; ; factor *= 128) {
+    for (let shift = 0; shift < 28; shift += 7) {
+      const byte = this.u8()
+      value |= (byte & 127) << shift
+      if (byte < 128) return value
+    }
+    return this.#longVarint(value)
+  }
+
+  #longVarint(low: number): number {
+    let value = low
+    for (let factor = 2 ** 28; ; factor *= 128) {
       const byte = this.u8()
       value += (byte & 127) * factor
       if (byte < 128) break
     }
-    if (value > Number.MAX_SAFE_INTEGER) throw new MalformedFrameError(this.position, 'a number greater than 2^53 - 1')
+    if (!Number.isSafeInteger(value)) throw new MalformedFrameError(this.position, 'a number greater than 2^53 - 1')
     return value
   }
 

@@ -1,3 +1,5 @@
+import { ownedCopy } from '@caskade/engine'
+
 const allocate = (bytes: number) => new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
 
 /**
@@ -117,9 +119,7 @@ export class ByteWriter {
 
   /** Returns a copy that does not share the buffer. */
   copy(start = 0, end = this.length): Uint8Array {
-    const copy = Buffer.allocUnsafe(end - start)
-    copy.set(this.buffer.subarray(start, end))
-    return copy
+    return ownedCopy(this.buffer, start, end)
   }
 
   /** Drops the first `count` bytes. */

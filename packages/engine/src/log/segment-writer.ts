@@ -142,7 +142,7 @@ export class SegmentWriter implements SegmentBytes {
     view.setUint32(offset + flagsAt, flags | (keyLength << 16), true)
     view.setUint32(offset + valueLengthAt, valueLength, true)
     view.setUint32(offset + previousAt, previous, true)
-    view.setUint32(offset + sequenceLowAt, sequence % 0x1_0000_0000, true)
+    view.setUint32(offset + sequenceLowAt, sequence >>> 0, true)
     view.setUint32(offset + sequenceHighAt, Math.floor(sequence / 0x1_0000_0000), true)
     let position = offset + recordHeaderBytes
     if (expiresAt !== 0) {
@@ -150,7 +150,7 @@ export class SegmentWriter implements SegmentBytes {
       position += 8
     }
     if (stamp !== 0) {
-      view.setUint32(position, stamp % 0x1_0000_0000, true)
+      view.setUint32(position, stamp >>> 0, true)
       view.setUint16(position + 4, Math.floor(stamp / 0x1_0000_0000), true)
       view.setUint8(offset + stampHighAt, stamp / 0x1_0000_0000_0000)
       position += 6
