@@ -41,6 +41,8 @@ test('a server reads what open() of the package caskade has written, and the oth
   await put('http:bytes', new Uint8Array([1, 255]), 'application/octet-stream')
   await redis.set('redis:text', 'é')
   await redis.set('redis:bytes', Buffer.from([1, 255]))
+  await redis.select(5)
+  await redis.set('text', 'in another database')
   redis.destroy()
   expect(await server.signal('SIGTERM')).toBe(0)
 

@@ -33,7 +33,7 @@ export async function runUnit(unit: string, port: number): Promise<UnitResult> {
   const [basePort] = await lastingPorts(1)
   const args = [
     ...['tests/test_helper.tcl', '--host', '127.0.0.1', '--port', String(port), '--single', `unit/${unit}`],
-    ...['--baseport', String(basePort), '--clients', '1', '--timeout', '100', '--durable', '--singledb'],
+    ...['--baseport', String(basePort), '--clients', '1', '--timeout', '100', '--durable'],
     // Values are not stored as in Redis.
     ...['--ignore-encoding', '--ignore-digest'],
     ...skippedTests(unit).flatMap((name) => ['--skiptest', name]),

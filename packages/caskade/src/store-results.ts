@@ -1,4 +1,4 @@
-import { type Entry, type EventTurn, type Scan, valueTag } from '@caskade/engine'
+import { databaseOfKey, type Entry, type EventTurn, type Scan, valueTag } from '@caskade/engine'
 import type { EmbeddedResults } from './database.js'
 
 export class StoreResults<T> implements EmbeddedResults<T> {
@@ -17,8 +17,8 @@ export class StoreResults<T> implements EmbeddedResults<T> {
   *[Symbol.iterator](): Generator<T, undefined> {
     let left = this.#limit
     for (const entry of this.#scan()) {
-      // If the directory is that of a node in a cluster.
-      if (entry.tag === valueTag.hidden) continue
+      // If the directory is that of a server.
+      if (entry.tag === valueTag.hidden || databaseOfKey(entry.key) !== 0) continue
       yield this.#toResult(entry)
       if (--left <= 0) return
     }

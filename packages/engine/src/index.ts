@@ -11,6 +11,7 @@ export {
 } from './bytes/hybrid-time.js'
 export { slotCount, slotOfKey } from './bytes/key-slot.js'
 export { textOf, Utf8Scratch } from './bytes/utf8-text.js'
+export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
 export * from './errors.js'
 export { EventTurn } from './event-turn.js'
 export { inspectFile } from './inspect/inspect-file.js'

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { caskade, nodeWithCommands, startCaskade, startServer } from '../testing/caskade-process.js'
+import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory } from '../testing/test-node.js'
 import { version } from '../version.js'
 import { withCommand } from './main.js'
@@ -113,6 +114,18 @@ describe('records', () => {
 })
 
 describe('files', () => {
+  test('an export has all Redis databases, and an import restores them', async () => {
+    const directory = await temporaryDirectory()
+    const server = await nodeWithCommands(join(directory, 'data'))
+    const { all } = await redisClient({ resp: { port: server.respPort } })
+    const file = join(directory, 'out.ndjson')
+    await all('SET a 0', 'SELECT 9', 'SET a 9')
+    await server.caskade('export', file)
+    await all('FLUSHALL')
+    await server.caskade('import', file)
+    expect(await all('GET a', 'SELECT 0', 'GET a')).toEqual(['9', '+OK', '0'])
+  })
+
   test('an export has the bytes of the import', async () => {
     const directory = await temporaryDirectory()
     const server = await nodeWithCommands(join(directory, 'data'))

@@ -75,7 +75,7 @@ export const exportFile: Command = async ({ config, args, out, err }) => {
       for (;;) {
         if (lines >= limit) return
         const { body, headers } = await client.ask({
-          path: listPath(config, Math.min(pageRecords, limit - lines), cursor),
+          path: `${listPath(config, Math.min(pageRecords, limit - lines), cursor)}&databases=true`,
           headers: { accept: 'application/x-ndjson' },
         })
         for (let at = body.indexOf(10); at !== -1; at = body.indexOf(10, at + 1)) lines++

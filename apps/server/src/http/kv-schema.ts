@@ -216,6 +216,11 @@ export const ListQuery = Type.Object(
     ),
     cursor: Type.Optional(Type.String({ description: 'From the previous page.' })),
     values: Type.Optional(Type.Boolean({ description: 'false: keys without values. Default true.' })),
+    databases: Type.Optional(
+      Type.Boolean({
+        description: 'true: also the keys of Redis databases 1 to 15, with their prefixes. Default false.',
+      }),
+    ),
   },
   { additionalProperties: false },
 )

@@ -23,7 +23,7 @@ export function listRoute({ records }: KvContext): FastifyPluginAsyncTypebox {
         },
       },
       async (request, reply) => {
-        const { prefix, limit = listLimitDefault, cursor, values = true } = request.query
+        const { prefix, limit = listLimitDefault, cursor, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
         const lines = type === 'application/x-ndjson'
         const scan: ScanOptions & { limit: number } = { limit: limit + 1, keysOnly: !values }
@@ -35,7 +35,7 @@ export function listRoute({ records }: KvContext): FastifyPluginAsyncTypebox {
         let bytes = 0
         let lastKey: Uint8Array | undefined
         let more = false
-        for (const entry of await records.list(scan)) {
+        for (const entry of await records.list(scan, databases)) {
           if (count === limit || bytes >= pageBytesMax) {
             more = true
             break

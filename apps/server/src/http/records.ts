@@ -1,6 +1,7 @@
 import { type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
 import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
 import type { FastifyReply } from 'fastify'
+import { databaseRecords } from '../partitions/database-listing.js'
 import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from '../partitions/passed-command-format.js'
 import {
@@ -116,15 +117,20 @@ export class Records {
   }
 
   /** Records in key order: at least as many as a page can have, and one more. */
-  async list(scan: ScanOptions & { limit: number }): Promise<Iterable<Entry>> {
+  async list(scan: ScanOptions & { limit: number }, allDatabases = false): Promise<Iterable<Entry>> {
     const partitions = this.#shared
     if (partitions === undefined) {
       const { limit: _, ...range } = scan
-      return ownRecords(this.#options.store, range)
+      const { store } = this.#options
+      return allDatabases ? ownRecords(store, range) : databaseRecords(store, 0, range)
     }
     const found: Entry[] = []
     let bytes = 0
-    for await (const entries of partitions.pages({ ...scan, bytesMax: pageBytesMax })) {
+    for await (const entries of partitions.pages({
+      ...scan,
+      bytesMax: pageBytesMax,
+      database: allDatabases ? undefined : 0,
+    })) {
       found.push(...entries)
       if (found.length >= scan.limit || bytes >= pageBytesMax) break
       for (const { key, value } of entries) bytes += key.length + value.length

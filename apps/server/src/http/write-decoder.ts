@@ -1,5 +1,5 @@
 import { isReservedKey } from '@caskade/cluster'
-import { keyBytesMax, valueTag } from '@caskade/engine'
+import { databaseOfKey, keyBytesMax, valueTag } from '@caskade/engine'
 import { type JsonScanner, type JsonSlice, utf8Of } from '../json/json-scanner.js'
 import { type RecordOperation, reservedKeys, withoutValue } from '../partitions/record-operations.js'
 import { type Condition, ifNotExists } from './condition.js'
@@ -17,7 +17,8 @@ export function checkKey(key: Uint8Array): void {
   const { length } = key
   if (length < 1 || length > keyBytesMax)
     throw new HttpError('CASKADE_INVALID_KEY', `a key has 1 to ${keyBytesMax} bytes, not ${length}`)
-  if (isReservedKey(key, 0, length)) throw new HttpError('CASKADE_INVALID_KEY', reservedKeys)
+  // An import writes the keys of databases 1 to 15 with their prefixes.
+  if (isReservedKey(key, 0, length) || databaseOfKey(key) < 0) throw new HttpError('CASKADE_INVALID_KEY', reservedKeys)
 }
 
 export function checkValueLength(length: number, valueBytesMax: number): void {

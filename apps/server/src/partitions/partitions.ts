@@ -10,7 +10,8 @@ import {
   type Transaction,
   WriteCursor,
 } from '@caskade/cluster'
-import { type Entry, slotOfKey } from '@caskade/engine'
+import { databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
+import { continuation, isInDatabase } from './database-listing.js'
 import { PartitionError } from './partition-error.js'
 import { commandKind, entryAt } from './passed-command-format.js'
 import { runRecordCommand } from './record-operations.js'
@@ -19,6 +20,11 @@ export interface Answer {
   readonly reply: Uint8Array
   /** The client has seen the partition up to this version. */
   readonly version: number
+}
+
+export interface ListedRange extends Partial<PageRange> {
+  /** Absent: all databases. */
+  readonly database?: number | undefined
 }
 
 const noBytes = new Uint8Array()
@@ -100,22 +106,29 @@ export class Partitions {
   }
 
   /** The next records of the whole cluster in key order. There may be none, although others follow. */
-  async page(range: Partial<PageRange>): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
+  async page(range: ListedRange): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
-    return { entries, last }
+    const { database } = range
+    return {
+      entries: database === undefined ? entries : entries.filter((entry) => isInDatabase(database, entry)),
+      last,
+    }
   }
 
-  /** The same without an object for each record. */
-  async list(range: Partial<PageRange>): Promise<ListedPage> {
-    const page = await this.node.list({ ...everything, ...range }, this.#timeoutMs)
+  /** The same without an object for each record. A page of database 0 may also have records of others. */
+  async list({ database, ...range }: ListedRange): Promise<ListedPage> {
+    const page = await this.node.list(
+      { ...everything, prefix: databasePrefixes[database ?? 0]!, ...range },
+      this.#timeoutMs,
+    )
     if (page === undefined) throw new PartitionError('unavailable')
-    return page
+    return database === undefined ? page : { ...page, last: page.last && continuation(database, page.last) }
   }
 
   /** All records in key order, in pages. */
-  async *pages(range: Partial<PageRange> = {}): AsyncGenerator<Entry[]> {
+  async *pages(range: ListedRange = {}): AsyncGenerator<Entry[]> {
     for (let after: Uint8Array | undefined = range.after ?? noBytes; after !== undefined; ) {
       const { entries, last } = await this.page({ ...range, after })
       yield entries

@@ -21,17 +21,17 @@ args.add(3, 4)
 args.add(4, 5)
 
 test('the versions of watched keys, as the page of the format describes them', () => {
-  expect(hex(encodeVersionsRequest(args, [1, 2]))).toBe('00' + '02000000' + '01000000' + '01000000' + '6162')
+  expect(hex(encodeVersionsRequest(5, args, [1, 2]))).toBe('0005' + '02000000' + '01000000' + '01000000' + '6162')
   const reply = encodeVersions([0, 300])
   expect(hex(reply)).toBe('00' + '00' + 'ac02')
   expect(decodeVersions(reply)).toEqual([0, 300])
 })
 
 test('a transaction, as the page of the format describes it', () => {
-  const get = encodeRedisCommand(3, args, [0, 1])
-  expect(hex(get)).toBe('03' + '02000000' + '03000000' + '01000000' + '47455461')
+  const get = encodeRedisCommand(3, 5, args, [0, 1])
+  expect(hex(get)).toBe('0305' + '02000000' + '03000000' + '01000000' + '47455461')
   const command = encodeTransaction(new Map([['b', 300]]), [get])
-  expect(hex(command)).toBe(`01${'01'}${'ac02'}${'010062'}${'11000000'}${hex(get)}`)
+  expect(hex(command)).toBe(`01${'01'}${'ac02'}${'010062'}${'12000000'}${hex(get)}`)
   const { watched, commands } = decodeTransaction(command)
   expect(watched.map(({ key, version }) => [hex(key), version])).toEqual([['62', 300]])
   expect(commands.map(hex)).toEqual([hex(get)])

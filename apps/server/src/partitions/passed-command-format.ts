@@ -19,20 +19,25 @@ export const commandKind = {
   operations: 5,
 } as const
 
-const headerBytes = 5
+const headerBytes = 6
 const lengthBytes = 4
 
 /** A Redis command whose reply is to be in this version of the protocol. `indexes`: only these arguments. */
-export const encodeRedisCommand = (protocol: 2 | 3, args: CommandArguments, indexes?: readonly number[]): Buffer =>
-  encodeArguments(protocol, args, indexes)
+export const encodeRedisCommand = (
+  protocol: 2 | 3,
+  database: number,
+  args: CommandArguments,
+  indexes?: readonly number[],
+): Buffer => encodeArguments(protocol, database, args, indexes)
 
-function encodeArguments(kind: number, args: CommandArguments, indexes?: readonly number[]): Buffer {
+function encodeArguments(kind: number, database: number, args: CommandArguments, indexes?: readonly number[]): Buffer {
   const count = indexes?.length ?? args.count
   let size = headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) size += args.length(indexes?.[i] ?? i)
   const bytes = Buffer.allocUnsafe(size)
   bytes[0] = kind
-  writeU32(bytes, 1, count)
+  bytes[1] = database
+  writeU32(bytes, 2, count)
   let at = headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) {
     const index = indexes?.[i] ?? i
@@ -42,17 +47,18 @@ function encodeArguments(kind: number, args: CommandArguments, indexes?: readonl
   return bytes
 }
 
-/** Makes `args` the arguments of the command, without a copy. */
-export function readRedisCommand(bytes: Buffer, args: CommandArguments): void {
+/** Makes `args` the arguments of the command, without a copy. Returns its database. */
+export function readRedisCommand(bytes: Buffer, args: CommandArguments): number {
   args.bytes = bytes
   args.count = 0
-  const count = readU32(bytes, 1)
+  const count = readU32(bytes, 2)
   let start = headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) {
     const end = start + readU32(bytes, headerBytes + lengthBytes * i)
     args.add(start, end)
     start = end
   }
+  return bytes[1]!
 }
 
 function writeU32(bytes: Buffer, at: number, value: number): void {
@@ -68,8 +74,11 @@ const readU32 = (bytes: Buffer, at: number): number =>
 // WATCH and EXEC
 
 /** Asks for the versions of the keys that are these arguments. */
-export const encodeVersionsRequest = (args: CommandArguments, indexes: readonly number[]): Uint8Array =>
-  encodeArguments(commandKind.versions, args, indexes)
+export const encodeVersionsRequest = (
+  database: number,
+  args: CommandArguments,
+  indexes: readonly number[],
+): Uint8Array => encodeArguments(commandKind.versions, database, args, indexes)
 
 export function encodeVersions(versions: readonly number[]): Uint8Array {
   const writer = new ByteWriter()

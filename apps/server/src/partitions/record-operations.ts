@@ -13,7 +13,8 @@ import {
 } from './passed-command-format.js'
 
 /** Why clients cannot use some keys. */
-export const reservedKeys = 'keys that begin with a zero byte, "caskade", a zero byte and "{" are kept for transactions'
+export const reservedKeys =
+  'keys that begin with a zero byte, "caskade", a zero byte and "{" or "db" are kept for transactions and databases'
 
 export interface RecordOperation {
   /** `check` has only conditions. */

@@ -1,7 +1,7 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandContext, KeyCommandSpec } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
-import { integerArgument, lookup, syntaxError } from './command-replies.js'
+import { integerArgument, lookupString, syntaxError } from './command-replies.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
 
@@ -25,7 +25,7 @@ function bitOffset(context: CommandContext, args: CommandArguments, out: ReplyWr
 function getbit(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const offset = bitOffset(context, args, out)
   if (Number.isNaN(offset)) return
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const at = record === undefined ? 0 : record.valueStart + Math.floor(offset / 8)
   if (record === undefined || at >= record.valueEnd) out.integer(0)
   else out.integer((record.bytes[at]! >> (7 - (offset % 8))) & 1)
@@ -40,7 +40,7 @@ function setbit(context: CommandContext, args: CommandArguments, out: ReplyWrite
     out.error(badBit)
     return
   }
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const length = record === undefined ? 0 : record.valueEnd - record.valueStart
   const at = Math.floor(offset / 8)
   const mask = 128 >> (offset % 8)
@@ -83,7 +83,7 @@ function countOnes(bytes: Uint8Array, base: number, { from, to }: BitRange): num
 }
 
 function bitcount(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   if (record === undefined) {
     out.integer(0)
     return
@@ -137,7 +137,7 @@ function bitpos(context: CommandContext, args: CommandArguments, out: ReplyWrite
     out.error('ERR The bit argument must be 1 or 0.')
     return
   }
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   if (record === undefined) {
     out.integer(bit === 1 ? -1 : 0)
     return
@@ -192,7 +192,7 @@ function bitop(context: CommandContext, args: CommandArguments, out: ReplyWriter
   }
   let result = Buffer.alloc(0)
   for (let i = 3; i < args.count; i++) {
-    const record = lookup(context, args, i)
+    const record = lookupString(context, args, i)
     const value = record?.bytes.subarray(record.valueStart, record.valueEnd) ?? new Uint8Array()
     if (value.length > result.length) result = Buffer.concat([result], value.length)
     const combine = bitOperations[i === 3 && name === 'and' ? 'or' : name]!

@@ -26,7 +26,7 @@ export function clientLine(session: Session): string {
     age: seconds(session.createdAt),
     idle: Math.floor((node.monotonic() - session.lastSeenAt) / 1000),
     flags: flagsOf(session),
-    db: 0,
+    db: session.database,
     sub: 0,
     psub: 0,
     ssub: 0,

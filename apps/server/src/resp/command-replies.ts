@@ -2,6 +2,7 @@ import type { BorrowedRecord } from '@caskade/engine'
 import type { CommandContext } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { readInteger } from './integer-text.js'
+import { asString } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 export const syntaxError = 'ERR syntax error'
@@ -18,6 +19,10 @@ export function lookup(context: CommandContext, args: CommandArguments, index: n
   else counters.keyspaceHits++
   return record
 }
+
+/** The same for a command that needs a string. Call it before the command writes. */
+export const lookupString = (context: CommandContext, args: CommandArguments, index: number) =>
+  asString(lookup(context, args, index))
 
 export function ownValue(record: BorrowedRecord): Uint8Array {
   // `slice` of a Buffer would not copy.

@@ -1,15 +1,15 @@
-import { isReservedKey } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { BackupError } from '../backups.js'
 import { PartitionError } from '../partitions/partition-error.js'
-import { reservedKeys } from '../partitions/record-operations.js'
 import { type Command, type CommandContext, keyIndexes, type Reply, type RunSliced } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { wrongArity } from './command-replies.js'
+import { namedDatabase, targetDatabase } from './databases/database-argument.js'
+import { inDatabase, keyProblem } from './databases/database-store.js'
+import { WrongTypeError } from './record-type.js'
 import { ReplyTooLargeError, type ReplyWriter } from './reply-writer.js'
 import type { RespNode, Session } from './session.js'
 
-const keyBytesMax = 65_535
 /** More would not fit into the cache of the processor. */
 const prefetchedMax = 64
 /** Estimated memory of a queued command besides its bytes. */
@@ -81,20 +81,20 @@ export function refused(session: Session, command: Command, args: CommandArgumen
   if (command.arity > 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.fullName)
   if (command.needsAuth && !session.authenticated) return noAuth
   if (command.firstKey !== 0) {
-    if (command.lastKey === command.firstKey) return invalidKey(args, command.firstKey)
+    const database = session.transaction?.database ?? session.database
+    if (command.lastKey === command.firstKey) return invalidKey(database, args, command.firstKey)
+    const target = targetDatabase(command, args)
     for (const index of keyIndexes(command, count)) {
-      const problem = invalidKey(args, index)
+      const problem = invalidKey(target || database, args, index)
       if (problem !== undefined) return problem
     }
   }
   return undefined
 }
 
-function invalidKey(args: CommandArguments, index: number): string | undefined {
-  const length = args.length(index)
-  if (length === 0 || length > keyBytesMax) return `ERR invalid key: a key has 1 to ${keyBytesMax} bytes, not ${length}`
-  if (isReservedKey(args.bytes, args.start(index), args.end(index))) return `ERR invalid key: ${reservedKeys}`
-  return undefined
+function invalidKey(database: number, args: CommandArguments, index: number): string | undefined {
+  const problem = keyProblem(database, args.bytes, args.start(index), args.end(index))
+  return problem && `ERR ${problem}`
 }
 
 function refuse(session: Session, command: Command | undefined, message: string, out: ReplyWriter): void {
@@ -141,7 +141,8 @@ function enqueue(session: Session, command: Command, args: CommandArguments, out
       refuse(session, command, problem, out)
       return
     }
-    transaction.queue.push({ command, args: own })
+    transaction.queue.push({ command, args: own, database: transaction.database })
+    if (command.name === 'select') transaction.database = namedDatabase(args, 1) ?? transaction.database
     transaction.bytes += bytes
     node.clientBytes += bytes
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
@@ -153,11 +154,30 @@ function enqueue(session: Session, command: Command, args: CommandArguments, out
 export const notTogether = ({ name }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes`
 
+/** Runs a command over keys. `context` has the whole store. */
+function runInDatabase(
+  node: RespNode,
+  command: Command,
+  context: CommandContext,
+  database: number,
+  args: CommandArguments,
+  out: ReplyWriter,
+): void {
+  if (database === 0) {
+    command.runOnKeys!(context, args, out)
+    return
+  }
+  node.mayHaveDatabases = true
+  const { clock, now, valueBytesMax, counters } = context
+  command.runOnKeys!({ store: inDatabase(context.store, database), clock, now, valueBytesMax, counters }, args, out)
+}
+
 /** Runs the command in a partition and counts it. If it fails, it has written nothing. */
 export function runOnKeys(
   node: RespNode,
   command: Command,
   context: CommandContext,
+  database: number,
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
@@ -165,8 +185,8 @@ export function runOnKeys(
   const start = out.length
   const { errors } = out
   try {
-    if (command.isWrite) context.store.atomic(() => command.runOnKeys!(context, args, out))
-    else command.runOnKeys!(context, args, out)
+    if (command.isWrite) context.store.atomic(() => runInDatabase(node, command, context, database, args, out))
+    else runInDatabase(node, command, context, database, args, out)
   } catch (error) {
     out.length = start
     out.error(storeFailure(node, command.fullName, error))
@@ -185,7 +205,7 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
   try {
     if (command.runOnKeys !== undefined) {
       if (command.lastKey === -1) prefetchKeys(node, command, args)
-      command.runOnKeys(node, args, out)
+      runInDatabase(node, command, node, session.database, args, out)
     } else {
       command.run!(session, args, out)
     }
@@ -312,6 +332,7 @@ const partitionErrors: Record<PartitionError['code'], string> = {
 
 /** The reply to a command that threw. */
 function storeFailure(node: RespNode, command: string, error: unknown): string {
+  if (error instanceof WrongTypeError) return error.message
   if (error instanceof ReplyTooLargeError)
     return `ERR the reply is larger than ${node.limits.outputBytesMax} bytes, the limit: ask for less at a time`
   if (error instanceof CaskadeError) {

@@ -3,6 +3,7 @@ import { bitsCommands } from './bits-commands.js'
 import { type Command, CommandIndex, type CommandSpec } from './command.js'
 import { lowerCase } from './command-arguments.js'
 import { connectionCommands } from './connection-commands.js'
+import { flushCommands } from './databases/flush-commands.js'
 import { expiryCommands } from './expiry-commands.js'
 import { keyspaceCommands } from './keyspace-commands.js'
 import { serverCommands } from './server-commands.js'
@@ -26,6 +27,7 @@ export class CommandTable extends CommandIndex {
       ['bitmap', '@bitmap', bitsCommands],
       ['generic', '@keyspace', expiryCommands],
       ['generic', '@keyspace', keyspaceCommands],
+      ['generic', '@keyspace', flushCommands],
       ['connection', '@connection', connectionCommands],
       ['server', '', serverCommands],
       ['server', '', backupCommands],

@@ -1,3 +1,4 @@
+import { databaseCount } from '@caskade/engine'
 import type { LatencyEvents } from './latency-events.js'
 import type { RespLimits } from './resp-limits.js'
 import type { SlowLog } from './slow-log.js'
@@ -50,7 +51,7 @@ export class ConfigParameters {
       // Every write goes to the log at once.
       kept('appendonly', 'yes'),
       kept('save', ''),
-      fixed('databases', '1'),
+      fixed('databases', String(databaseCount)),
       fixed('cluster-enabled', 'no'),
       kept('maxmemory', '0'),
       kept('maxmemory-policy', 'noeviction'),

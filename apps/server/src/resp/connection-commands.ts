@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { clientLine } from './client-line.js'
 import type { CommandSpec, Reply } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
-import { helpReply, int32Argument, integerArgument, syntaxError, wrongArity } from './command-replies.js'
+import { helpReply, integerArgument, syntaxError, wrongArity } from './command-replies.js'
+import { databaseArgument } from './databases/database-argument.js'
 import { redisVersion } from './info-report.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
@@ -20,11 +21,12 @@ function ping(_: Session, args: CommandArguments, out: ReplyWriter): void {
   else out.simple('PONG')
 }
 
-function select(_: Session, args: CommandArguments, out: ReplyWriter): void {
-  const database = int32Argument(args, 1, out)
-  if (Number.isNaN(database)) return
-  if (database === 0) out.ok()
-  else out.error('ERR DB index is out of range')
+function select(session: Session, args: CommandArguments, out: ReplyWriter): void {
+  const database = databaseArgument(args, 1, out)
+  if (database === undefined) return
+  session.database = database
+  session.node.mayHaveDatabases ||= database !== 0
+  out.ok()
 }
 
 const digest = (secret: Uint8Array | string) => createHash('sha256').update(secret).digest()
@@ -473,7 +475,7 @@ export const connectionCommands: readonly CommandSpec[] = [
     flags: 'loading stale fast',
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Select a database; only 0 exists',
+    summary: 'Select one of the databases 0 to 15',
     run: select,
   },
   {

@@ -1,7 +1,10 @@
+import { databaseSizes } from './databases/database-sizes.js'
 import type { RespNode } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
 export const redisVersion = '7.0.15'
+
+const fewKeys = 1000
 
 type Fields = Record<string, string | number>
 
@@ -17,7 +20,7 @@ function humanBytes(bytes: number): string {
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
 /** In the order of the report. */
-const sections: Record<string, (node: RespNode) => Fields> = {
+const sections: Record<string, (node: RespNode, isNamed: boolean) => Fields> = {
   server: (node) => {
     const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
     return {
@@ -112,11 +115,17 @@ const sections: Record<string, (node: RespNode) => Fields> = {
   errorstats: ({ errorCounts }) =>
     Object.fromEntries([...errorCounts].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])),
   cluster: () => ({ cluster_enabled: 0 }),
-  keyspace: ({ store, partitions }): Fields => {
-    // An estimate. DBSIZE counts exactly.
+  keyspace: (node, isNamed) => {
+    const { store, partitions } = node
+    // Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable.
+    const { keysEstimate } = store.stats()
+    const sizes = isNamed || node.mayHaveDatabases || keysEstimate < fewKeys ? databaseSizes(store) : [keysEstimate]
+    node.mayHaveDatabases = sizes.some((size, database) => database > 0 && size > 0)
     const part = partitions?.areShared === true ? partitions.partHere : 1
-    const keys = part === 0 ? 0 : Math.max(0, Math.round(store.stats().keysEstimate / part))
-    return keys === 0 ? {} : { db0: `keys=${keys},expires=0,avg_ttl=0` }
+    const fields: Fields = {}
+    for (const [database, size] of sizes.entries())
+      if (size >= 1 && part > 0) fields[`db${database}`] = `keys=${Math.round(size / part)},expires=0,avg_ttl=0`
+    return fields
   },
   caskade: (node) => ({ ...node.info() }),
 }
@@ -133,7 +142,9 @@ export function infoReport(node: RespNode, asked: readonly string[]): string {
   for (const [name, read] of Object.entries(sections)) {
     if (!(all || names.includes(name) || (usual && !onlyOnRequest.includes(name)))) continue
     const title = titles[name] ?? name[0]!.toUpperCase() + name.slice(1)
-    const lines = Object.entries(read(node)).map(([field, value]) => `${field}:${value}`.replace(/[\r\n]/g, ' '))
+    const lines = Object.entries(read(node, names.includes(name))).map(([field, value]) =>
+      `${field}:${value}`.replace(/[\r\n]/g, ' '),
+    )
     parts.push([`# ${title}`, ...lines, ''].join('\r\n'))
   }
   return parts.join('\r\n')

@@ -122,10 +122,9 @@ test('a command over keys uses those that its table entry names, and does not re
   const overwriting = new Set<string>()
   for (let i = 0; i < 6000; i++) {
     const call = calls.next()
-    const keys = new Set(keyIndexes(call.command, call.args.count).map((index) => call.args.text(index)))
-    const notRead = lockedKeys([call]).flatMap(({ key, isRead }) =>
-      isRead ? [] : [Buffer.from(key).toString('latin1')],
-    )
+    const locked = lockedKeys([{ ...call, database: 0 }])
+    const keys = new Set(locked.map(({ key }) => Buffer.from(key).toString('latin1')))
+    const notRead = locked.flatMap(({ key, isRead }) => (isRead ? [] : [Buffer.from(key).toString('latin1')]))
     touched.clear()
     read.clear()
     subject.run(call, recording, Date.now)

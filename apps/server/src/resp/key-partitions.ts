@@ -2,6 +2,8 @@ import type { Transaction } from '@caskade/cluster'
 import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
 import { type Command, keyIndexes } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
+import { targetDatabase } from './databases/database-argument.js'
+import { storedKey } from './databases/database-store.js'
 import type { Merge } from './partition-replies.js'
 import type { QueuedCommand } from './session.js'
 
@@ -32,10 +34,13 @@ function overwrites({ name, keyFlags = [], firstKey, keyStep }: Command, count: 
 export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<string> = []): Transaction['keys'] {
   const isRead = new Map<string, boolean>()
   for (const key of watched) isRead.set(key, true)
-  for (const { command, args } of commands)
+  for (const { command, args, database } of commands) {
     for (const index of keyIndexes(command, args.count)) {
-      const key = args.text(index)
+      const key = storedKey(database, args.view(index)).toString('latin1')
       isRead.set(key, isRead.get(key) === true || !overwrites(command, args.count, index))
     }
+    const target = targetDatabase(command, args)
+    if (target !== undefined) isRead.set(storedKey(target, args.view(command.lastKey)).toString('latin1'), true)
+  }
   return Array.from(isRead, ([key, isKeyRead]) => ({ key: Buffer.from(key, 'latin1'), isRead: isKeyRead }))
 }

@@ -1,19 +1,20 @@
-import { type ListedPage, WriteCursor } from '@caskade/cluster'
-import { valueTag } from '@caskade/engine'
-import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
-import { encodeRedisCommand } from '../partitions/passed-command-format.js'
-import { ownRecords } from '../partitions/record-operations.js'
+import type { Entry } from '@caskade/engine'
+import { candidates, databaseRecords, isInDatabase, plainKey } from '../partitions/database-listing.js'
+import type { Partitions } from '../partitions/partitions.js'
 import type { CommandContext, CommandSpec, KeyCommandSpec, Reply } from './command.js'
-import { CommandArguments } from './command-arguments.js'
-import { helpReply, int32Argument, integerArgument, lookup, syntaxError } from './command-replies.js'
+import type { CommandArguments } from './command-arguments.js'
+import { helpReply, integerArgument, lookup, syntaxError } from './command-replies.js'
+import { databaseArgument } from './databases/database-argument.js'
+import { databaseOf, inDatabase } from './databases/database-store.js'
 import { Glob } from './glob.js'
 import { readInteger } from './integer-text.js'
 import { randomKey } from './random-key.js'
+import { typeOfTag } from './record-type.js'
 import { ReplyWriter } from './reply-writer.js'
 import type { RespNode, Session } from './session.js'
 import { scanKeys } from './sliced-scan.js'
 
-const databaseOutOfRange = 'ERR DB index is out of range'
+const sameKey = 'ERR source and destination objects are the same'
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
 const scanMs = 5
 /** Redis reports longer strings as `raw`, shorter ones as `embstr`. */
@@ -25,11 +26,6 @@ const sharedReferences = 2_147_483_647
 const scannedMax = 10_000
 /** In a cluster, RANDOMKEY chooses among so many keys that follow each other. */
 const randomChoices = 64
-/** In a cluster, FLUSHALL deletes at most so many keys at a time. */
-const deletedAtOnce = 20_000
-/** Replies that begin with it are errors. */
-const errorMark = 0x2d
-const noBytes = new Uint8Array()
 /** Estimated bytes of a record besides its key and value. */
 const recordOverheadBytes = 48
 
@@ -54,7 +50,8 @@ function countExisting(context: CommandContext, args: CommandArguments, out: Rep
 }
 
 function type(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  out.simple(lookup(context, args, 1) === undefined ? 'none' : 'string')
+  const record = lookup(context, args, 1)
+  out.simple(record === undefined ? 'none' : typeOfTag(record.tag))
 }
 
 /** `undefined` after an error reply. */
@@ -65,11 +62,14 @@ function globArgument(args: CommandArguments, index: number, out: ReplyWriter): 
   return undefined
 }
 
-function keysNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
+function keysNow({ node, database }: Session, args: CommandArguments, out: ReplyWriter): void {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return
   const keys: Uint8Array[] = []
-  for (const { key } of ownRecords(session.node.store, { keysOnly: true })) if (glob.matches(key)) keys.push(key)
+  for (const entry of databaseRecords(node.store, database, { keysOnly: true })) {
+    const key = plainKey(database, entry.key)
+    if (glob.matches(key)) keys.push(key)
+  }
   out.array(keys.length)
   for (const key of keys) out.bulkBytes(key)
 }
@@ -81,12 +81,13 @@ function keysSliced(session: Session, args: CommandArguments, out: ReplyWriter):
 }
 
 async function findKeys(session: Session, glob: Glob): Promise<Reply> {
-  const { node } = session
+  const { node, database } = session
   const found = new ReplyWriter(node.limits.outputBytesMax)
   let count = 0
   try {
-    await scanKeys(node, ({ key }) => {
+    await scanKeys(node, database, (entry) => {
       if (session.closed) return false
+      const key = plainKey(database, entry.key)
       if (glob.matches(key)) {
         found.bulkBytes(key)
         count++
@@ -161,13 +162,16 @@ function scanStart(
 
 /** `last`: where the next SCAN goes on, if it is not the end. */
 function scanReply(
-  { cursors }: RespNode,
+  { node: { cursors }, database }: Session,
   { glob, type }: ScanOptions,
-  keys: readonly Uint8Array[],
+  entries: readonly Entry[],
   last: Uint8Array | undefined,
   out: ReplyWriter,
 ): void {
-  const found = type === undefined || type === 'string' ? keys.filter((key) => glob?.matches(key) !== false) : []
+  const found = entries
+    .filter(({ tag }) => type === undefined || type === typeOfTag(tag))
+    .map(({ key }) => plainKey(database, key))
+    .filter((key) => glob?.matches(key) !== false)
   out.array(2)
   out.bulkText(last === undefined ? '0' : cursors.remember(Buffer.from(last).toString('latin1')))
   out.array(found.length)
@@ -178,84 +182,85 @@ function scanReply(
  * Returns the next COUNT keys after the cursor, in the order of the store. A key that exists during the whole iteration
  * is returned exactly once. Keys that are written or deleted meanwhile may be missing.
  */
-function scan({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
+function scan(session: Session, args: CommandArguments, out: ReplyWriter): void {
+  const { node, database } = session
   const start = scanStart(node, args, out)
   if (start === undefined) return
   const { store, monotonic } = node
   const { count, after } = start
-  const keys: Uint8Array[] = []
+  const entries: Entry[] = []
+  let seen = 0
   let last: Uint8Array | undefined
   const deadline = monotonic() + scanMs
-  for (const { key } of ownRecords(store, after.length === 0 ? { keysOnly: true } : { after, keysOnly: true })) {
-    if (keys.length >= count || (keys.length > 0 && keys.length % 64 === 0 && monotonic() > deadline)) {
-      last = keys.at(-1)
-      break
+  for (const entry of candidates(store, database, { keysOnly: true, ...(after.length > 0 && { after }) })) {
+    if (entries.length >= count || (++seen % 64 === 0 && monotonic() > deadline)) {
+      scanReply(session, start, entries, last, out)
+      return
     }
-    keys.push(key)
+    if (isInDatabase(database, entry)) entries.push(entry)
+    last = entry.key
   }
-  scanReply(node, start, keys, last, out)
+  scanReply(session, start, entries, undefined, out)
 }
 
 /** The same for the cluster. */
-function scanInCluster({ node }: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const start = scanStart(node, args, out)
-  return start && scanPartitions(node, node.partitions!, start)
+function scanInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+  const start = scanStart(session.node, args, out)
+  return start && scanPartitions(session, session.node.partitions!, start)
 }
 
-async function scanPartitions(node: RespNode, partitions: Partitions, start: ScanOptions & { after: Uint8Array }) {
-  const { entries, last } = await partitions.page({ after: start.after, limit: Math.min(start.count, scannedMax) })
-  const keys = entries.map(({ key }) => key)
-  return (out: ReplyWriter) => scanReply(node, start, keys, last, out)
+async function scanPartitions(session: Session, partitions: Partitions, start: ScanOptions & { after: Uint8Array }) {
+  const limit = Math.min(start.count, scannedMax)
+  const { entries, last } = await partitions.page({ database: session.database, after: start.after, limit })
+  return (out: ReplyWriter) => scanReply(session, start, entries, last, out)
 }
 
-function countNow(session: Session, _: CommandArguments, out: ReplyWriter): void {
+function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {
   let count = 0
-  for (const { tag } of session.node.store.borrowRange({ keysOnly: true })) if (tag !== valueTag.hidden) count++
+  for (const _ of databaseRecords(node.store, database, { keysOnly: true })) count++
   out.integer(count)
 }
 
 /** Counts the keys. Clients that ask at the same time share one count, and it is reused until the next write. */
-async function dbsize({ node }: Session): Promise<Reply> {
-  const { sequence } = node.store.stats()
-  if (node.counted?.sequence === sequence && node.partitions?.areShared !== true) {
-    const { keys } = node.counted
-    return (out) => out.integer(keys)
-  }
-  node.counting ??= countKeys(node).finally(() => {
-    node.counting = undefined
-  })
-  const keys = await node.counting
+async function dbsize({ node, database }: Session): Promise<Reply> {
+  const { store, counting, partitions } = node
+  const counted = node.counted.get(database)
+  if (counted?.sequence === store.stats().sequence && partitions?.areShared !== true)
+    return (out) => out.integer(counted.keys)
+  const count = counting.get(database) ?? countKeys(node, database).finally(() => counting.delete(database))
+  counting.set(database, count)
+  const keys = await count
   return (out) => out.integer(keys)
 }
 
-async function countKeys(node: RespNode): Promise<number> {
+async function countKeys(node: RespNode, database: number): Promise<number> {
   const { sequence } = node.store.stats()
   let keys = 0
   let expiring = false
-  await scanKeys(node, (entry) => {
+  await scanKeys(node, database, (entry) => {
     keys++
     if (entry.expiresAt !== 0) expiring = true
     return true
   })
   // With keys that expire, the count may be wrong at any later time.
-  node.counted = expiring ? undefined : { sequence, keys }
+  if (!expiring) node.counted.set(database, { sequence, keys })
   return keys
 }
 
-function randomkey({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
-  const key = randomKey(node.store, node.random)
+function randomkey({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {
+  const key = randomKey(node.store, database, node.random)
   if (key === undefined) out.none()
-  else out.bulkBytes(key)
+  else out.bulkBytes(plainKey(database, key))
 }
 
 /** One of the keys that follow a random one of this node, which may have only some of the partitions. */
-async function randomkeyInCluster({ node }: Session): Promise<Reply> {
+async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const { store, random, partitions } = node
-  const after = randomKey(store, random)
+  const after = randomKey(store, database, random)
   for (const range of after === undefined ? [{}] : [{ after }, {}])
-    for await (const entries of partitions!.pages({ ...range, limit: randomChoices })) {
+    for await (const entries of partitions!.pages({ ...range, database, limit: randomChoices })) {
       const chosen = entries[Math.floor(random() * entries.length)]
-      if (chosen !== undefined) return (out) => out.bulkBytes(chosen.key)
+      if (chosen !== undefined) return (out) => out.bulkBytes(plainKey(database, chosen.key))
     }
   return (out) => out.none()
 }
@@ -282,35 +287,51 @@ const rename =
   }
 
 function copy(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  const { store, now } = context
+  let target = store
   let replace = false
   for (let i = 3; i < args.count; i++) {
     if (args.is(i, 'replace')) {
       replace = true
     } else if (args.is(i, 'db') && i + 1 < args.count) {
-      const database = int32Argument(args, ++i, out)
-      if (Number.isNaN(database)) return
-      if (database !== 0) {
-        out.error(databaseOutOfRange)
-        return
-      }
+      const database = databaseArgument(args, ++i, out)
+      if (database === undefined) return
+      target = inDatabase(store, database)
     } else {
       out.error(syntaxError)
       return
     }
   }
-  if (args.equal(1, 2)) {
-    out.error('ERR source and destination objects are the same')
+  if (args.equal(1, 2) && databaseOf(target) === databaseOf(store)) {
+    out.error(sameKey)
     return
   }
-  const { store, now } = context
   const entry = store.getEntry(args.view(1))
-  const taken = !replace && store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
+  const taken = !replace && target.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
   if (entry === undefined || taken) {
     out.integer(0)
     return
   }
-  store.putSync(args.view(2), entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
+  target.putSync(args.view(2), entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
   out.integer(1)
+}
+
+function move({ store, now }: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  const database = databaseArgument(args, 2, out)
+  if (database === undefined) return
+  if (database === databaseOf(store)) {
+    out.error(sameKey)
+    return
+  }
+  const target = inDatabase(store, database)
+  const entry = store.getEntry(args.view(1))
+  const moves = entry !== undefined && target.borrow(args.bytes, args.start(1), args.end(1)) === undefined
+  if (moves)
+    store.atomic(() => {
+      target.putSync(entry.key, entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
+      store.deleteSync(entry.key)
+    })
+  out.integer(moves ? 1 : 0)
 }
 
 type Describe = (value: { length: number; integer: number }, out: ReplyWriter) => void
@@ -346,53 +367,6 @@ function memoryUsage(context: CommandContext, args: CommandArguments, out: Reply
   else out.integer(args.length(2) + record.valueEnd - record.valueStart + recordOverheadBytes)
 }
 
-function flushNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
-  if (!flushArguments(args, out)) return
-  const { store } = session.node
-  const keys = [...store.scan({ keysOnly: true })]
-  for (const { key } of keys) store.deleteSync(key)
-  out.ok()
-}
-
-function flushArguments(args: CommandArguments, out: ReplyWriter): boolean {
-  if (args.count === 1 || (args.count === 2 && (args.is(1, 'sync') || args.is(1, 'async')))) return true
-  out.error(syntaxError)
-  return false
-}
-
-function flush(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  if (!flushArguments(args, out)) return undefined
-  const { partitions } = session.node
-  if (partitions?.areShared === true)
-    return deleteAll(partitions).then((failure) => (later) => (failure === undefined ? later.ok() : later.raw(failure)))
-  session.node.counted = undefined
-  return session.node.store.clear().then(() => (later) => later.ok())
-}
-
-/** Deletes all keys, page by page, with a DEL for each partition. Returns the first reply that is an error. */
-async function deleteAll(partitions: Partitions): Promise<Uint8Array | undefined> {
-  const name = Buffer.from('DEL')
-  for (let after: Uint8Array | undefined = noBytes; after !== undefined; ) {
-    const { records, last }: ListedPage = await partitions.list({ after, limit: deletedAtOnce })
-    const args = new CommandArguments()
-    args.bytes = Buffer.concat([records, name])
-    args.add(records.length, args.bytes.length)
-    const indexes: number[] = []
-    for (const cursor = new WriteCursor().begin(records); cursor.next(); args.add(cursor.keyStart, cursor.keyEnd))
-      indexes.push(args.count)
-    const parts = indexesByPartition(indexes, (index) => partitions.of(args.bytes, args.start(index), args.end(index)))
-    const answers = await Promise.all(
-      Array.from(parts, ([partition, keys]) =>
-        partitions.ask(partition, encodeRedisCommand(2, args, [0, ...keys]), true),
-      ),
-    )
-    const failed = answers.find(({ reply }) => reply[0] === errorMark)
-    if (failed !== undefined) return failed.reply
-    after = last
-  }
-  return undefined
-}
-
 const objectHelp = [
   'ENCODING <key>',
   '    Return the kind of internal representation used in order to store the value',
@@ -425,20 +399,6 @@ const objectOf = (name: string, since: string, summary: string, describe: Descri
   complexity: 'O(1)',
   summary,
   runOnKeys: object(describe),
-})
-
-const flushing = (name: string): CommandSpec => ({
-  name,
-  arity: -1,
-  flags: 'write',
-  categories: '@keyspace @dangerous',
-  tips: 'request_policy:all_shards response_policy:all_succeeded',
-  since: '1.0.0',
-  complexity: 'O(1); O(N) inside MULTI, where N is the number of keys.',
-  summary: 'Remove all keys',
-  run: flushNow,
-  usesStore: true,
-  runSliced: flush,
 })
 
 export const keyspaceCommands: readonly CommandSpec[] = [
@@ -534,7 +494,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity:
       'O(N) where N is the number of keys, O(1) when nothing was written since; other clients are served meanwhile.',
-    summary: 'Count all keys',
+    summary: 'Count the keys of the selected database',
     run: countNow,
     usesStore: true,
     runSliced: dbsize,
@@ -583,6 +543,17 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the length of the value.',
     summary: 'Copy the value and expiry of a key to another key',
     runOnKeys: copy,
+  },
+  {
+    name: 'move',
+    arity: 3,
+    flags: 'write fast',
+    keys: key1,
+    keyFlags: ['RW access update'],
+    since: '1.0.0',
+    complexity: 'O(N) where N is the length of the value.',
+    summary: 'Move a key to another database, atomically',
+    runOnKeys: move,
   },
   {
     name: 'object',
@@ -651,6 +622,4 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       },
     ],
   },
-  flushing('flushall'),
-  flushing('flushdb'),
 ]

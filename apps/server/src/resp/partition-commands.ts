@@ -13,6 +13,7 @@ import {
 import type { CommandContext } from './command.js'
 import { CommandArguments } from './command-arguments.js'
 import { findCommand, refused, runOnKeys } from './command-run.js'
+import { inDatabase } from './databases/database-store.js'
 import { lockedKeys, merges, partsOf } from './key-partitions.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { ReplyWriter } from './reply-writer.js'
@@ -37,18 +38,18 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   session.lastCommand = command
   const isSilent = session.replies !== 'on'
   if (session.replies === 'skip') session.replies = 'on'
-  const { protocol } = session
+  const { protocol, database } = session
   if (isTransaction) {
-    const bytes = encodeRedisCommand(protocol, args)
+    const bytes = encodeRedisCommand(protocol, database, args)
     const place = replies.add(bytes.length, isSilent)
-    const keys = lockedKeys([{ command, args }])
+    const keys = lockedKeys([{ command, args, database }])
     partitions.submitTransaction({ asker: replies, place, keys, command: bytes, writes: command.isWrite })
     replies.isClosed = true
     return true
   }
   if (merge === undefined || parts === undefined || parts.size === 1) {
     const partition = partitions.of(args.bytes, args.start(at), args.end(at))
-    const bytes = encodeRedisCommand(protocol, args)
+    const bytes = encodeRedisCommand(protocol, database, args)
     partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
     return true
   }
@@ -58,7 +59,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
     command.isWrite,
   )
   const encoded = [...parts].map(([partition, indexes]) => {
-    const bytes = encodeRedisCommand(protocol, args, [0, ...indexes])
+    const bytes = encodeRedisCommand(protocol, database, args, [0, ...indexes])
     return { partition, bytes, place: replies.add(bytes.length, isSilent) }
   })
   for (const { partition, bytes, place } of encoded)
@@ -78,17 +79,17 @@ export function commandRunner(node: RespNode): RunCommand {
   const context = { store: undefined as unknown as PartitionStore, clock, now: 0, valueBytesMax, counters }
   const run = (bytes: Uint8Array) => {
     out.protocol = bytes[0] === 3 ? 3 : 2
-    readRedisCommand(bufferOf(bytes), args)
+    const database = readRedisCommand(bufferOf(bytes), args)
     const command = findCommand(node, args)
     if (command?.runOnKeys === undefined)
       out.error(`ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
-    else runOnKeys(node, command, context satisfies CommandContext, args, out)
+    else runOnKeys(node, command, context satisfies CommandContext, database, args, out)
   }
   const versions = (bytes: Uint8Array) => {
-    readRedisCommand(bufferOf(bytes), args)
+    const database = readRedisCommand(bufferOf(bytes), args)
     const found: number[] = []
     for (let i = 0; i < args.count; i++)
-      found.push(versionOf(context.store.borrow(args.bytes, args.start(i), args.end(i))))
+      found.push(versionOf(inDatabase(context.store, database).borrow(args.bytes, args.start(i), args.end(i))))
     return encodeVersions(found)
   }
   const transaction = (bytes: Uint8Array) => {

@@ -1,9 +1,9 @@
-import { type Entry, type Store, valueTag } from '@caskade/engine'
-import { ownRecords } from '../partitions/record-operations.js'
+import { databasePrefixes, type Entry, type Store } from '@caskade/engine'
+import { databaseRecords, isInDatabase } from '../partitions/database-listing.js'
 
 /** Up to so many keys, each is equally likely. */
 const exactKeysMax = 256
-/** So often a drawn record may be one that the node keeps for transactions. */
+/** So often a drawn record may be of another database, or one that the node keeps for transactions. */
 const triesMax = 20
 
 function firstKey(store: Store, gte: Uint8Array, lt: Uint8Array | undefined): Uint8Array | undefined {
@@ -30,13 +30,13 @@ function drawByHash(store: Store, random: () => number): Entry | undefined {
   return undefined
 }
 
-/** A random key, without a scan of the whole store. `undefined`: there are no keys. */
-export function randomKey(store: Store, random: () => number): Uint8Array | undefined {
+/** A random stored key of a database, without a scan of the whole store. `undefined`: there are no keys. */
+export function randomKey(store: Store, database: number, random: () => number): Uint8Array | undefined {
   for (let tries = 0; tries < triesMax; tries++) {
-    const drawn = draw(store, random)
-    if (drawn?.tag !== valueTag.hidden) return drawn?.key
+    const drawn = draw(store, database, random)
+    if (drawn === undefined || isInDatabase(database, drawn)) return drawn?.key
   }
-  for (const { key } of ownRecords(store, { keysOnly: true })) return key
+  for (const { key } of databaseRecords(store, database, { keysOnly: true })) return key
   return undefined
 }
 
@@ -44,9 +44,9 @@ export function randomKey(store: Store, random: () => number): Uint8Array | unde
  * Extends a prefix byte by byte, choosing each existing next byte with equal chance, until at most 256 keys have the prefix,
  * and draws one of them. Numbered keys are about equally likely; a key with a rare prefix is drawn more often.
  */
-function draw(store: Store, random: () => number): Entry | undefined {
+function draw(store: Store, database: number, random: () => number): Entry | undefined {
   if (!store.capabilities.ordered) return drawByHash(store, random)
-  let prefix: Uint8Array = new Uint8Array(0)
+  let prefix = databasePrefixes[database]!
   for (;;) {
     const few = [...store.scan({ prefix, limit: exactKeysMax + 1, keysOnly: true })]
     if (few.length <= exactKeysMax) return few[Math.floor(random() * few.length)]

@@ -109,8 +109,9 @@ export class RespServer {
       mark: performance.now(),
       clientBytes: 0,
       evict: () => this.#evict(),
-      counting: undefined,
-      counted: undefined,
+      counting: new Map(),
+      counted: new Map(),
+      mayHaveDatabases: true,
     }
     if (options.partitions !== undefined) options.partitions.run = commandRunner(this.#node)
     this.#out = new ReplyWriter(limits.outputBytesMax)

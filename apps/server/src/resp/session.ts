@@ -49,10 +49,12 @@ export interface RespNode extends CommandContext {
   clientBytes: number
   /** Closes the connections with the most memory until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
-  /** The DBSIZE count that runs now. */
-  counting: Promise<number> | undefined
-  /** The latest count, and the sequence for which it is correct. */
-  counted: { sequence: number; keys: number } | undefined
+  /** By database: the DBSIZE count that runs now. */
+  readonly counting: Map<number, Promise<number>>
+  /** By database: the latest count, and the sequence for which it is correct. */
+  readonly counted: Map<number, { sequence: number; keys: number }>
+  /** False: INFO has found only keys of database 0, and no command has used another one since. */
+  mayHaveDatabases: boolean
 }
 
 /** What CLIENT LIST shows of a connection. */
@@ -80,12 +82,15 @@ export interface SessionLink {
 export interface QueuedCommand {
   command: Command
   args: CommandArguments
+  database: number
 }
 
 /** Between MULTI and EXEC. */
 export interface Transaction {
   queue: QueuedCommand[]
   bytes: number
+  /** What will be selected after the queued commands. */
+  database: number
   /** A command was refused, so EXEC will be refused too. */
   broken: boolean
 }
@@ -99,12 +104,13 @@ export class Session {
   /** Time of `monotonic`. */
   lastSeenAt: number
   protocol: 2 | 3 = 2
+  database = 0
   name = ''
   libraryName = ''
   libraryVersion = ''
   authenticated: boolean
   transaction: Transaction | undefined
-  /** For each watched key (latin1), the version of its record then; 0: there was none. */
+  /** For each watched key (as stored, latin1), the version of its record then; 0: there was none. */
   watched = new Map<string, number>()
   watchedBytes = 0
   /** EXEC runs its commands now. */
@@ -157,6 +163,7 @@ export class Session {
   reset(out: ReplyWriter): void {
     this.endTransaction()
     this.protocol = out.protocol = 2
+    this.database = 0
     this.name = ''
     this.replies = 'on'
     this.noEvict = false

@@ -4,6 +4,7 @@ import type { CommandArguments } from './command-arguments.js'
 import {
   integerArgument,
   lookup,
+  lookupString,
   notInteger,
   ownValue,
   stringTooLong,
@@ -14,6 +15,7 @@ import { type ExpireUnit, positiveExpireTime } from './expire-time.js'
 import { fitsInteger64, readInteger, readInteger64 } from './integer-text.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './long-double.js'
 import { longestCommonSubsequence } from './longest-common-subsequence.js'
+import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 const digits = Buffer.alloc(32)
@@ -51,7 +53,7 @@ function exists(context: CommandContext, args: CommandArguments, key: number): b
 }
 
 function get(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   if (record === undefined) out.none()
   else out.bulk(record.bytes, record.valueStart, record.valueEnd)
 }
@@ -133,7 +135,9 @@ function set(context: CommandContext, args: CommandArguments, out: ReplyWriter):
     expiresAt = expiryOf(context, args, options.expire, 'set', out)
     if (Number.isNaN(expiresAt)) return
   }
-  const old = options.get ? lookup(context, args, 1) : context.store.borrow(args.bytes, args.start(1), args.end(1))
+  const old = options.get
+    ? lookupString(context, args, 1)
+    : context.store.borrow(args.bytes, args.start(1), args.end(1))
   if (options.keepTtl && old !== undefined) expiresAt = old.expiresAt
   const refused = old === undefined ? options.xx : options.nx
   if (options.get) {
@@ -171,7 +175,7 @@ function getset(context: CommandContext, args: CommandArguments, out: ReplyWrite
 }
 
 function getdel(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   if (record === undefined) {
     out.none()
     return
@@ -184,7 +188,7 @@ function getex(context: CommandContext, args: CommandArguments, out: ReplyWriter
   const options = stringOptions(args, 2, 'getex', out)
   if (options === undefined) return
   const { store, now } = context
-  if (lookup(context, args, 1) === undefined) {
+  if (lookupString(context, args, 1) === undefined) {
     out.none()
     return
   }
@@ -210,7 +214,7 @@ function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   out.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
     const record = lookup(context, args, i)
-    if (record === undefined) out.none()
+    if (record === undefined || typeOfTag(record.tag) !== 'string') out.none()
     else out.bulk(record.bytes, record.valueStart, record.valueEnd)
   }
 }
@@ -248,12 +252,12 @@ function msetnx(context: CommandContext, args: CommandArguments, out: ReplyWrite
 }
 
 function strlen(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   out.integer(record === undefined ? 0 : record.valueEnd - record.valueStart)
 }
 
 function append(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const added = args.length(2)
   if (record === undefined) {
     put(context, args, 1, 2, 0)
@@ -278,7 +282,7 @@ function getrange(context: CommandContext, args: CommandArguments, out: ReplyWri
   if (Number.isNaN(start)) return
   let end = integerArgument(args, 3, out)
   if (Number.isNaN(end)) return
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const length = record === undefined ? 0 : record.valueEnd - record.valueStart
   if (record === undefined || length === 0 || (start < 0 && end < 0 && start > end)) {
     out.bulkText('')
@@ -298,7 +302,7 @@ function setrange(context: CommandContext, args: CommandArguments, out: ReplyWri
     out.error('ERR offset is out of range')
     return
   }
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const old = record === undefined ? 0 : record.valueEnd - record.valueStart
   const added = args.length(3)
   if (added === 0) {
@@ -318,7 +322,7 @@ function setrange(context: CommandContext, args: CommandArguments, out: ReplyWri
 }
 
 function increment(context: CommandContext, args: CommandArguments, out: ReplyWriter, by: number | bigint): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   let expiresAt = 0
   let value: number | bigint = 0
   if (record !== undefined) {
@@ -356,7 +360,7 @@ function incrementBy(context: CommandContext, args: CommandArguments, out: Reply
 }
 
 function incrbyfloat(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookup(context, args, 1)
+  const record = lookupString(context, args, 1)
   const oldText =
     record === undefined
       ? '0'
@@ -434,7 +438,7 @@ function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter):
 }
 
 function owned(context: CommandContext, args: CommandArguments, index: number): Uint8Array {
-  const record = lookup(context, args, index)
+  const record = lookupString(context, args, index)
   return record === undefined ? Buffer.alloc(0) : ownValue(record)
 }
 

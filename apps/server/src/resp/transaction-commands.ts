@@ -10,6 +10,7 @@ import {
 import type { CommandSpec, Reply } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { notTogether, runCommand } from './command-run.js'
+import { inDatabase, storedKey } from './databases/database-store.js'
 import { lockedKeys } from './key-partitions.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { QueuedCommand, Session, Transaction } from './session.js'
@@ -22,7 +23,7 @@ function multi(session: Session, _: CommandArguments, out: ReplyWriter): void {
     out.error('ERR MULTI calls can not be nested')
     return
   }
-  session.transaction = { queue: [], bytes: 0, broken: false }
+  session.transaction = { queue: [], bytes: 0, database: session.database, broken: false }
   out.ok()
 }
 
@@ -35,6 +36,9 @@ function discard(session: Session, _: CommandArguments, out: ReplyWriter): void 
   out.ok()
 }
 
+const watchedName = ({ database }: Session, args: CommandArguments, index: number) =>
+  storedKey(database, args.view(index)).toString('latin1')
+
 /** The indexes of the keys that are not watched yet. `undefined` after an error reply. */
 function newlyWatched(session: Session, args: CommandArguments, out: ReplyWriter): number[] | undefined {
   if (session.transaction !== undefined) {
@@ -45,7 +49,7 @@ function newlyWatched(session: Session, args: CommandArguments, out: ReplyWriter
   const indexes = new Map<string, number>()
   let bytes = session.watchedBytes
   for (let i = 1; i < args.count; i++) {
-    const key = args.text(i)
+    const key = watchedName(session, args, i)
     if (session.watched.has(key) || indexes.has(key)) continue
     indexes.set(key, i)
     bytes += key.length + watchedKeyBytes
@@ -71,9 +75,9 @@ function noteWatched(session: Session, key: string, version: number): void {
 function watch(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const indexes = newlyWatched(session, args, out)
   if (indexes === undefined) return
-  const { store } = session.node
+  const store = inDatabase(session.node.store, session.database)
   for (const i of indexes)
-    noteWatched(session, args.text(i), versionOf(store.borrow(args.bytes, args.start(i), args.end(i))))
+    noteWatched(session, watchedName(session, args, i), versionOf(store.borrow(args.bytes, args.start(i), args.end(i))))
   out.ok()
 }
 
@@ -88,13 +92,13 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
   const parts = indexesByPartition(indexes, (i) => partitions.of(args.bytes, args.start(i), args.end(i)))
   const answers = await Promise.all(
     Array.from(parts, async ([partition, part]) => {
-      const { reply } = await partitions.ask(partition, encodeVersionsRequest(args, part), false)
+      const { reply } = await partitions.ask(partition, encodeVersionsRequest(session.database, args, part), false)
       return { part, versions: decodeVersions(reply) }
     }),
   )
   return (out) => {
     for (const { part, versions } of answers)
-      for (const [at, i] of part.entries()) noteWatched(session, args.text(i), versions[at]!)
+      for (const [at, i] of part.entries()) noteWatched(session, watchedName(session, args, i), versions[at]!)
     out.ok()
   }
 }
@@ -179,7 +183,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
       keys: lockedKeys(passed, watched.keys()),
       command: encodeTransaction(
         watched,
-        passed.map(({ args }) => encodeRedisCommand(protocol, args)),
+        passed.map(({ args, database }) => encodeRedisCommand(protocol, database, args)),
       ),
       writes: passed.some(({ command }) => command.isWrite),
     })

@@ -99,6 +99,7 @@ export class RandomCommands {
     const value = () => pick(values)
     const integer = () => pick(random.next() < 0.8 ? integers : oddIntegers)
     const float = () => pick(floats)
+    const database = () => pick(['0', '0', '0', '1', '1', '15', '16', '-1', 'x', '99999999999'])
     const glob = () => pick(globs)
     // Far in the future and always different, so that milliseconds between the servers do not matter.
     const seconds = () =>
@@ -177,7 +178,7 @@ export class RandomCommands {
       ['PERSIST', key],
       ['RENAME', key, key],
       ['RENAMENX', key, key],
-      ['COPY', key, key, [...word('REPLACE', 'junk'), () => ['DB', pick(['0', '1', 'x', '9999999999'])]]],
+      ['COPY', key, key, [...word('REPLACE', 'junk'), () => ['DB', database()]]],
       ['OBJECT', () => pick(['FREQ', 'junk', 'HELP', 'refcount']), () => 'missing-key'],
       ['KEYS', glob],
       [
@@ -194,7 +195,8 @@ export class RandomCommands {
       ['PING'],
       ['PING', value],
       ['ECHO', value],
-      ['SELECT', () => pick(['0', '1', '-1', 'x', '99999999999'])],
+      ['SELECT', database],
+      ['MOVE', key, database],
       ['CLIENT', () => pick(['GETNAME', 'junk'])],
       ['CLIENT', () => 'SETNAME', () => pick(['', 'me', 'a b', 'new\nline'])],
       ['CLIENT', () => pick(['NO-EVICT', 'REPLY']), () => pick(['ON', 'junk'])],

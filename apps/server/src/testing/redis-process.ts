@@ -25,7 +25,7 @@ export async function freePort(): Promise<number> {
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-/** redis-server on a free port, with the limits of our server: one database, values of 8 MiB. */
+/** redis-server on a free port, with the limit of our server: values of 8 MiB. */
 export class RedisProcess {
   readonly port: number
   readonly #process: ChildProcess
@@ -40,7 +40,7 @@ export class RedisProcess {
   static async start(): Promise<RedisProcess> {
     const directory = mkdtempSync(join(tmpdir(), 'caskade-oracle-'))
     const port = await freePort()
-    const options = { port, bind: '127.0.0.1', databases: 1, save: '', appendonly: 'no', dir: directory }
+    const options = { port, bind: '127.0.0.1', save: '', appendonly: 'no', dir: directory }
     const flags = Object.entries({ ...options, 'proto-max-bulk-len': 8 * 1024 * 1024 })
     const child = spawn(
       'redis-server',

@@ -15,7 +15,7 @@ function makeTables(): Uint16Array {
   return made
 }
 
-function crc16(bytes: Uint8Array, start: number, end: number): number {
+export function crc16(bytes: Uint8Array, start: number, end: number): number {
   const t = tables
   let crc = 0
   let i = start
