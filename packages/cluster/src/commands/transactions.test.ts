@@ -221,3 +221,12 @@ test('transactions that need the same keys run one after another, without long p
   turn(1000)
   expect(new Set(answers.flat())).toEqual(new Set(Array.from({ length: 100 }, (_, i) => `ok ${i + 1}`)))
 })
+
+test('transactions that wait for a leader take only so much memory', () => {
+  const { transact, turn } = node([1], true)
+  const command = new Uint8Array(300 << 20)
+  const submit = () => transact([a, b], () => undefined, { command })
+  expect([submit(), submit()]).toEqual([[], ['unavailable']])
+  turn(1100)
+  expect(submit()).toEqual([])
+})

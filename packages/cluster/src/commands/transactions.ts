@@ -17,7 +17,7 @@ import {
 } from '../journal/transaction-format.js'
 import type { MemberNumber } from '../node/identity.js'
 import type { Now } from '../node/now.js'
-import { type Asker, Command, type CommandOutcome, type CommandRouter } from './command-router.js'
+import { type Asker, Command, type CommandOutcome, type CommandRouter, waitingBytesMax } from './command-router.js'
 
 /** A command over keys of several partitions. */
 export interface Transaction {
@@ -101,6 +101,8 @@ export class Transactions implements Asker {
   readonly #forgotten = new Map<number, AttemptId[]>()
   /** Open transactions that this node is ending for others. */
   readonly #ending = new Set<string>()
+  /** Memory of transactions without an answer. The router only counts their steps. */
+  #bytes = 0
   #looksAtMs = 0
   /** The next partition to look at. */
   #next = 0
@@ -142,7 +144,10 @@ export class Transactions implements Asker {
     const home = token === undefined ? Math.max(...byPartition.keys()) : this.#partitionOf(token, 0, token.length)
     if (token === undefined && byPartition.size === 1)
       this.#router.submit(new Command(asker, place, home, command, writes, deadlineMs), now)
+    else if (this.#bytes + transactionMemory(transaction) > waitingBytesMax)
+      asker.answered(place, 'unavailable', nothing, 0)
     else {
+      this.#bytes += transactionMemory(transaction)
       const others = [...byPartition].filter(([partition]) => partition !== home).sort(([a], [b]) => a - b)
       this.#begin({ transaction, home, others, attempts: 0 })
     }
@@ -248,6 +253,7 @@ export class Transactions implements Asker {
   }
 
   #answer({ transaction }: Open, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
+    this.#bytes -= transactionMemory(transaction)
     transaction.asker.answered(transaction.place, outcome, reply, version)
   }
 
