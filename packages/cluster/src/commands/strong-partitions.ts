@@ -44,6 +44,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
   readonly topology: Topology
   readonly liveness: Liveness
   readonly send: SendCold
+  /** See `NodeSink.sendBulk`. */
+  readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
   readonly propose: Propose
   readonly event: NodeSink['event']
   readonly now: Now
@@ -281,8 +283,15 @@ export class StrongPartitions implements ColdReceiver {
     if (id === undefined) return
     const writer = this.#writer
     writer.clear()
-    for (const message of messages) writeStrong(writer, message)
-    this.#options.send(id, strongType.partitions, writer.buffer.subarray(0, writer.length), false)
+    const { send, sendBulk } = this.#options
+    for (const message of messages) {
+      const start = writer.length
+      writeStrong(writer, message)
+      if (sendBulk === undefined || (message.kind !== 'piece' && message.kind !== 'taken')) continue
+      sendBulk(id, strongType.partitions, writer.buffer.subarray(start, writer.length))
+      writer.length = start
+    }
+    if (writer.length > 0) send(id, strongType.partitions, writer.buffer.subarray(0, writer.length), false)
   }
 
   /** Valid until the next message. */

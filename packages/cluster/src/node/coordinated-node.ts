@@ -405,6 +405,7 @@ export class CoordinatedNode {
       topology: node.topology,
       liveness: this.#membership!,
       send: node.send,
+      sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,
       event: sink.event,
       now,

@@ -86,7 +86,7 @@ export class FrameReceiver {
     readFrameHeader(frame, reader, header)
     if (header.clusterLow !== this.#own.clusterLow || header.clusterHigh !== this.#own.clusterHigh)
       throw new MalformedFrameError(8, 'a frame of another cluster')
-    if (!this.#windowOf(from).admit(header.run, header.number)) return
+    if (header.number !== 0 && !this.#windowOf(from).admit(header.run, header.number)) return
     if (header.epoch > this.#own.epoch) this.newerEpoch?.(from, header.epoch, now)
     const member = this.#memberOf(from, header)
     const end = frame.length

@@ -5,6 +5,8 @@ import type { Result } from './result.js'
 export interface NodeSink {
   /** The receiver may keep the frame. The network may lose, delay or duplicate it. */
   send(peer: NodeId, frame: Uint8Array): void
+  /** The same for snapshots, on a connection of their own. Absent: they are part of the other frames. */
+  sendBulk?(peer: NodeId, frame: Uint8Array): void
   /** Frames for this peer should wait: it does not take what was sent. `tick` must be called when it does. */
   isFull?(peer: NodeId): boolean
   /** The answer to the request with this id. Called once for each request. */

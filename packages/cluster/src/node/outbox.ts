@@ -86,6 +86,18 @@ export class Outbox {
     endMessage(this.#writer, this.#start)
   }
 
+  /** A frame with one message, outside of all queues. It has no number, because any number of others may overtake it. */
+  bulkFrame(type: number, body: Uint8Array): Uint8Array {
+    const writer = new ByteWriter(frameHeaderBytes + messageHeaderBytes + body.length)
+    writeFrameHeader(writer, { ...this.#header, number: 0 })
+    const start = beginMessage(writer, type)
+    writer.bytes(body)
+    endMessage(writer, start)
+    const frame = writer.buffer.subarray(0, writer.length)
+    sealFrame(frame)
+    return frame
+  }
+
   /**
    * Call this at the end of a turn with the store's newest ticket. Messages that were added with `afterSync` since the
    * last call wait for it, because they may depend on any write up to it.

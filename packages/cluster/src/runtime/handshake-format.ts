@@ -4,8 +4,8 @@ import type { NodeId } from '../node/identity.js'
 /*
  * docs/cluster/handshake-format.md
  *
- * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u16 0 | 8 bytes cluster | 8 bytes node | u32 run |
- * 16 random bytes
+ * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 bulk | u8 0 | 8 bytes cluster | 8 bytes node |
+ * u32 run | 16 random bytes
  */
 const magic = 0x31485043
 export const helloBytes = 44
@@ -16,8 +16,8 @@ const runAt = 24
 const randomAt = 28
 
 /** Versions of the protocol between nodes that this program speaks. Raise the lowest one release after the highest. */
-const lowestVersion = 1
-const highestVersion = 1
+const lowestVersion = 2
+export const highestVersion = 2
 
 /** What the called node says in the end. */
 export const verdicts = [
@@ -39,17 +39,20 @@ export interface Hello {
   readonly id: NodeId
   /** Chosen at random when the process starts. */
   readonly run: number
+  /** The caller opens the connection for bulk. */
+  readonly isBulk?: boolean
 }
 
 /** `random`: 16 bytes that were never used before. */
 export function encodeHello(
-  { clusterId = '0'.repeat(16), id, run }: Pick<Hello, 'clusterId' | 'id' | 'run'>,
+  { clusterId = '0'.repeat(16), id, run, isBulk }: Omit<Hello, 'lowest' | 'highest'>,
   random: Uint8Array,
 ): Uint8Array {
   const hello = Buffer.alloc(helloBytes)
   hello.writeUInt32LE(magic, 0)
   hello[4] = lowestVersion
   hello[5] = highestVersion
+  hello[6] = isBulk ? 1 : 0
   hello.write(clusterId, clusterAt, 'hex')
   hello.write(id, idAt, 'hex')
   hello.writeUInt32LE(run, runAt)
@@ -64,6 +67,7 @@ export function decodeHello(bytes: Buffer): Hello | undefined {
   return {
     lowest: bytes[4]!,
     highest: bytes[5]!,
+    isBulk: bytes[6] === 1,
     clusterId: /^0+$/.test(clusterId) ? undefined : clusterId,
     id: bytes.toString('hex', idAt, runAt),
     run: bytes.readUInt32LE(runAt),

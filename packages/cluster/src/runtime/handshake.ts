@@ -70,8 +70,8 @@ async function takeHello(socket: Socket): Promise<{ readonly received: Buffer; r
 }
 
 /** The part of the node that has opened the connection. Returns what the other one says of itself. */
-export async function call(socket: Socket, own: OwnHello): Promise<Hello> {
-  const sent = encodeHello(own, randomBytes(16))
+export async function call(socket: Socket, own: OwnHello, isBulk: boolean): Promise<Hello> {
+  const sent = encodeHello({ ...own, isBulk }, randomBytes(16))
   socket.write(sent)
   const { received, hello } = await takeHello(socket)
   socket.write(proofOf(own.secret, 'caller', sent, received))

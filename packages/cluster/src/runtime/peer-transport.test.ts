@@ -1,7 +1,7 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, test, vi } from 'vitest'
-import { encodeHello, helloBytes, proofBytes, proofOf, verdicts } from './handshake-format.js'
+import { encodeHello, helloBytes, highestVersion, proofBytes, proofOf, verdicts } from './handshake-format.js'
 import { type Address, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
 const clusterId = '00000000000000c1'
@@ -140,14 +140,17 @@ async function callWithVersions(to: TestNode, lowest: number, highest: number) {
 
 test('a node of the next release is let in if it still speaks this version', async () => {
   const a = await TestNode.start(1)
-  const [next, later] = [await callWithVersions(a, 1, 2), await callWithVersions(a, 2, 3)]
+  const [next, later] = [
+    await callWithVersions(a, highestVersion, highestVersion + 1),
+    await callWithVersions(a, highestVersion + 1, highestVersion + 2),
+  ]
   expect([next.verdict, later.verdict]).toEqual(['welcome', 'no common version'])
   for (const { socket } of [next, later]) socket.destroy()
 })
 
 test('a frame that is announced too long ends the connection before it takes memory', async () => {
   const a = await TestNode.start(1)
-  const { socket } = await callWithVersions(a, 1, 1)
+  const { socket } = await callWithVersions(a, highestVersion, highestVersion)
   const ended = new Promise((resolve) => socket.on('close', resolve).resume())
   socket.write(Buffer.from([1, 0, 0, 2]))
   await ended
@@ -244,8 +247,8 @@ test('connections from strangers keep no node away', async () => {
   for (const socket of strangers) socket.destroy()
 })
 
-test('a connection on which nothing comes back is replaced by a new one', async () => {
-  const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
+/** Others reach the node through a proxy. `ends` has two sockets for each connection. */
+async function proxyFor(b: TestNode) {
   const ends: Socket[] = []
   const network = createServer((socket) => {
     const other = connect(b.address)
@@ -255,6 +258,41 @@ test('a connection on which nothing comes back is replaced by a new one', async 
   })
   await new Promise<void>((resolve) => network.listen({ host: '127.0.0.1', port: 0 }, resolve))
   addresses.set(b.id, { host: '127.0.0.1', port: (network.address() as AddressInfo).port })
+  return { network, ends }
+}
+
+test('bulk has its own connection, which may stall or end without an effect on other frames', async () => {
+  const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
+  const { network, ends } = await proxyFor(b)
+  a.transport.sendBulk(b.id, Buffer.from('piece'))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece']))
+  const bulk = ends.splice(0)
+  for (const socket of bulk) socket.unpipe().pause()
+  a.transport.sendBulk(b.id, Buffer.alloc(30 << 20))
+  expect(a.transport.isFull(b.id)).toBe(false)
+  a.say(b, 'command')
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece', '1: command']))
+  for (const socket of bulk) socket.destroy()
+  await vi.waitFor(() => {
+    a.transport.sendBulk(b.id, Buffer.from('again'))
+    expect(b.heard).toContain('1: again')
+  }, 10_000)
+  expect([a.lost, b.lost]).toEqual([[], []])
+  network.close()
+})
+
+test('bulk is dropped while much of it waits', async () => {
+  const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
+  for (let i = 0; i < 10; i++) a.transport.sendBulk(b.id, Buffer.alloc(1 << 19))
+  await vi.waitFor(() => {
+    a.transport.sendBulk(b.id, Buffer.from('last'))
+    expect(b.heard.indexOf('1: last')).toBe(2)
+  }, 10_000)
+})
+
+test('a connection on which nothing comes back is replaced by a new one', async () => {
+  const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
+  const { network, ends } = await proxyFor(b)
   a.say(b, 'first')
   await vi.waitFor(() => expect(b.heard).toEqual(['1: first']))
   for (const socket of ends.splice(0)) socket.unpipe().pause()

@@ -42,10 +42,14 @@ const strangersMax = 64
 const quietMs = 1000
 const retryMinMs = 50
 const retryMaxMs = 1000
+/** While so much bulk waits for a node, more is dropped. */
+const bulkBytesMax = 1 << 20
 
-/** The way to another node. */
+/** One of the two ways to another node. */
 interface Peer {
   readonly id: NodeId
+  /** The sink does not hear when this connection begins or ends: no command depends on it. */
+  readonly isBulk: boolean
   link: PeerLink | undefined
   isCalling: boolean
   /** Not before this time is it called again. */
@@ -60,14 +64,15 @@ interface Peer {
 }
 
 /**
- * Connections to the other nodes: one for each, used by both. Whoever has something to say opens it. If two nodes call
- * each other at the same moment, the call of the one with the lower id counts.
+ * Connections to the other nodes: one for each, and another one for bulk. Both nodes use them, and whoever has something
+ * to say opens them. If two nodes call each other at the same moment, the call of the one with the lower id counts.
  */
 export class PeerTransport {
   /** Set it once, when it is known. */
   clusterId: string | undefined
   readonly #options: PeerTransportOptions
   readonly #peers = new Map<NodeId, Peer>()
+  readonly #bulkPeers = new Map<NodeId, Peer>()
   readonly #server: Server
   /** All open sockets. */
   readonly #sockets = new Set<Socket>()
@@ -103,13 +108,26 @@ export class PeerTransport {
   /** While this is true, messages for the node should wait. */
   isFull(to: NodeId): boolean {
     const peer = this.#peers.get(to)
-    peer?.link?.endIfSilent()
-    return peer !== undefined && (peer.link?.waiting ?? peer.waitingBytes) >= this.#options.peerBytesMax
+    return peer !== undefined && this.#unsentBytes(peer) >= this.#options.peerBytesMax
+  }
+
+  #unsentBytes({ link, waitingBytes }: Peer): number {
+    link?.endIfSilent()
+    return link?.waiting ?? waitingBytes
   }
 
   /** Sends it as soon as there is a connection. If there is none soon, the sink hears `disconnected`. */
   send(to: NodeId, frame: Uint8Array): void {
-    const peer = this.#peerOf(to)
+    this.#send(this.#peerOf(to, false), frame)
+  }
+
+  /** Sends it on the second connection, so that other frames do not wait behind it. It may be lost without notice. */
+  sendBulk(to: NodeId, frame: Uint8Array): void {
+    const peer = this.#peerOf(to, true)
+    if (this.#unsentBytes(peer) < bulkBytesMax) this.#send(peer, frame)
+  }
+
+  #send(peer: Peer, frame: Uint8Array): void {
     peer.link?.endIfSilent()
     if (peer.link !== undefined) peer.link.send(frame)
     else {
@@ -119,11 +137,13 @@ export class PeerTransport {
     }
   }
 
-  #peerOf(id: NodeId): Peer {
-    let peer = this.#peers.get(id)
+  #peerOf(id: NodeId, isBulk: boolean): Peer {
+    const peers = isBulk ? this.#bulkPeers : this.#peers
+    let peer = peers.get(id)
     if (peer === undefined) {
       peer = {
         id,
+        isBulk,
         link: undefined,
         isCalling: false,
         callsAtMs: 0,
@@ -133,7 +153,7 @@ export class PeerTransport {
         waiting: [],
         waitingBytes: 0,
       }
-      this.#peers.set(id, peer)
+      peers.set(id, peer)
     }
     return peer
   }
@@ -160,18 +180,18 @@ export class PeerTransport {
 
   async #call(peer: Peer): Promise<void> {
     peer.isCalling = true
-    const { id } = peer
+    const { id, isBulk } = peer
     let isAnswered = false
     try {
       const address = this.#options.addressOf(id)
       if (address === undefined) throw new Error('its address is not known')
-      const [socket, hello] = await this.#meet(address)
+      const [socket, hello] = await this.#meet(address, isBulk)
       if (hello.id !== id) {
         socket.destroy()
         throw new Error(`node ${hello.id} is at its address`)
       }
       peer.isCalling = false
-      this.#connected(socket, hello)
+      this.#connected(socket, { ...hello, isBulk })
       return
     } catch (error) {
       // The other node is calling this one.
@@ -187,7 +207,7 @@ export class PeerTransport {
       // While it was full, the caller has kept frames, which will be sent later.
       const hasLeft = peer.waitingBytes >= this.#options.peerBytesMax
       this.#lose(peer)
-      this.#options.sink.disconnected(id, hasLeft)
+      if (!isBulk) this.#options.sink.disconnected(id, hasLeft)
     }
   }
 
@@ -196,18 +216,18 @@ export class PeerTransport {
     if (this.#isClosed) return
     if (message !== peer.failure) sink.event('peer-not-reached', { peer: peer.id, reason: message })
     peer.failure = message
-    if (code === 'ECONNREFUSED' && peer.link === undefined) sink.absent(peer.id)
+    if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  async #meet({ host, port }: Address): Promise<[Socket, Hello]> {
+  async #meet({ host, port }: Address, isBulk: boolean): Promise<[Socket, Hello]> {
     const socket = this.#add(connect({ host, port, noDelay: true }))
-    const handshake = once(socket, 'connect').then(() => call(socket, this.#own))
+    const handshake = once(socket, 'connect').then(() => call(socket, this.#own, isBulk))
     return [socket, await this.#within(socket, handshake)]
   }
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
   async ask(address: Address): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address)
+    const [socket, hello] = await this.#meet(address, false)
     socket.destroy()
     return hello
   }
@@ -231,8 +251,8 @@ export class PeerTransport {
     }
   }
 
-  #judge({ id, run }: Hello): Verdict {
-    const peer = this.#peers.get(id)
+  #judge({ id, run, isBulk }: Hello): Verdict {
+    const peer = (isBulk ? this.#bulkPeers : this.#peers).get(id)
     if (id === this.#options.id) return run === this.#options.run ? 'connected' : 'other process'
     if (peer === undefined) return 'welcome'
     const { link, isCalling } = peer
@@ -261,8 +281,8 @@ export class PeerTransport {
     }
   }
 
-  #connected(socket: Socket, { id, run }: Hello): void {
-    const peer = this.#peerOf(id)
+  #connected(socket: Socket, { id, run, isBulk = false }: Hello): void {
+    const peer = this.#peerOf(id, isBulk)
     const { sink } = this.#options
     const before = peer.link
     const link = new PeerLink(run, socket, {
@@ -271,18 +291,18 @@ export class PeerTransport {
       ended: (reason) => {
         if (reason !== undefined) sink.event('peer-refused', { address: id, reason })
         if (this.#isClosed) return
-        sink.disconnected(id, true)
+        if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return
         peer.link = undefined
         // To know soon whether the process has ended.
-        if (this.#options.addressOf(id) !== undefined) this.#callSoon(peer)
+        if (!isBulk && this.#options.addressOf(id) !== undefined) this.#callSoon(peer)
       },
     })
     peer.link = link
     before?.close()
     peer.retryMs = retryMinMs
     peer.failure = ''
-    sink.present(id)
+    if (!isBulk) sink.present(id)
     const { waiting } = peer
     this.#lose(peer)
     for (const frame of waiting) link.send(frame)
@@ -290,7 +310,7 @@ export class PeerTransport {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const peer of this.#peers.values()) this.#lose(peer)
+    for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#lose(peer)
     for (const socket of this.#sockets) socket.destroy()
     await new Promise((resolve) => this.#server.close(resolve))
   }

@@ -298,6 +298,7 @@ export class RunningNode {
           this.framesSent++
           transport.send(to, frame)
         },
+        sendBulk: (to, frame) => transport.sendBulk(to, frame),
         isFull: (to) => transport.isFull(to),
         reply: () => {},
         changed: () => {},

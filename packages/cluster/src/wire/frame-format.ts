@@ -26,7 +26,7 @@ export interface FrameHeader {
   incarnation: number
   /** Random, chosen at the start of the process. Each run numbers its frames from 1. */
   run: number
-  /** Starts with 1 and rises with each frame to the same peer. */
+  /** Starts with 1 and rises with each frame to the same peer. 0: bulk, which may be accepted twice. */
   number: number
   epoch: number
 }
