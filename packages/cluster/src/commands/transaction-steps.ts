@@ -1,9 +1,11 @@
 import { type CommandView, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
 import {
+  type LockedKey,
   readParts,
   readStep,
   type Step,
+  writeFound,
   writeLock,
   writeParts,
   writeRan,
@@ -25,7 +27,7 @@ export function runStep(view: CommandView, bytes: Uint8Array, partition: number,
   const step = readStep(bytes)
   const result = runAny(view, step, partition, run)
   const isBlocked = view.blocked !== undefined
-  if (isBlocked && 'waits' in step && step.waits) return result
+  if (isBlocked && ('waits' in step ? step.waits : step.kind === 'read')) return result
   // The end of a transaction writes no more than its beginning.
   const isTooLong = view.writtenBytes > passedBytesMax && (step.kind === 'lock' || step.kind === 'run')
   if (!isBlocked && !isTooLong) return result
@@ -37,6 +39,7 @@ export function runStep(view: CommandView, bytes: Uint8Array, partition: number,
 
 function runAny(view: CommandView, step: Step, partition: number, run: RunCommand): Uint8Array {
   if (step.kind === 'lock') return lock(view, step)
+  if (step.kind === 'read') return read(view, step)
   if (step.kind === 'run') return runAtHome(view, step, partition, run)
   if (step.kind === 'unlock') unlock(view, step)
   else if (step.kind === 'ask') return ask(view, step)
@@ -44,18 +47,33 @@ function runAny(view: CommandView, step: Step, partition: number, run: RunComman
   return writeResult('done')
 }
 
-/** Rule 1. */
-function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): Uint8Array {
+/** The records of the keys that are read, as a list of writes. `undefined`: they fit into no message. */
+function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
   const records = new WriteListBuilder()
   for (const { key, isRead } of keys) {
     const record = view.borrow(key, 0, key.length)
+    versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
     const { bytes, valueStart, valueEnd, expiresAt, tag } = record
     records.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
+    if (records.length > passedBytesMax) return undefined
   }
-  if (records.length > passedBytesMax) return writeResult('too long')
+  return records.copy()
+}
+
+/** Rule 12. */
+function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
+  const versions: number[] = []
+  const records = recordsOf(view, keys, versions)
+  return records === undefined ? writeResult('too long') : writeResult('done', writeFound(versions, records))
+}
+
+/** Rule 1. */
+function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): Uint8Array {
+  const records = recordsOf(view, keys)
+  if (records === undefined) return writeResult('too long')
   view.putHidden(hiddenKind.lock, id, writeLock({ home, limitMs, keys: keys.map(({ key }) => key) }))
-  return writeResult('done', records.copy())
+  return writeResult('done', records)
 }
 
 function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, run: RunCommand): Uint8Array {

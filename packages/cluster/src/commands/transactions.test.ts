@@ -230,3 +230,43 @@ test('transactions that wait for a leader take only so much memory', () => {
   turn(1100)
   expect(submit()).toEqual([])
 })
+
+test('a transaction that only reads writes nothing, also while other keys change', () => {
+  const { submit, transact, turn, store } = node()
+  submit(a, (records) => void write(records, a, '1'))
+  const answers = transact([a, b, c], (records) => read(records, a) + read(records, b), { writes: false })
+  for (let i = 0; i < 20; i++) {
+    submit(b, (records) => void write(records, `${b}2`, 'x'))
+    turn()
+    expect(store.openRecords()).toEqual([])
+  }
+  expect(answers).toEqual(['ok 1-'])
+})
+
+test.each(['deleted', 'expired'])('a transaction that only reads notices a record that was written and %s', (how) => {
+  const { submit, transact, turn, now } = node()
+  let runs = 0
+  const answers = transact([a, b], () => `${++runs}`, { writes: false })
+  submit(a, (store) => void store.putSync(bytes(a), bytes('1'), { expiresAt: how === 'expired' ? store.nowMs + 1 : 0 }))
+  if (how === 'deleted') submit(a, (store) => void store.deleteSync(bytes(a)))
+  now.wallMs += 5000
+  turn(30)
+  expect(answers).toEqual(['ok 2'])
+})
+
+test('the limit for what a transaction reads is for all other partitions together', () => {
+  const { submit, transact, turn } = node()
+  for (const key of [a, b]) submit(key, (store) => void write(store, key, 'x'.repeat(7 << 20)))
+  const answers = [true, false].map((writes) => transact([a, b, c], () => undefined, { writes }))
+  turn(30)
+  expect(answers).toEqual([['too long'], ['too long']])
+})
+
+test('a command that writes or deletes a locked key without reading it waits too', () => {
+  const { submit, transact, turn } = node([1])
+  transact([a, b], () => undefined)
+  turn(10)
+  const answers = [submit(a, (store) => void write(store, a, 'x')), submit(a, (store) => void store.deleteSync(bytes(a)))]
+  turn(100)
+  expect(answers).toEqual([[], []])
+})

@@ -7,6 +7,7 @@ import {
   type LentKeys,
   type LockedKey,
   type PartWrites,
+  readFound,
   readLock,
   readParts,
   readRan,
@@ -17,6 +18,7 @@ import {
 } from '../journal/transaction-format.js'
 import type { MemberNumber } from '../node/identity.js'
 import type { Now } from '../node/now.js'
+import { passedBytesMax } from './command-format.js'
 import { type Asker, Command, type CommandOutcome, type CommandRouter, waitingBytesMax } from './command-router.js'
 
 /** A command over keys of several partitions. */
@@ -43,6 +45,8 @@ interface Open {
   /** The others, in ascending order, and what it needs of them. */
   readonly others: readonly Part[]
   attempts: number
+  /** The next attempt takes no locks, and does not count as one of `attempts`. */
+  isOptimistic: boolean
 }
 
 type Part = readonly [partition: number, keys: readonly LockedKey[]]
@@ -53,6 +57,10 @@ interface Attempt {
   /** By the clock of the home: from then on the attempt cannot run any more. */
   readonly limitMs: number
   readonly lent: LentKeys[]
+  /** Of their records. */
+  lentBytes: number
+  /** Only if it reads without locks: the versions that it has found, by partition. */
+  readonly found: Map<number, Uint8Array> | undefined
   /** How many partitions have not answered. */
   missing: number
   /** Why it cannot run. */
@@ -149,7 +157,7 @@ export class Transactions implements Asker {
     else {
       this.#bytes += transactionMemory(transaction)
       const others = [...byPartition].filter(([partition]) => partition !== home).sort(([a], [b]) => a - b)
-      this.#begin({ transaction, home, others, attempts: 0 })
+      this.#begin({ transaction, home, others, attempts: 0, isOptimistic: !writes && token === undefined })
     }
   }
 
@@ -173,8 +181,9 @@ export class Transactions implements Asker {
 
   /** Rule 1. */
   #begin(open: Open): void {
-    const { home, others } = open
-    open.attempts++
+    const { home, others, isOptimistic } = open
+    open.isOptimistic = false
+    if (!isOptimistic) open.attempts++
     if (!this.#router.hasLeader(home)) {
       // Otherwise keys would be locked for nothing.
       this.#pause(open)
@@ -185,26 +194,28 @@ export class Transactions implements Asker {
       id: attemptId(this.#self, ++this.#number),
       limitMs: Math.floor(Math.max(this.#now.wallMs, this.#latestMs)) + attemptMs,
       lent: [],
+      lentBytes: 0,
+      found: isOptimistic ? new Map() : undefined,
       missing: 0,
       failure: undefined,
       version: 0,
     }
     if (others.length === 0) this.#run(attempt)
-    else for (const part of open.attempts === 1 ? others : others.slice(0, 1)) this.#lock(attempt, part)
+    else for (const part of open.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, part)
   }
 
   #lock(attempt: Attempt, part: Part): void {
-    const { open, id, limitMs, lent } = attempt
+    const { open, id, limitMs, lent, found } = attempt
     const { home, others, transaction } = open
     const [partition, keys] = part
     attempt.missing++
     const waits = open.attempts > 1 || others.length === 1
-    const step = { kind: 'lock', id, home, limitMs, waits, keys } as const
+    const step: Step = found ? { kind: 'read', keys } : { kind: 'lock', id, home, limitMs, waits, keys }
     this.#step(partition, step, transaction.deadlineMs, (outcome, reply, version) => {
       attempt.missing--
       attempt.version = Math.max(attempt.version, version)
       const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
-      if (result === 'done') lent.push({ partition, keys, records: rest })
+      if (result === 'done') this.#lend(attempt, part, rest)
       else if (result === 'too long') attempt.failure = result
       else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
       if (attempt.missing > 0) return
@@ -212,6 +223,17 @@ export class Transactions implements Asker {
       else if (lent.length < others.length) this.#lock(attempt, others[lent.length]!)
       else this.#run(attempt)
     })
+  }
+
+  #lend(attempt: Attempt, [partition, keys]: Part, result: Uint8Array): void {
+    const { found, lent } = attempt
+    const { versions, records } = found ? readFound(result) : { versions: nothing, records: result }
+    attempt.lentBytes += records.length
+    if (attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
+    else {
+      found?.set(partition, versions)
+      lent.push({ partition, keys, records })
+    }
   }
 
   /** Rule 2. */
@@ -226,15 +248,35 @@ export class Transactions implements Asker {
       const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
       if (result === 'done') {
         const ran = readRan(rest)
-        this.#answer(open, 'ok', ran.reply, Math.max(attempt.version, version))
+        attempt.version = Math.max(attempt.version, version)
+        if (attempt.found) this.#confirm(attempt, ran.reply)
+        else this.#answer(open, 'ok', ran.reply, attempt.version)
         this.#end(attempt, readParts(ran.parts))
-      } else if (outcome === 'uncertain') this.#answer(open, writes ? 'uncertain' : 'unavailable')
-      else {
+      } else if (outcome === 'uncertain') {
+        if (writes) this.#answer(open, 'uncertain')
+        else this.#giveUp(attempt, 'busy')
+      } else {
         if (result === 'over') this.#latestMs = Math.max(this.#latestMs, readTime(rest))
         if (result === 'too long') this.#giveUp(attempt, result)
         else this.#giveUp(attempt, outcome === 'ok' ? 'busy' : outcome)
       }
     })
+  }
+
+  /** Rule 12: the reply counts if the keys that were read without locks have not changed since. */
+  #confirm(attempt: Attempt, reply: Uint8Array): void {
+    const { open, found } = attempt
+    attempt.missing = open.others.length
+    for (const [partition, keys] of open.others) {
+      const step = { kind: 'read', keys: keys.map(({ key }) => ({ key, isRead: false })) } as const
+      this.#step(partition, step, open.transaction.deadlineMs, (outcome, again) => {
+        const versions = outcome === 'ok' ? readFound(readResult(again).rest).versions : nothing
+        if (Buffer.compare(versions, found!.get(partition)!) !== 0) attempt.failure = 'busy'
+        if (--attempt.missing > 0) return
+        if (attempt.failure === undefined) this.#answer(open, 'ok', reply, attempt.version)
+        else this.#pause(open)
+      })
+    }
   }
 
   /** Rule 3: it has not run, and never will. */
@@ -257,7 +299,8 @@ export class Transactions implements Asker {
     transaction.asker.answered(transaction.place, outcome, reply, version)
   }
 
-  #end({ open, id }: Attempt, parts: readonly PartWrites[]): void {
+  #end({ open, id, found }: Attempt, parts: readonly PartWrites[]): void {
+    if (found) return
     const writes = new Map(parts.map((part) => [part.partition, part.writes]))
     const all = open.others.map(([partition]) => ({ partition, writes: writes.get(partition) ?? nothing }))
     this.#unlock(id, all, () => {

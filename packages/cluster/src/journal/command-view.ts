@@ -169,6 +169,7 @@ export class CommandView implements PartitionStore {
     tag: number,
   ): number {
     if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd)
+    if (expiresAt !== 0) this.#owner!.removesAtMs = Math.min(this.#owner!.removesAtMs, expiresAt)
     this.#writes.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag)
     return this.version
   }
@@ -179,6 +180,7 @@ export class CommandView implements PartitionStore {
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     if (this.#locks !== undefined) this.#meet(source, start, end)
+    this.#owner!.removesAtMs = 0
     this.#writes.delete(source, start, end)
     return this.version
   }
@@ -191,6 +193,19 @@ export class CommandView implements PartitionStore {
 
   #meet(source: Uint8Array, start: number, end: number): void {
     this.blocked ??= this.#locks!.find(source, start, end)
+  }
+
+  /**
+   * Stands for the version of a key without a record. It differs between two calls if any record of the partition may have
+   * been written and removed between them.
+   */
+  absentVersion(): readonly [term: number, removals: number] {
+    const owner = this.#owner!
+    if (owner.removesAtMs <= this.nowMs) {
+      owner.removesAtMs = Number.POSITIVE_INFINITY
+      owner.removals++
+    }
+    return [owner.promised, owner.removals]
   }
 
   /** Whether the transaction has not ended yet. */
@@ -218,7 +233,8 @@ export class CommandView implements PartitionStore {
 
   deleteHidden(kind: number, name: Uint8Array): void {
     this.wroteHidden = true
-    this.deleteSync(this.#hiddenKey(kind, name))
+    const key = this.#hiddenKey(kind, name)
+    this.#writes.delete(key, 0, key.length)
   }
 
   /** A command is atomic anyway. If a part of it fails, the writes of this part are taken back. */

@@ -64,6 +64,10 @@ export class Owner {
   quietUntilMs = 0
   /** When a lease on the partition was last granted, if no more are. Otherwise: see `Leases`. */
   leasedAtMs: number | undefined
+  /** See `CommandView.absentVersion`. */
+  removals = 0
+  /** When a record that was written since `removals` has risen is gone, at the earliest. */
+  removesAtMs = Number.POSITIVE_INFINITY
 
   constructor(partition: number, journal: PartitionJournal) {
     this.partition = partition

@@ -62,8 +62,9 @@ export type Step =
   | { readonly kind: 'unlock'; readonly id: AttemptId; readonly writes: Uint8Array }
   | { readonly kind: 'ask'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget'; readonly ids: readonly AttemptId[] }
+  | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
 
-const kinds = ['lock', 'run', 'unlock', 'ask', 'forget'] as const
+const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read'] as const
 
 /**
  * - `done`: the step has done its work.
@@ -116,6 +117,10 @@ export const writeStep = (step: Step): Uint8Array =>
       for (const id of step.ids) writer.shortBytes(id)
       return
     }
+    if (step.kind === 'read') {
+      writeKeys(writer, step.keys)
+      return
+    }
     writer.shortBytes(step.id)
     if (step.kind === 'unlock') {
       writer.bytes(step.writes)
@@ -151,6 +156,7 @@ export function readStep(bytes: Uint8Array): Step {
     while (reader.remaining > 0) ids.push(reader.shortBytes())
     return { kind, ids }
   }
+  if (kind === 'read') return { kind, keys: readKeys(reader) }
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
   if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining) }
@@ -186,6 +192,19 @@ export const writeRan = (parts: Uint8Array, reply: Uint8Array): Uint8Array =>
 export function readRan(bytes: Uint8Array): { readonly parts: Uint8Array; readonly reply: Uint8Array } {
   const reader = readerOf(bytes)
   return { parts: reader.longBytes(), reply: reader.bytes(reader.remaining) }
+}
+
+/** The result of `read`. If two have the same `versions`, the keys have not changed between them. */
+export const writeFound = (versions: readonly number[], records: Uint8Array): Uint8Array =>
+  written((writer) => {
+    writer.u32(8 * versions.length)
+    for (const version of versions) writer.u53(version)
+    writer.bytes(records)
+  })
+
+export function readFound(bytes: Uint8Array): { readonly versions: Uint8Array; readonly records: Uint8Array } {
+  const reader = readerOf(bytes)
+  return { versions: reader.longBytes(), records: reader.bytes(reader.remaining) }
 }
 
 export const writeTime = (timeMs: number): Uint8Array => written((writer) => writer.varint(timeMs))

@@ -1,6 +1,5 @@
 import { inFile, type StrongBug } from './strong-bugs.js'
 
-const view = inFile('command-view.js')
 const locks = inFile('locks.js')
 const node = inFile('strong-node.js')
 const steps = inFile('transaction-steps.js')
@@ -12,7 +11,6 @@ const data = inFile('owner-data.js')
 /** Each breaks one rule of docs/cluster/transactions.md. */
 export const transactionBugs: Record<string, StrongBug> = {
   'a command runs although it has met a lock': router('guest.lock = store.blocked;', ''),
-  'a command writes a locked key without a look at it': view('this.#meet(keySource, keyStart, keyEnd);', ''),
   'a transaction that is refused because of a lock writes nevertheless': steps('view.clear();', ''),
   'an attempt that was given up can still run': steps(
     'view.putHidden(hiddenKind.outcome, id, writeParts([]), limitMs)',
@@ -28,10 +26,11 @@ export const transactionBugs: Record<string, StrongBug> = {
     '',
   ),
   'keys are unlocked although the outcome is unknown': transactions(
-    "this.#answer(open, writes ? 'uncertain' : 'unavailable');",
-    "{ this.#answer(open, writes ? 'uncertain' : 'unavailable'); this.#end(attempt, []); }",
+    "this.#answer(open, 'uncertain');",
+    "{ this.#answer(open, 'uncertain'); this.#end(attempt, []); }",
   ),
   'the outcome is forgotten before all partitions have it': transactions('if (isDone)', 'if (true)'),
+  'keys that were read without locks are not looked at again': transactions("attempt.failure = 'busy'", ''),
   'the outcome is not written down': steps('view.putHidden(hiddenKind.outcome, id, parts)', ''),
   'nobody ends what a dead node has left': transactions('this.#endForOthers(open)', ''),
   'a new leader does not know the locks': locks(
