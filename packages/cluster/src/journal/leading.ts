@@ -20,6 +20,12 @@ const snapshotPatience = 100
 /** After so many times `retryMs`, followers hear that an entry is committed, if no other entry follows it. */
 const commitPatience = 4
 
+/** After so many messages without an answer, a follower is probably down, or its disk is full. */
+const lossesMax = 10
+
+/** Such a follower is only asked what it has, after so many times `retryMs`, unless an entry waits for a majority. */
+const silencePatience = 20
+
 /** A node gets the pieces of at most so many snapshots at the same time. */
 const sharesMax = 16
 
@@ -146,8 +152,8 @@ export class Leading {
     return known
   }
 
-  /** Returns whether the member is level: there is nothing to send, and nothing to wait for. */
-  replicate(owner: Owner, office: Office, member: MemberNumber): boolean {
+  /** Returns whether the member is level: there is nothing to send, and nothing to wait for. `refuses`: its disk is full. */
+  replicate(owner: Owner, office: Office, member: MemberNumber, refuses: boolean): boolean {
     const { partition, journal, commit } = owner
     const { term } = office
     const { now, config } = this.#parts
@@ -159,13 +165,16 @@ export class Leading {
     // Nobody becomes whole through this leader before it has reported what may be lost.
     const boot = commit < office.first ? 0 : (this.#boots.get(member) ?? 0)
     const isLevel = progress.has === journal.last && progress.applied === commit && progress.boot >= boot
-    const isLost = !isLevel && now.monotonicMs >= this.#lostAtMs(owner, progress)
+    const isSilent = (refuses || progress.losses > lossesMax) && commit === journal.last
+    const lostAtMs = isSilent ? progress.sentAtMs + silencePatience * config.retryMs : this.#lostAtMs(owner, progress)
+    const isLost = !isLevel && now.monotonicMs >= lostAtMs
     if (isLost) {
       setUnanswered(progress, 0)
       // It probably lacks only the newest entry. If not, it says what it has. It does not answer entries that it has
       // forgotten.
-      const asks = progress.has === -1 || ++progress.losses > 10
-      progress.next = asks ? Math.max(journal.last, journal.base + 1) : progress.has + 1
+      const asks = ++progress.losses > lossesMax || progress.has === -1
+      if (isSilent) progress.next = journal.last + 1
+      else progress.next = asks ? Math.max(journal.last, journal.base + 1) : progress.has + 1
     }
     if (progress.next <= journal.base) {
       progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes, now.monotonicMs)

@@ -644,3 +644,22 @@ test('a write that must be synced is answered in the turn after the sync', () =>
     expect(history.answered).toBe(answered)
   }
 })
+
+test('a follower whose disk is full seldom tries to write, is seldom asked to, and catches up later', () => {
+  const history = new StrongHistory()
+  const [first, , third] = history.members
+  let attempts = 0
+  third!.storage.append = () => {
+    attempts++
+    throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
+  }
+  history.write(1)
+  history.work(5, [1, 2, 3])
+  for (let i = 0; i < 10; i++) history.deliver('append', 1, 3)
+  expect(attempts).toBe(1)
+  history.work(2000, [1, 2, 3])
+  expect(attempts).toBeLessThan(20)
+  Reflect.deleteProperty(third!.storage, 'append')
+  history.work(500, [1, 2, 3])
+  expect(third!.node.status(1)!.applied).toBe(first!.node.status(1)!.applied)
+})

@@ -303,7 +303,15 @@ export class StrongNode {
 
   /** Whether the disk of the member refuses writes, as far as this node knows. */
   refuses(member: MemberNumber): boolean {
+    if (this.#refusedAtMs.size === 0) return false
     return this.#parts.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
+  }
+
+  /** A write that the disk refuses costs much more than one that works. So after a refusal, work that is repeated anyway pauses. */
+  get #isPausing(): boolean {
+    if (this.#refusedAtMs.size === 0) return false
+    const { self, now, config } = this.#parts
+    return now.monotonicMs - (this.#refusedAtMs.get(self) ?? Number.NEGATIVE_INFINITY) < config.retryMs
   }
 
   /** Whether this node leads the partition, and the other one has nearly everything and can lead. */
@@ -317,7 +325,7 @@ export class StrongNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     const { retryMs, leaseMs } = this.#parts.config
-    if (this.#touched.length > 0 || this.#read.length > 0 || this.#pass.isBusy) return 0
+    if (this.#touched.length > 0 || this.#read.length > 0 || (this.#pass.isBusy && !this.#isPausing)) return 0
     const looksAtMs = this.#open.size > 0 ? this.#lookedAtMs + retryMs / 4 : Number.POSITIVE_INFINITY
     return this.#owners.length > 0 ? Math.min(looksAtMs, this.#beatenAtMs + leaseMs / 4) : looksAtMs
   }
@@ -339,6 +347,7 @@ export class StrongNode {
   }
 
   #onAppend(from: MemberNumber, message: Append): void {
+    if (this.#isPausing) return
     const owner = this.#ownerOf(message.partition)
     this.#following.onAppend(owner, from, message)
     // Entries usually change nothing here but journal and records.
@@ -366,6 +375,7 @@ export class StrongNode {
   }
 
   #receiveOfPartition(from: MemberNumber, message: Exclude<PartitionMessage, Append | Appended>): void {
+    if (this.#isPausing && (message.kind === 'piece' || message.kind === 'ask')) return
     const owner = this.#ownerOf(message.partition)
     this.#touch(owner)
     if (message.kind === 'lacks') this.#leading.onLacks(owner, from, message)
@@ -382,7 +392,7 @@ export class StrongNode {
   tick(now: Now): void {
     this.#parts.now = now
     const { config, storage } = this.#parts
-    this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes))
+    if (!this.#isPausing) this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes))
     const { syncedTicket } = storage
     if (syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
       const isForAll = syncedTicket > this.#syncedTicket
@@ -442,7 +452,8 @@ export class StrongNode {
     let isLevel = true
     const followers = this.#leading.followersOf(owner, office)
     if (office.progress.size > followers.length) this.#leading.forgetOthers(office, followers)
-    for (const member of followers) if (!this.#leading.replicate(owner, office, member)) isLevel = false
+    for (const member of followers)
+      if (!this.#leading.replicate(owner, office, member, this.refuses(member))) isLevel = false
     // If the row is later than the office, this node has yet to take it up.
     const isUnsettled = row !== undefined && !row.settled
     if (isUnsettled && row.term === office.term && owner.commit >= office.first)
