@@ -13,6 +13,8 @@ interface LentKey {
   readonly isWritten: boolean
 }
 
+const builder = new WriteListBuilder()
+
 /**
  * What the commands of a transaction see: the records of one partition, and keys that others have lent. Writes to lent
  * keys are collected. The versions that they return are not those that the records will have.
@@ -44,18 +46,19 @@ export class SpanningStore implements PartitionStore {
 
   /** What was written to lent keys, by partition. */
   get parts(): PartWrites[] {
-    const lists = new Map<number, WriteListBuilder>()
-    for (const { key, partition, record, isWritten } of this.#lent.values()) {
-      if (!isWritten) continue
-      const list = lists.get(partition) ?? new WriteListBuilder()
-      lists.set(partition, list)
-      if (record === undefined) list.delete(key, 0, key.length)
+    const parts: PartWrites[] = []
+    if (this.#replaced.length === 0) return parts
+    // The keys of a partition follow each other.
+    const all = [...this.#lent.values()].filter(({ isWritten }) => isWritten)
+    for (const [i, { key, partition, record }] of all.entries()) {
+      if (record === undefined) builder.delete(key, 0, key.length)
       else {
         const { bytes, valueStart, valueEnd, expiresAt, tag } = record
-        list.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag)
+        builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag)
       }
+      if (all[i + 1]?.partition !== partition) parts.push({ partition, writes: builder.take() })
     }
-    return [...lists].map(([partition, list]) => ({ partition, writes: list.copy() }))
+    return parts
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
@@ -87,7 +90,7 @@ export class SpanningStore implements PartitionStore {
     const lent = this.#lent.get(name)
     if (lent === undefined)
       return this.#home.putFrom(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag)
-    const bytes = Uint8Array.prototype.slice.call(valueSource, valueStart, valueEnd)
+    const bytes = Buffer.from(valueSource.subarray(valueStart, valueEnd))
     const stamp = this.#home.version
     const record = { bytes, valueStart: 0, valueEnd: bytes.length, sequence: 0, expiresAt, tag, stamp }
     this.#write(name, lent, record)

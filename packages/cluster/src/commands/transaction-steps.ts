@@ -19,6 +19,9 @@ import { SpanningStore } from './spanning-store.js'
 
 type StepOf<Kind extends Step['kind']> = Extract<Step, { readonly kind: Kind }>
 
+/** Shared by all steps: a new one costs more than a short list. */
+const builder = new WriteListBuilder()
+
 /**
  * Runs a step of a transaction at the leader of a partition, as one command. If `view.blocked` is set then, the step must
  * wait, and run again. docs/cluster/transactions.md has the protocol, and the numbers of rules in comments.
@@ -49,16 +52,16 @@ function runAny(view: CommandView, step: Step, partition: number, run: RunComman
 
 /** The records of the keys that are read, as a list of writes. `undefined`: they fit into no message. */
 function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
-  const records = new WriteListBuilder()
+  builder.clear()
   for (const { key, isRead } of keys) {
     const record = view.borrow(key, 0, key.length)
     versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
     const { bytes, valueStart, valueEnd, expiresAt, tag } = record
-    records.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
-    if (records.length > passedBytesMax) return undefined
+    builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
+    if (builder.length > passedBytesMax) return undefined
   }
-  return records.copy()
+  return builder.copy()
 }
 
 /** Rule 12. */

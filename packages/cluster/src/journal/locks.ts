@@ -22,7 +22,7 @@ export const hiddenKind = {
 export const tokenMs = 600_000
 
 export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): Uint8Array {
-  const key = new Uint8Array(prefix.length + 1 + name.length)
+  const key = Buffer.allocUnsafe(prefix.length + 1 + name.length)
   key.set(prefix)
   key[prefix.length] = kind
   key.set(name, prefix.length + 1)

@@ -1,5 +1,5 @@
 import { ByteReader } from '../wire/byte-reader.js'
-import { ByteWriter } from '../wire/byte-writer.js'
+import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { keyText } from './pending-writes.js'
 
@@ -74,14 +74,6 @@ const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read'] as const
  */
 const results = ['done', 'busy', 'over', 'too long'] as const
 export type StepResult = (typeof results)[number]
-
-const shared = new ByteWriter()
-
-function written(write: (writer: ByteWriter) => void): Uint8Array {
-  shared.clear()
-  write(shared)
-  return shared.copy()
-}
 
 function readerOf(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader()
