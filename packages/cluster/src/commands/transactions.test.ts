@@ -266,7 +266,22 @@ test('a command that writes or deletes a locked key without reading it waits too
   const { submit, transact, turn } = node([1])
   transact([a, b], () => undefined)
   turn(10)
-  const answers = [submit(a, (store) => void write(store, a, 'x')), submit(a, (store) => void store.deleteSync(bytes(a)))]
+  const answers = [
+    submit(a, (store) => void write(store, a, 'x')),
+    submit(a, (store) => void store.deleteSync(bytes(a))),
+  ]
   turn(100)
   expect(answers).toEqual([[], []])
+})
+
+test('records that transactions have read count as their memory', () => {
+  const { submit, transact, turn } = node([1])
+  submit(a, (store) => void write(store, a, 'x'.repeat(7 << 20)))
+  transact([b, c], () => undefined, { command: new Uint8Array(500 << 20) })
+  const look = (...keys: string[]) => {
+    const answers = transact(keys, () => undefined, { writes: false })
+    turn(20)
+    return answers
+  }
+  expect([look(a, c), look(a, c), look(a, b, c), look(a, c)]).toEqual([['ok'], ['ok'], [], ['unavailable']])
 })

@@ -219,6 +219,8 @@ export class Transactions implements Asker {
       else if (result === 'too long') attempt.failure = result
       else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
       if (attempt.missing > 0) return
+      // From here on the router counts them, in the step at the home.
+      if (attempt.failure !== undefined || lent.length === others.length) this.#bytes -= attempt.lentBytes
       if (attempt.failure !== undefined) this.#giveUp(attempt, attempt.failure)
       else if (lent.length < others.length) this.#lock(attempt, others[lent.length]!)
       else this.#run(attempt)
@@ -229,7 +231,9 @@ export class Transactions implements Asker {
     const { found, lent } = attempt
     const { versions, records } = found ? readFound(result) : { versions: nothing, records: result }
     attempt.lentBytes += records.length
+    this.#bytes += records.length
     if (attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
+    else if (this.#bytes > waitingBytesMax) attempt.failure = 'unavailable'
     else {
       found?.set(partition, versions)
       lent.push({ partition, keys, records })
