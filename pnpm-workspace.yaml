@@ -10,6 +10,7 @@ catalog:
   "@arethetypeswrong/cli": ^0.18.5
   "@biomejs/biome": 2.6.8
   "@changesets/cli": ^2.29.0
+  "@fastify/rate-limit": ^11.3.0
   "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
   "@types/node": ^20.19.0
@@ -25,6 +26,7 @@ catalog:
   connect-redis: ^9.0.0
   crc-32: ^1.2.2
   express: ^5.2.0
+  express-rate-limit: ^8.7.6
   express-session: ^1.19.0
   fast-check: ^4.10.2
   fastify: ^5.12.8
@@ -39,7 +41,11 @@ catalog:
   pino: ^10.4.0
   prom-client: ^15.1.3
   publint: ^0.3.25
+  rate-limit-redis: ^6.0.1
+  rate-limiter-flexible: ^11.6.2
   redis: ^6.3.1
+  redis-semaphore: ^5.8.0
+  redlock: ^4.2.0
   rolldown: ^1.2.19
   tape: ^5.10.2
   turbo: ^2.11.11
@@ -48,6 +54,8 @@ catalog:
   unstorage: ^1.17.6
   uplot: ^1.6.32
   vitest: ^4.1.12
+  # Exactly: the server uses its WebAssembly file without its JavaScript.
+  wasmoon-lua5.1: 1.18.10
   yaml: ^2.9.1
 
 # Never ask before node_modules is laid out anew: there may be no terminal.

@@ -14,8 +14,9 @@ import { freePort, MeasuredServer } from './measured-server.js'
 const usage = `npm run -s bench:redis -- [options]
 
 Compares a Caskade node with redis-server (appendonly yes, appendfsync everysec). redis-benchmark puts load on one after
-the other: 50 clients, 100-byte values, 100,000 random keys, SET and GET. Before that, it measures how long each server
-takes to start, and its memory after 10 seconds without clients. Needs redis-server and redis-benchmark on the PATH.
+the other: 50 clients, 100-byte values, 100,000 random keys, SET, GET, and EVAL of a rate limiter. Before that, it
+measures how long each server takes to start, and its memory after 10 seconds without clients.
+Needs redis-server and redis-benchmark on the PATH.
 
   --repetitions N   measurements of each server, in turn, each with an empty directory; the median counts; default 5
   --pipelines LIST  default 1,16,64
@@ -45,7 +46,20 @@ if (values.help || !(repetitions >= 1) || !(seconds > 0) || !pipelines.every((de
 const clients = 50
 const valueBytes = 100
 const randomKeys = 100_000
-const tests = ['set', 'get'] as const
+/** Calls the same commands as the script of rate-limiter-flexible. */
+const rateLimiter = [
+  "redis.call('set', KEYS[1], 0, 'EX', ARGV[2], 'NX')",
+  "local used = redis.call('incrby', KEYS[1], ARGV[1])",
+  "local left = redis.call('pttl', KEYS[1])",
+  "if left == -1 then redis.call('expire', KEYS[1], ARGV[2]) left = 1000 * ARGV[2] end",
+  'return {used, left}',
+].join(' ')
+/** `share`: of the number of requests. */
+const tests = [
+  { name: 'set', args: ['-t', 'set'], share: 1 },
+  { name: 'get', args: ['-t', 'get'], share: 1 },
+  { name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__rand_int__', '1', '60'], share: 0.25 },
+]
 // About as many as Redis answers in a second on a small machine.
 const requestsPerSecond = (depth: number) => (depth === 1 ? 70_000 : depth < 32 ? 500_000 : 800_000)
 
@@ -92,10 +106,10 @@ const startFigures = [
 ] as const
 const starts: Record<Subject, Record<(typeof startFigures)[number]['figure'], number>[]> = { redis: [], caskade: [] }
 
-async function benchmark(server: MeasuredServer, test: string, depth: number, n: number): Promise<BenchmarkResult> {
+async function benchmark(server: MeasuredServer, args: string[], depth: number, n: number): Promise<BenchmarkResult> {
   const load = ['-c', clients, '-d', valueBytes, '-r', randomKeys, '-P', depth, '-n', n].map(String)
-  const { stdout } = await run('redis-benchmark', ['-p', String(server.port), ...load, '-t', test, '--csv'])
-  return parseBenchmarkCsv(stdout).get(test)!
+  const { stdout } = await run('redis-benchmark', ['-p', String(server.port), ...load, '--csv', ...args])
+  return [...parseBenchmarkCsv(stdout).values()][0]!
 }
 
 /** One server from start to stop, with an empty directory; warmed up by one run that also fills the key space. */
@@ -107,15 +121,15 @@ async function measure(subject: Subject): Promise<Measurement[]> {
     const start = { p50Us: server.readyAfterUs, cpuUsPerOp: server.exactCpuUs() }
     await delay(10_000)
     starts[subject].push({ ...start, rssBytes: server.rssBytes() })
-    for (const test of tests) await benchmark(server, test, 16, 1_000_000)
+    for (const { args, share } of tests) await benchmark(server, args, 16, share * 1_000_000)
     for (const depth of pipelines)
-      for (const test of tests) {
-        const n = Math.round(requestsPerSecond(depth) * seconds)
+      for (const { name, args, share } of tests) {
+        const n = Math.round(requestsPerSecond(depth) * seconds * share)
         const cpuBefore = server.cpuUs()
-        const result = await benchmark(server, test, depth, n)
+        const result = await benchmark(server, args, depth, n)
         const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
         measurements.push({
-          bench: `redis-${test}-p${depth}`,
+          bench: `redis-${name}-p${depth}`,
           subject,
           n,
           ...result,
@@ -172,8 +186,19 @@ const comparedStarts = startFigures.map(({ bench, figure, label, unit }) => {
   ]
   return { lines, row: [label, (redis / unit).toFixed(1), (ours / unit).toFixed(1), ratio.toFixed(3)] }
 })
+/** How many times as long as a SET the script takes. */
+const scriptCosts = pipelines.map((depth) => {
+  const [set, script] = [median(of(`redis-set-p${depth}`, 'caskade')), median(of(`redis-eval-p${depth}`, 'caskade'))]
+  return {
+    bench: `redis-eval-per-set-p${depth}`,
+    subject: 'caskade',
+    time: Number((set.opsPerSec / script.opsPerSec).toFixed(1)),
+    cpu: Number((script.cpuUsPerOp / set.cpuUsPerOp).toFixed(1)),
+  }
+})
 const lines = [
   ...compared.flatMap(({ redis, ours, comparison }) => [redis, ours, comparison]),
+  ...scriptCosts,
   ...comparedStarts.flatMap((each) => each.lines),
 ]
 
@@ -209,6 +234,8 @@ else {
     `${cpu}, ${cores} cores, Node ${node}, commit ${commit()}; median of ${repetitions}, CPU of the server process\n`,
   )
   console.log(textTable([header, ...rows]))
+  const costRows = scriptCosts.map(({ bench, time, cpu }) => [bench, time.toFixed(1), cpu.toFixed(1)])
+  console.log(`\n${textTable([['one EVAL in SETs (at most 10)', 'time', 'CPU'], ...costRows])}`)
   console.log(
     `\n${textTable([['before any load', 'redis', 'caskade', 'ratio'], ...comparedStarts.map(({ row }) => row)])}`,
   )

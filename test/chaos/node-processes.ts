@@ -59,6 +59,13 @@ export class NodeProcesses {
     return this.#respPorts
   }
 
+  /** Kills a node, and starts it again after `work`. */
+  async killDuring(node: number, work: () => Promise<void>): Promise<void> {
+    await this.#servers[node]!.signal('SIGKILL')
+    await work()
+    await this.#start(node)
+  }
+
   /** Resolves when the node is back. */
   async suffer({ node, kind, afterMs, forMs, killsDuringStartMs }: NodeFault): Promise<void> {
     await delay(afterMs)

@@ -8,6 +8,7 @@ const units: [unit: string, passed: number][] = [
   ['type/string', 70],
   ['type/incr', 22],
   ['bitops', 43],
+  ['scripting', 81],
 ]
 
 describe.skipIf(!canRunUnits)("Redis's own tests", () => {
@@ -15,7 +16,7 @@ describe.skipIf(!canRunUnits)("Redis's own tests", () => {
   let server: ServerProcess
 
   beforeAll(async () => {
-    server = await ServerProcess.start({ directory: directory.path })
+    server = await ServerProcess.start({ directory: directory.path, args: ['--script-timeout-ms', '60000'] })
   })
 
   afterAll(async () => {

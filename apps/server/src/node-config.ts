@@ -36,6 +36,7 @@ export interface NodeConfig {
   zone: string
   /** Commands wait so long for a leader. */
   requestTimeoutMs: number
+  scriptTimeoutMs: number
   maxClients: number
   password: string | undefined
   insecure: boolean
@@ -76,6 +77,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     machine: hostname(),
     zone: '',
     requestTimeoutMs: number('request-timeout-ms'),
+    scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
     password: undefined,
     insecure: false,
@@ -112,6 +114,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
     requestTimeoutMs: config.number('request-timeout-ms'),
+    scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
     password: await passwordFrom(config),
     insecure: config.boolean('insecure'),

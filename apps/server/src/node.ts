@@ -15,6 +15,7 @@ import { ClusterView } from './partitions/cluster-view.js'
 import { openRecords } from './partitions/open-records.js'
 import type { Partitions } from './partitions/partitions.js'
 import { RespServer } from './resp/resp-server.js'
+import { StoreClock } from './scripts/store-clock.js'
 import { version } from './version.js'
 
 export interface Node {
@@ -49,7 +50,9 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   let phase: ReadinessFacts['phase'] = 'starting'
 
   const directory = resolve(config.dataDir)
-  const { store, partitions, closeStore } = await openRecords(config, directory, log).catch((error: unknown) => {
+  const storeClock = new StoreClock(config.clock)
+  const storeConfig = { ...config, clock: storeClock.now }
+  const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log).catch((error: unknown) => {
     closeLog()
     throw error
   })
@@ -96,7 +99,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       clock: config.clock,
       ...(config.password === undefined ? {} : { password: config.password }),
       valueBytesMax: config.valueBytesMax,
-      limits: { clientsMax: config.maxClients },
+      storeClock,
+      limits: { clientsMax: config.maxClients, scriptTimeoutMs: config.scriptTimeoutMs },
       onEvent: (level, message, fields) => respLog(level, fields, message),
       info: () => ({
         caskade_version: version,

@@ -157,6 +157,14 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'script-timeout-ms',
+    type: 'integer',
+    min: 1,
+    default: 3000,
+    help: 'milliseconds that a Lua script may run before it fails; in a cluster of several nodes at most 200',
+    commands: server,
+  },
+  {
     name: 'max-clients',
     type: 'integer',
     min: 1,

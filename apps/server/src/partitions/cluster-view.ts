@@ -17,9 +17,6 @@ export interface ClusterViewOptions {
   clock: () => number
 }
 
-/** Other nodes have so long to answer. */
-const askMs = 1000
-
 /** The cluster as this node sees it, for people who look after it. */
 export class ClusterView {
   /** What this node tells of itself. Absent until it listens. */
@@ -119,9 +116,7 @@ export class ClusterView {
 
   async #ask<Facts>(node: number, self: number, question: Question): Promise<Facts | undefined> {
     if (node === self) return this.#answer(question) as Facts
-    const asked = Buffer.from(JSON.stringify(question))
-    const answer = await this.#options.partitions!.node.ask(node, asked, askMs)
-    return answer === undefined || answer.length === 0 ? undefined : JSON.parse(Buffer.from(answer).toString())
+    return this.#options.partitions!.askNode(node, question)
   }
 
   /** Nodes of a later release may ask for more. They get an empty answer. */
@@ -130,10 +125,11 @@ export class ClusterView {
     return Buffer.from(answer === undefined ? '' : JSON.stringify(answer))
   }
 
-  #answer(question: Question): NodeFacts | CopyFacts | undefined {
+  #answer(question: Question): unknown {
+    const topic = this.#options.partitions?.topics.get(question.about)
     if (question.about === 'node') return this.facts?.()
     if (question.about === 'record') return this.#copyOf(Buffer.from(question.key, 'base64'))
-    return undefined
+    return topic?.(question)
   }
 
   #copyOf(key: Buffer): CopyFacts {

@@ -27,6 +27,8 @@ export interface ListedRange extends Partial<PageRange> {
   readonly database?: number | undefined
 }
 
+/** Other nodes have so long to answer a question. */
+const askMs = 1000
 const noBytes = new Uint8Array()
 const everything: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 
@@ -61,6 +63,8 @@ export class Partitions {
   run!: RunCommand
   /** Answers what other nodes ask about this one. */
   tell: (question: Uint8Array) => Uint8Array = () => new Uint8Array()
+  /** More that other nodes may ask, by the field `about` of the question: what gives the answer. */
+  readonly topics = new Map<string, (question: never) => unknown>()
   readonly count: number
   readonly #timeoutMs: number
 
@@ -96,6 +100,19 @@ export class Partitions {
   /** The same with a promise, as `ask`. */
   transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>): Promise<Answer> {
     return answerTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }))
+  }
+
+  /** Question and answer are sent as JSON. `undefined`: there is no answer. */
+  async askNode<Facts>(node: number, question: { readonly about: string }): Promise<Facts | undefined> {
+    const answer = await this.node.ask(node, Buffer.from(JSON.stringify(question)), askMs)
+    return answer === undefined || answer.length === 0 ? undefined : JSON.parse(Buffer.from(answer).toString())
+  }
+
+  /** The answers of all other living nodes that give one. */
+  async askOthers<Facts>(question: { readonly about: string }): Promise<Facts[]> {
+    const others = this.node.strong?.livingOthers({ monotonicMs: performance.now(), wallMs: Date.now() }) ?? []
+    const answers = await Promise.all(others.map((node) => this.askNode<Facts>(node, question)))
+    return answers.filter((answer) => answer !== undefined)
   }
 
   /** See `StrongPartitions.readHere`. `version`: the client has then seen the partition up to this one. */

@@ -1,4 +1,4 @@
-import type { Command } from './command.js'
+import { type Command, firstScriptKey } from './command.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 /** One entry of COMMAND and COMMAND INFO. */
@@ -36,7 +36,7 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
   for (const [i, flags] of specs.entries()) {
     // The last entry is for all remaining keys.
     const single = i < specs.length - 1
-    const index = command.firstKey + i
+    const index = command.script === undefined ? command.firstKey + i : firstScriptKey - 1
     out.map(3)
     out.bulkText('flags')
     writeSet(out, flags.split(' '))
@@ -51,15 +51,18 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
     out.bulkText('find_keys')
     out.map(2)
     out.bulkText('type')
-    out.bulkText('range')
+    out.bulkText(command.script === undefined ? 'range' : 'keynum')
     out.bulkText('spec')
     out.map(3)
-    out.bulkText('lastkey')
-    out.integer(single ? 0 : command.lastKey < 0 ? command.lastKey : command.lastKey - index)
-    out.bulkText('keystep')
-    out.integer(command.keyStep)
-    out.bulkText('limit')
-    out.integer(0)
+    const lastkey = single ? 0 : command.lastKey < 0 ? command.lastKey : command.lastKey - index
+    const spec =
+      command.script === undefined
+        ? { lastkey, keystep: command.keyStep, limit: 0 }
+        : { keynumidx: 0, firstkey: 1, keystep: 1 }
+    for (const [name, value] of Object.entries(spec)) {
+      out.bulkText(name)
+      out.integer(value)
+    }
   }
 }
 

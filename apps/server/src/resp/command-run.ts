@@ -1,7 +1,16 @@
+import type { PartitionStore } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { BackupError } from '../backups.js'
 import { PartitionError } from '../partitions/partition-error.js'
-import { type Command, type CommandContext, keyIndexes, type Reply, type RunSliced } from './command.js'
+import {
+  type Command,
+  type CommandContext,
+  hasArity,
+  keyIndexes,
+  postponed,
+  type Reply,
+  type RunSliced,
+} from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { wrongArity } from './command-replies.js'
 import { namedDatabase, targetDatabase } from './databases/database-argument.js'
@@ -14,6 +23,8 @@ import type { RespNode, Session } from './session.js'
 const prefetchedMax = 64
 /** Estimated memory of a queued command besides its bytes. */
 const queuedCommandBytes = 300
+/** So many are counted. Scripts can answer with any code. */
+const errorCodesMax = 128
 const noAuth = 'NOAUTH Authentication required.'
 
 /**
@@ -58,7 +69,7 @@ export function dispatch(session: Session, args: CommandArguments, out: ReplyWri
 
 /** Drops the reply if CLIENT REPLY says so. */
 function finish(session: Session, out: ReplyWriter, start: number): undefined {
-  if (session.replies === 'on') return
+  if (session.replies === 'on' || session.isPostponed) return
   if (session.replies === 'skipNext') {
     // This was CLIENT REPLY SKIP. The next reply is dropped too.
     session.replies = 'skip'
@@ -77,14 +88,14 @@ export function findCommand({ commands }: RespNode, args: CommandArguments): Com
 
 /** The error if the command must not run. */
 export function refused(session: Session, command: Command, args: CommandArguments): string | undefined {
-  const { count } = args
-  if (command.arity > 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.fullName)
+  if (!hasArity(command, args.count)) return wrongArity(command.fullName)
   if (command.needsAuth && !session.authenticated) return noAuth
-  if (command.firstKey !== 0) {
+  const { firstKey } = command
+  if (firstKey !== 0 || command.script !== undefined) {
     const database = session.transaction?.database ?? session.database
-    if (command.lastKey === command.firstKey) return invalidKey(database, args, command.firstKey)
+    if (firstKey !== 0 && command.lastKey === firstKey) return invalidKey(database, args, firstKey)
     const target = targetDatabase(command, args)
-    for (const index of keyIndexes(command, count)) {
+    for (const index of keyIndexes(command, args)) {
       const problem = invalidKey(target || database, args, index)
       if (problem !== undefined) return problem
     }
@@ -97,7 +108,7 @@ function invalidKey(database: number, args: CommandArguments, index: number): st
   return problem && `ERR ${problem}`
 }
 
-function refuse(session: Session, command: Command | undefined, message: string, out: ReplyWriter): void {
+export function refuse(session: Session, command: Command | undefined, message: string, out: ReplyWriter): void {
   const { node, transaction } = session
   if (command !== undefined) node.statistics.rejected[command.number]!++
   if (command?.name === 'exec') {
@@ -112,7 +123,9 @@ function refuse(session: Session, command: Command | undefined, message: string,
 
 function countError({ counters, errorCounts }: RespNode, out: ReplyWriter): void {
   counters.errorReplies++
-  errorCounts.set(out.errorCode, (errorCounts.get(out.errorCode) ?? 0) + 1)
+  const count = errorCounts.get(out.errorCode)
+  if (count !== undefined) errorCounts.set(out.errorCode, count + 1)
+  else if (errorCounts.size < errorCodesMax && /^[\w-]{1,32}$/.test(out.errorCode)) errorCounts.set(out.errorCode, 1)
 }
 
 /** The command has run, and its reply is an error. */
@@ -168,8 +181,9 @@ function runInDatabase(
     return
   }
   node.mayHaveDatabases = true
-  const { clock, now, valueBytesMax, counters } = context
-  command.runOnKeys!({ store: inDatabase(context.store, database), clock, now, valueBytesMax, counters }, args, out)
+  const { clock, now, valueBytesMax, counters, scripts, partition } = context
+  const store = inDatabase(context.store, database)
+  command.runOnKeys!({ store, clock, now, valueBytesMax, counters, scripts, partition }, args, out)
 }
 
 /** Runs the command in a partition and counts it. If it fails, it has written nothing. */
@@ -189,6 +203,7 @@ export function runOnKeys(
     else runInDatabase(node, command, context, database, args, out)
   } catch (error) {
     out.length = start
+    if (error === postponed) return void (context.store as PartitionStore).postpone()
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)
@@ -211,6 +226,11 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
     }
   } catch (error) {
     out.length = start
+    if (error === postponed) {
+      session.isPostponed = true
+      node.counters.commands--
+      return
+    }
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)

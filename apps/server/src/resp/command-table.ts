@@ -1,3 +1,4 @@
+import { scriptCommands } from '../scripts/script-commands.js'
 import { backupCommands } from './backup-commands.js'
 import { bitsCommands } from './bits-commands.js'
 import { type Command, CommandIndex, type CommandSpec } from './command.js'
@@ -32,6 +33,7 @@ export class CommandTable extends CommandIndex {
       ['server', '', serverCommands],
       ['server', '', backupCommands],
       ['transactions', '@transaction', transactionCommands],
+      ['scripting', '@scripting', scriptCommands],
     ]
     const place = (spec: CommandSpec, parent: string, group: string, category: string): Command => {
       const flagNames = spec.flags?.split(' ') ?? []
@@ -40,7 +42,7 @@ export class CommandTable extends CommandIndex {
       const number = numbered.length
       const categories = new Set([
         ...(spec.subcommands !== undefined && spec.name !== 'command' ? [] : (spec.categories ?? category).split(' ')),
-        ...(has('readonly') ? ['@read'] : []),
+        ...(has('readonly') && spec.script === undefined ? ['@read'] : []),
         ...(has('write') ? ['@write'] : []),
         ...(has('admin') ? ['@admin', '@dangerous'] : []),
         has('fast') ? '@fast' : '@slow',
@@ -52,7 +54,7 @@ export class CommandTable extends CommandIndex {
         group,
         flagNames,
         aclCategories: categoryOrder.filter((name) => categories.has(name)),
-        isWrite: has('write'),
+        isWrite: has('write') || spec.script?.writes === true,
         isFast: has('fast'),
         needsAuth: !has('no_auth'),
         firstKey,

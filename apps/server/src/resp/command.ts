@@ -1,5 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
+import type { Scripts } from '../scripts/scripts.js'
 import type { CommandArguments } from './command-arguments.js'
+import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespCounters } from './resp-counters.js'
 import type { Session } from './session.js'
@@ -8,6 +10,9 @@ export type Reply = (out: ReplyWriter) => void
 
 /** `undefined`: the reply is written. */
 export type RunSliced = (session: Session, args: CommandArguments, out: ReplyWriter) => Promise<Reply> | undefined
+
+/** A command throws it if it has had no effect, and is to run again after others were served. */
+export const postponed = Symbol('postponed')
 
 /** All that a command over keys may use besides its arguments. */
 export interface CommandContext {
@@ -19,6 +24,9 @@ export interface CommandContext {
   readonly now: number
   readonly valueBytesMax: number
   readonly counters: Pick<RespCounters, 'keyspaceHits' | 'keyspaceMisses'>
+  readonly scripts: Scripts
+  /** In a cluster of several nodes: where the command runs. */
+  readonly partition?: number
 }
 
 interface CommandDescription {
@@ -44,14 +52,26 @@ interface CommandDescription {
 /** Which arguments are keys: the first, the last (-1: the last argument) and the step. */
 type KeyArguments = readonly [first: number, last: number, step: number]
 
+/** Of EVAL and its variants. */
+export interface ScriptKind {
+  readonly bySha: boolean
+  readonly writes: boolean
+}
+
+/** The argument before it tells how many keys a script has. */
+export const firstScriptKey = 3
+
 /** A command over keys. It uses no other keys than `keys` says, and nothing of its connection or its server. */
 export interface KeyCommandSpec extends CommandDescription {
   keys: KeyArguments
   /** Runs the command completely and writes one reply. */
   runOnKeys: (context: CommandContext, args: CommandArguments, out: ReplyWriter) => void
+  /** It runs a script. Its arguments tell which of them are keys. */
+  script?: ScriptKind
+  /** For a script that this node must get from others first. */
+  runInCluster?: RunSliced
   run?: undefined
   runSliced?: undefined
-  runInCluster?: undefined
   usesStore?: undefined
   neverQueued?: undefined
   subcommands?: undefined
@@ -60,6 +80,7 @@ export interface KeyCommandSpec extends CommandDescription {
 /** A command of a connection or of the server, or one over all keys. */
 export interface SessionCommandSpec extends CommandDescription {
   runOnKeys?: undefined
+  script?: undefined
   /** Runs the command completely and writes one reply. EXEC uses it too. */
   run?: (session: Session, args: CommandArguments, out: ReplyWriter) => void
   /**
@@ -142,12 +163,28 @@ export class CommandIndex {
   }
 }
 
-/** Which of `count` arguments are keys. */
-export function keyIndexes(command: Command, count: number): number[] {
+export const hasArity = ({ arity }: Command, count: number): boolean => (arity > 0 ? count === arity : count >= -arity)
+
+/** Which arguments are keys. */
+export function keyIndexes(command: Command, args: CommandArguments): number[] {
+  if (command.script !== undefined) return scriptKeyIndexes(args)
+  const { count } = args
   const { firstKey, lastKey, keyStep } = command
   if (firstKey === 0) return []
   const last = lastKey < 0 ? count + lastKey : lastKey
   const found: number[] = []
   for (let i = firstKey; i <= last && i < count; i += keyStep) found.push(i)
+  return found
+}
+
+/** NaN if the number is wrong. */
+export function scriptKeyCount(args: CommandArguments): number {
+  const count = readInteger(args.bytes, args.start(firstScriptKey - 1), args.end(firstScriptKey - 1))
+  return count >= 0 && count <= args.count - firstScriptKey ? count : Number.NaN
+}
+
+function scriptKeyIndexes(args: CommandArguments): number[] {
+  const found: number[] = []
+  for (let i = 0, count = scriptKeyCount(args); i < count; i++) found.push(firstScriptKey + i)
   return found
 }

@@ -64,6 +64,9 @@ export class ConfigParameters {
       limit('timeout', 'idleTimeoutMs', 1000, 0),
       limit('tcp-keepalive', 'keepAliveMs', 1000, 0),
       limit('client-query-buffer-limit', 'queryBytesMax', 1, 1024 * 1024),
+      limit('busy-reply-threshold', 'scriptAttemptMs', 1, 1),
+      limit('lua-time-limit', 'scriptAttemptMs', 1, 1),
+      limit('script-timeout-ms', 'scriptTimeoutMs', 1, 1),
       limit('maxmemory-clients', 'clientsBytesMax', 1, 1024 * 1024),
       {
         name: 'client-output-buffer-limit',

@@ -12,7 +12,7 @@ import { ReplyWriter } from './reply-writer.js'
 import { RespCounters } from './resp-counters.js'
 
 const table = new CommandTable()
-const keyCommands = table.numbered.filter(({ runOnKeys }) => runOnKeys !== undefined)
+const keyCommands = table.numbered.filter(({ runOnKeys, script }) => runOnKeys !== undefined && script === undefined)
 const names = keyCommands.map(({ fullName }) => fullName).sort()
 
 function argumentsOf(words: Words): CommandArguments {
@@ -50,7 +50,7 @@ class RandomCalls {
       if (command?.runOnKeys === undefined) continue
       const { arity } = command
       if (arity > 0 ? args.count !== arity : args.count < -arity) continue
-      if (keyIndexes(command, args.count).every((index) => args.length(index) > 0)) return { command, args }
+      if (keyIndexes(command, args).every((index) => args.length(index) > 0)) return { command, args }
     }
   }
 
@@ -60,7 +60,7 @@ class RandomCalls {
     const words: Words = command.fullName.split('|')
     const count = Math.abs(command.arity) + (command.arity < 0 ? 2 * random.below(2) : 0)
     while (words.length < count) words.push(random.pick(['0', '1', '5']))
-    for (const index of keyIndexes(command, count)) words[index] = this.#commands.key()
+    for (const index of keyIndexes(command, argumentsOf(words))) words[index] = this.#commands.key()
     return words
   }
 }
@@ -73,9 +73,9 @@ class Subject {
   readonly #out = new ReplyWriter(1 << 26)
 
   run({ command, args }: Call, store: CommandStore, clock: () => number): string {
-    const context: CommandContext = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters }
+    const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters }
     this.#out.clear()
-    command.runOnKeys!(context, args, this.#out)
+    command.runOnKeys!({ ...context, scripts: undefined as never } satisfies CommandContext, args, this.#out)
     return this.#out.bytes.toString('latin1', 0, this.#out.length)
   }
 }
@@ -161,7 +161,7 @@ describe('a command over keys in a strong partition', () => {
     for (let i = 0; i < 6000; i++) {
       const call = calls.next()
       const { command, args } = call
-      const keys = keyIndexes(command, args.count).map((index) => args.view(index))
+      const keys = keyIndexes(command, args).map((index) => args.view(index))
       const versions = (from: CommandStore) => keys.map((key) => versionOf(from.borrow(key, 0, key.length)))
       const before = versions(store)
       const expected = direct.run(call, store, clock)

@@ -18,7 +18,7 @@ export const merges: ReadonlyMap<string, Merge> = new Map([
 
 /** The indexes of the arguments that are keys, by partition. */
 export const partsOf = (partitions: Partitions, command: Command, args: CommandArguments): Map<number, number[]> =>
-  indexesByPartition(keyIndexes(command, args.count), (index) =>
+  indexesByPartition(keyIndexes(command, args), (index) =>
     partitions.of(args.bytes, args.start(index), args.end(index)),
   )
 
@@ -35,12 +35,14 @@ export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<
   const isRead = new Map<string, boolean>()
   for (const key of watched) isRead.set(key, true)
   for (const { command, args, database } of commands) {
-    for (const index of keyIndexes(command, args.count)) {
+    for (const index of keyIndexes(command, args)) {
       const key = storedKey(database, args.view(index)).toString('latin1')
       isRead.set(key, isRead.get(key) === true || !overwrites(command, args.count, index))
     }
     const target = targetDatabase(command, args)
     if (target !== undefined) isRead.set(storedKey(target, args.view(command.lastKey)).toString('latin1'), true)
   }
+  // Scripts without keys must run somewhere too.
+  if (isRead.size === 0) isRead.set('script', false)
   return Array.from(isRead, ([key, isKeyRead]) => ({ key: Buffer.from(key, 'latin1'), isRead: isKeyRead }))
 }

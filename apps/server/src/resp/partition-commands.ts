@@ -10,7 +10,8 @@ import {
   encodeVersions,
   readRedisCommand,
 } from '../partitions/passed-command-format.js'
-import type { CommandContext } from './command.js'
+import { lacksScript, withSource } from '../scripts/cluster-scripts.js'
+import { type CommandContext, firstScriptKey } from './command.js'
 import { CommandArguments } from './command-arguments.js'
 import { findCommand, refused, runOnKeys } from './command-run.js'
 import { inDatabase } from './databases/database-store.js'
@@ -29,18 +30,21 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   if (command?.runOnKeys === undefined || session.transaction !== undefined) return false
   if (refused(session, command, args) !== undefined) return false
   const partitions = node.partitions!
-  const at = command.firstKey
+  const isScript = command.script !== undefined
+  if (isScript && lacksScript(node, command, args)) return false
+  const at = isScript ? firstScriptKey : command.firstKey
   const parts = command.lastKey === at ? undefined : partsOf(partitions, command, args)
   const merge = parts && merges.get(command.name)
-  const isTransaction = parts !== undefined && parts.size > 1 && merge === undefined
+  const isTransaction = parts !== undefined && parts.size !== 1 && merge === undefined
   if (isTransaction && replies.count > 0) return false
   node.counters.commands++
   session.lastCommand = command
   const isSilent = session.replies !== 'on'
   if (session.replies === 'skip') session.replies = 'on'
   const { protocol, database } = session
+  const passed = isScript ? withSource(node, command, args) : args
   if (isTransaction) {
-    const bytes = encodeRedisCommand(protocol, database, args)
+    const bytes = encodeRedisCommand(protocol, database, passed)
     const place = replies.add(bytes.length, isSilent)
     const keys = lockedKeys([{ command, args, database }])
     partitions.submitTransaction({ asker: replies, place, keys, command: bytes, writes: command.isWrite })
@@ -49,7 +53,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   }
   if (merge === undefined || parts === undefined || parts.size === 1) {
     const partition = partitions.of(args.bytes, args.start(at), args.end(at))
-    const bytes = encodeRedisCommand(protocol, database, args)
+    const bytes = encodeRedisCommand(protocol, database, passed)
     partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
     return true
   }
@@ -74,9 +78,17 @@ const bufferOf = (bytes: Uint8Array) =>
 export function commandRunner(node: RespNode): RunCommand {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
-  const { valueBytesMax, counters } = node
+  const { valueBytesMax, counters, scripts } = node
   const clock = () => context.store.nowMs
-  const context = { store: undefined as unknown as PartitionStore, clock, now: 0, valueBytesMax, counters }
+  const context = {
+    store: undefined as unknown as PartitionStore,
+    clock,
+    now: 0,
+    valueBytesMax,
+    counters,
+    scripts,
+    partition: 0,
+  }
   const run = (bytes: Uint8Array) => {
     out.protocol = bytes[0] === 3 ? 3 : 2
     const database = readRedisCommand(bufferOf(bytes), args)
@@ -102,13 +114,14 @@ export function commandRunner(node: RespNode): RunCommand {
     })
     return encodeReplies(ends.map((end, i) => out.bytes.subarray(ends[i - 1] ?? 0, end)))
   }
-  return (partition, bytes) => {
-    context.store = partition
-    context.now = partition.nowMs
+  return (store, bytes, partition) => {
+    context.store = store
+    context.partition = partition
+    context.now = store.nowMs
     out.clear()
     try {
       if (bytes[0] === commandKind.versions) return versions(bytes)
-      if (bytes[0] === commandKind.transaction) return transaction(bytes)
+      if (bytes[0] === commandKind.transaction) return scripts.time.together(() => transaction(bytes))
     } catch (error) {
       // The store has failed before a command has run.
       if (error instanceof CaskadeError) return encodeFailure(error)

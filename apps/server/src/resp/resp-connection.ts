@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Reply } from './command.js'
 import { CommandBatch } from './command-batch.js'
 import { dispatch } from './command-run.js'
@@ -19,6 +20,8 @@ const commandsInARowMax = 1024
 const receivedAheadMax = 64 * 1024
 /** Commands that run at leaders, and their replies, take about so much memory for each connection. */
 const submittedBytesMax = 8 * 1024 * 1024
+/** A postponed command runs again after so long. */
+const postponedMs = 5
 /** All connections read into this buffer. */
 const shared = Buffer.allocUnsafeSlow(receiveBytes)
 const batch = new CommandBatch()
@@ -198,6 +201,7 @@ export class RespConnection implements SessionLink, Replier {
     let ran = 0
     for (;;) {
       parser.unauthenticated = !session.authenticated
+      const batchStart = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
       batch.prefetch(this.#node.store)
       for (let i = 0; i < batch.count; i++) {
@@ -209,6 +213,12 @@ export class RespConnection implements SessionLink, Replier {
         }
         if (session.closeAfterReply || this.#ended) {
           this.#end()
+          return
+        }
+        if (session.isPostponed) {
+          session.isPostponed = false
+          parser.rewind(i === 0 ? batchStart : batch.ends[i - 1]!)
+          this.#wait(Promise.resolve(this.#emit()).then(() => delay(postponedMs)))
           return
         }
         ran++

@@ -234,7 +234,7 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       const names = (await ours.call('COMMAND', 'LIST')).split('\r\n').filter((line) => /^[a-z]/.test(line))
       expect(names.length).toBeGreaterThan(100)
       // The first two are of Redis 7.2; the others have notes in their key specs.
-      const others = ['client|setinfo', 'client|no-touch', 'set', 'getex']
+      const others = ['client|setinfo', 'client|no-touch', 'set', 'getex', 'eval', 'eval_ro']
       const differences: string[] = []
       for (const name of names.filter((one) => !others.includes(one))) {
         const [expected, actual] = await Promise.all(

@@ -6,7 +6,7 @@ export interface RespLimits {
   argumentsMax: number
   /** Received bytes of an incomplete command; default 64 MiB, at least twice `valueBytesMax`. */
   queryBytesMax: number
-  /** Bytes of the commands in one MULTI, and of the keys in one WATCH; default 64 MiB each. */
+  /** Bytes of the commands in one MULTI, of the keys in one WATCH, and of the writes of a script; default 64 MiB each. */
   transactionBytesMax: number
   /** With more unsent bytes than this, a connection's commands wait until it reads; default 1 MiB, at least 128 KiB. */
   outputBytesSoft: number
@@ -26,6 +26,10 @@ export interface RespLimits {
   keepAliveMs: number
   /** Memory for SCAN cursors; default 4 MiB. */
   cursorBytesMax: number
+  /** A script that runs longer begins again after other clients were served; default 50 ms. */
+  scriptAttemptMs: number
+  /** A script that needs longer fails; default 3,000 ms. */
+  scriptTimeoutMs: number
 }
 
 export const defaultLimits: RespLimits = {
@@ -42,4 +46,6 @@ export const defaultLimits: RespLimits = {
   idleTimeoutMs: 0,
   keepAliveMs: 300_000,
   cursorBytesMax: 4 * 1024 * 1024,
+  scriptAttemptMs: 50,
+  scriptTimeoutMs: 3000,
 }

@@ -5,6 +5,9 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import { Backups } from '../backups.js'
 import type { Partitions } from '../partitions/partitions.js'
+import { answerAboutScripts, type ScriptQuestion } from '../scripts/cluster-scripts.js'
+import { Scripts } from '../scripts/scripts.js'
+import { StoreClock } from '../scripts/store-clock.js'
 import { CommandStatistics } from './command-statistics.js'
 import { CommandTable } from './command-table.js'
 import { ConfigParameters } from './config-parameters.js'
@@ -29,6 +32,8 @@ export interface RespServerOptions {
   backups?: Backups
   /** Milliseconds since the epoch; default `Date.now`. Must be the clock of the store. */
   clock?: () => number
+  /** If the store reads `clock` through it, no key expires while a script runs. */
+  storeClock?: StoreClock
   /** Password of the user `default`. Without one, clients need not authenticate. */
   password?: string
   /** Longest value and longest argument, 64 KiB to 256 MiB; default 8 MiB. */
@@ -97,6 +102,7 @@ export class RespServer {
       cursors: new ScanCursors(limits.cursorBytesMax, random),
       config: new ConfigParameters(limits, slowLog, latency, valueBytesMax, address, store.directory),
       counters: new RespCounters(),
+      scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(clock)),
       errorCounts: new Map(),
       sessions: new Map(),
       info: options.info ?? (() => ({})),
@@ -114,6 +120,9 @@ export class RespServer {
       mayHaveDatabases: true,
     }
     if (options.partitions !== undefined) options.partitions.run = commandRunner(this.#node)
+    options.partitions?.topics.set('scripts', (question: ScriptQuestion) =>
+      answerAboutScripts(this.#node.scripts, question),
+    )
     this.#out = new ReplyWriter(limits.outputBytesMax)
     this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#connected(socket))
     this.#server.on('error', (error) => {

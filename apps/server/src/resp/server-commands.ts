@@ -1,4 +1,4 @@
-import { type Command, type CommandSpec, keyIndexes } from './command.js'
+import { type Command, type CommandSpec, hasArity, keyIndexes } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { writeCommandDocs, writeCommandInfo } from './command-description.js'
 import { helpReply, syntaxError } from './command-replies.js'
@@ -89,15 +89,17 @@ function commandGetkeys(session: Session, args: CommandArguments, out: ReplyWrit
     out.error('ERR Invalid command specified')
     return
   }
-  const count = args.count - 2
-  if (command.firstKey === 0) {
+  const asked = args.own()
+  asked.offsets = asked.offsets.subarray(4)
+  asked.count -= 2
+  if (command.keys === undefined) {
     out.error('ERR The command has no key arguments')
-  } else if (command.arity > 0 ? count !== command.arity : count < -command.arity) {
+  } else if (!hasArity(command, asked.count)) {
     out.error('ERR Invalid number of arguments specified for command')
   } else {
-    const keys = keyIndexes(command, count)
+    const keys = keyIndexes(command, asked)
     out.array(keys.length)
-    for (const index of keys) out.bulk(args.bytes, args.start(index + 2), args.end(index + 2))
+    for (const index of keys) out.bulkBytes(asked.view(index))
   }
 }
 

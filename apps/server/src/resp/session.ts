@@ -118,6 +118,8 @@ export class Session {
   /** CLIENT REPLY. `skip`: drop the reply to this command, then back to `on`. */
   replies: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
+  /** The latest command has had no effect and no reply. It must run again soon. */
+  isPostponed = false
   /** Has written since its latest replies were sent. */
   wrote = false
   noEvict = false

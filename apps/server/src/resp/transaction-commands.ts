@@ -7,6 +7,7 @@ import {
   encodeTransaction,
   encodeVersionsRequest,
 } from '../partitions/passed-command-format.js'
+import { fetchScripts, lacksScript, withSource } from '../scripts/cluster-scripts.js'
 import type { CommandSpec, Reply } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { notTogether, runCommand } from './command-run.js'
@@ -124,6 +125,7 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
     return
   }
   const { queue, broken } = transaction
+  if (!broken && queue.some(({ command }) => command.script !== undefined)) session.node.scripts.time.admitExec()
   const changed = !broken && watchedChanged(session)
   session.endTransaction()
   if (broken) {
@@ -179,11 +181,14 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
   const passed = queue.filter(({ command }) => command.runOnKeys !== undefined)
   let replies: Uint8Array[] | undefined
   try {
+    if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)
     const { reply } = await node.partitions!.transact({
       keys: lockedKeys(passed, watched.keys()),
       command: encodeTransaction(
         watched,
-        passed.map(({ args, database }) => encodeRedisCommand(protocol, database, args)),
+        passed.map(({ command, args, database }) =>
+          encodeRedisCommand(protocol, database, withSource(node, command, args)),
+        ),
       ),
       writes: passed.some(({ command }) => command.isWrite),
     })
@@ -220,7 +225,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     complexity: 'Depends on commands in the transaction',
     summary: 'Run the commands queued since MULTI, atomically',
     neverQueued: true,
-    run: exec,
+    run: (session, args, out) => session.node.scripts.time.together(() => exec(session, args, out)),
     runInCluster: execInCluster,
   },
   {

@@ -44,6 +44,10 @@ export class SpanningStore implements PartitionStore {
     return this.#home.nowMs
   }
 
+  postpone(): void {
+    this.#home.postpone()
+  }
+
   /** What was written to lent keys, by partition. */
   get parts(): PartWrites[] {
     const parts: PartWrites[] = []

@@ -406,6 +406,13 @@ export class StrongPartitions implements ColdReceiver {
     return clusterOverview(this.#topology, self, this.#view(now), (partition) => this.status(partition)?.leads === true)
   }
 
+  /** The other members that are not considered dead. */
+  livingOthers(now: Now): MemberNumber[] {
+    const alive = this.#view(now)
+    const numbers = this.#topology.members.filter(({ state }) => state !== 'removed').map(({ number }) => number)
+    return numbers.filter((number) => number !== this.#options.self && alive.deadForMs(number) === undefined)
+  }
+
   /** Asks another member for what only it can tell: see `StrongOptions.tell` and `StrongOptions.told`. */
   ask(id: number, to: MemberNumber, question: Uint8Array): void {
     this.#sendNumbered(to, strongType.question, id, question)

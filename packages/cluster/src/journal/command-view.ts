@@ -26,7 +26,12 @@ export type CommandStore = Pick<
 export interface PartitionStore extends CommandStore {
   /** Records expire by this time. Commands must use it too: the leader's clock may be behind that of the one before. */
   readonly nowMs: number
+  /** The command has no effect, and runs again in a later turn. Later commands of its client wait for it. */
+  postpone(): void
 }
+
+/** A postponed command waits as if it had met this lock, which is never open. */
+const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [] }
 
 /**
  * The version of a record that every owner knows. For records that are older than the cluster, each has another sequence.
@@ -187,6 +192,10 @@ export class CommandView implements PartitionStore {
 
   deleteSync(key: Uint8Array): number {
     return this.deleteFrom(key, 0, key.length)
+  }
+
+  postpone(): void {
+    this.blocked ??= endedLock
   }
 
   // Transactions

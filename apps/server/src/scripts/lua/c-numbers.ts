@@ -1,0 +1,36 @@
+/* Numbers as C converts them on x86-64, because scripts in Redis see that. */
+
+/** `(long long) value` */
+export const toInt64 = (value: number): bigint => (Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n))
+
+/** `(unsigned long long) value` */
+export function toUint64(value: number): bigint {
+  if (value >= 2 ** 64) return 0n
+  return value >= 0 ? BigInt(Math.trunc(value)) : BigInt.asUintN(64, toInt64(value))
+}
+
+/** `printf("%.*g", digits, value)` */
+export function numberText(value: number, digits: number): string {
+  if (Number.isNaN(value)) return 'nan'
+  if (value < 0 || Object.is(value, -0)) return `-${numberText(-value, digits)}`
+  if (value === Number.POSITIVE_INFINITY) return 'inf'
+  if (Number.isSafeInteger(value) && value < 10 ** digits) return String(value)
+  // Exactly between two results, C takes the even one, and JavaScript the larger one.
+  const exact = value.toExponential(100).replace('.', '')
+  const roundsDown = /^[02468]50*e/.test(exact.slice(digits - 1))
+  const [all, power] = (roundsDown ? exact : value.toExponential(digits - 1).replace('.', '')).split('e')
+  const exponent = Number(power)
+  const shown = all!.slice(0, digits)
+  const withPoint = (text: string, at: number) => `${text.slice(0, at)}.${text.slice(at)}`.replace(/\.?0*$/, '')
+  if (exponent < -4 || exponent >= digits)
+    return `${withPoint(shown, 1)}e${power![0]}${power!.slice(1).padStart(2, '0')}`
+  return exponent < 0 ? withPoint('0'.repeat(-exponent) + shown, 1) : withPoint(shown, exponent + 1)
+}
+
+/** The most significant byte is the first. Only the last 8 count. */
+export function integerOf(bytes: Buffer, isSigned: boolean): number {
+  const value = BigInt(`0x0${bytes.subarray(-8).toString('hex')}`)
+  return Number(isSigned ? BigInt.asIntN(8 * Math.min(bytes.length, 8), value) : value)
+}
+
+export const floatOf = (bytes: Buffer): number => (bytes.length === 4 ? bytes.readFloatBE() : bytes.readDoubleBE())

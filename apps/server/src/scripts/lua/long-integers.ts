@@ -1,0 +1,73 @@
+import { toInt64, toUint64 } from './c-numbers.js'
+import { type Lua, luaType } from './lua.js'
+
+const conversion = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?([\s\S])/g
+const bases: Record<string, number> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 }
+const int32Max = 2 ** 31 - 1
+
+/**
+ * A `long` of C has 32 bits in WebAssembly, so that `string.format('%d', milliseconds)` would be wrong. This gives 64 bits to
+ * the functions that use it. The table of the globals is at the top.
+ */
+export function useLongIntegers(lua: Lua): void {
+  lua.wrap('tonumber', (original) => {
+    const base = lua.integerArgument(2, 10)
+    original()
+    return base === 10 || lua.isAbsent(-1) ? 1 : lua.push(unsignedOf(lua.text(1)!, base))
+  })
+  lua.pushField('string', luaType.table)
+  lua.wrap('format', (original) => {
+    formatIntegers(lua)
+    return original()
+  })
+  for (const name of ['sub', 'byte'])
+    lua.wrap(name, (original) => {
+      for (let index = 2; index <= 3; index++) {
+        const position = lua.number(index)
+        if (position > int32Max && position < 2 ** 63) lua.replace(index, int32Max)
+      }
+      return original()
+    })
+  lua.pop()
+}
+
+/** `strtoul` of a text that is a valid number. */
+function unsignedOf(text: string, base: number): number {
+  const value = Number.parseInt(text, base)
+  if (Math.abs(value) >= 2 ** 64) return 2 ** 64
+  return value < 0 ? 2 ** 64 + value : Math.abs(value)
+}
+
+/** Replaces integers among the arguments of `string.format` with their texts, and their conversions with `%s`. */
+function formatIntegers(lua: Lua): void {
+  const format = lua.textArgument(1)
+  let changed = ''
+  let copied = 0
+  let index = 1
+  for (const match of format.matchAll(conversion)) {
+    const [whole, flags, width, precision, letter] = match
+    lua.work(50)
+    if (letter === '%') continue
+    if (++index > lua.top) break
+    const value = lua.number(index)
+    if (bases[letter!] === undefined || (value > -1 && value <= int32Max)) continue
+    lua.replace(index, integerText(value, letter!, flags!, Number(width), precision))
+    changed += `${format.slice(copied, match.index)}%s`
+    copied = match.index + whole.length
+  }
+  if (copied > 0) lua.replace(1, changed + format.slice(copied))
+}
+
+function integerText(value: number, letter: string, flags: string, width: number, precision?: string): string {
+  const isSigned = letter === 'd' || letter === 'i'
+  const integer = isSigned ? toInt64(value) : toUint64(value)
+  let digits = (integer < 0n ? -integer : integer).toString(bases[letter]).padStart(Number(precision ?? 0), '0')
+  let prefix = ''
+  if (isSigned) prefix = integer < 0n ? '-' : (['+', ' '].find((sign) => flags.includes(sign)) ?? '')
+  else if (flags.includes('#') && letter === 'o') digits = digits.replace(/^0?/, '0')
+  else if (flags.includes('#') && letter !== 'u' && integer !== 0n) prefix = `0${letter}`
+  if (letter === 'X') digits = digits.toUpperCase()
+  if (flags.includes('-')) return (prefix + digits).padEnd(width)
+  if (flags.includes('0') && precision === undefined) digits = digits.padStart(width - prefix.length, '0')
+  return (prefix + digits).padStart(width)
+}

@@ -1,0 +1,114 @@
+import { ByteReader, ByteWriter } from '@caskade/cluster'
+
+/*
+ * Nothing can interrupt WebAssembly from outside, and Lua's own hooks are not called inside `string.find`, `table.sort` or the
+ * compiler. So each loop of the interpreter gets a counter. The format: https://webassembly.github.io/spec/core/binary/
+ */
+
+const section = { imports: 2, globals: 6, code: 10 }
+const op = { loop: 0x03, if: 0x04, end: 0x0b, branchTable: 0x0e, call: 0x10, globalGet: 0x23, globalSet: 0x24 }
+const i32 = { type: 0x7f, const: 0x41, isZero: 0x45, subtract: 0x6b }
+const noResult = 0x40
+const mutable = 1
+const headerBytes = 8
+
+/**
+ * The same module, whose loops call the imported function `name` from time to time. It has no arguments, and returns after
+ * how many rounds of loops it is called again. It may throw.
+ */
+export function withLoopChecks(module: Uint8Array, name: string): Uint8Array {
+  const out = new ByteWriter(2 * module.length)
+  const reader = readerOf(module)
+  out.bytes(reader.bytes(headerBytes))
+  let check = 0
+  let counter = 0
+  while (reader.remaining > 0) {
+    const id = reader.u8()
+    let body = sized(reader)
+    if (id === section.imports) check = importIndex(body, name)
+    else if (id === section.globals) {
+      counter = body[0]!
+      body = Uint8Array.of(counter + 1, ...body.subarray(1), i32.type, mutable, i32.const, 1, op.end)
+    } else if (id === section.code) body = changeFunctions(body, countDown(counter, check))
+    out.u8(id)
+    out.varint(body.length)
+    out.bytes(body)
+  }
+  return out.copy()
+}
+
+/** `if (--counter === 0) counter = check()`. Both are indexes below 128. */
+const countDown = (counter: number, check: number) =>
+  Uint8Array.of(
+    ...[op.globalGet, counter, i32.const, 1, i32.subtract, op.globalSet, counter],
+    ...[op.globalGet, counter, i32.isZero, op.if, noResult, op.call, check, op.globalSet, counter, op.end],
+  )
+
+function readerOf(bytes: Uint8Array): ByteReader {
+  const reader = new ByteReader()
+  reader.reset(bytes)
+  return reader
+}
+
+const sized = (reader: ByteReader) => reader.bytes(reader.varint())
+
+function skipNumbers(reader: ByteReader, count: number): void {
+  for (let left = count; left > 0; ) if (reader.u8() < 0x80) left--
+}
+
+/** The module imports only functions. */
+function importIndex(imports: Uint8Array, name: string): number {
+  const reader = readerOf(imports)
+  for (let index = 0, count = reader.varint(); index < count; index++) {
+    sized(reader)
+    if (Buffer.from(sized(reader)).toString() === name) return index
+    skipNumbers(reader, 2)
+  }
+  throw new Error(`the Lua interpreter does not import ${name}`)
+}
+
+function changeFunctions(functions: Uint8Array, added: Uint8Array): Uint8Array {
+  const reader = readerOf(functions)
+  const out = new ByteWriter(2 * functions.length)
+  out.varint(reader.varint())
+  while (reader.remaining > 0) {
+    const code = sized(reader)
+    const starts = loopStarts(code)
+    out.varint(code.length + starts.length * added.length)
+    let copied = 0
+    for (const start of starts) {
+      out.slice(code, copied, start)
+      out.bytes(added)
+      copied = start
+    }
+    out.slice(code, copied, code.length)
+  }
+  return out.copy()
+}
+
+/** Where the first instruction of each loop of a function is. */
+function loopStarts(code: Uint8Array): number[] {
+  const reader = readerOf(code)
+  const starts: number[] = []
+  // The local variables.
+  skipNumbers(reader, 2 * reader.varint())
+  while (reader.remaining > 0) {
+    const opcode = reader.u8()
+    skipOperands(reader, opcode)
+    if (opcode === op.loop) starts.push(reader.position)
+  }
+  return starts
+}
+
+function skipOperands(reader: ByteReader, opcode: number): void {
+  if (opcode > 0xc4) throw new Error(`the Lua interpreter has an unknown instruction: ${opcode}`)
+  // Arithmetic.
+  if (opcode > 0x44) return
+  // Floating-point constants.
+  if (opcode >= 0x43) reader.bytes(opcode === 0x43 ? 4 : 8)
+  // Loads, stores, indirect calls.
+  else if ((opcode >= 0x28 && opcode <= 0x3e) || opcode === 0x11) skipNumbers(reader, 2)
+  else if (opcode === op.branchTable) skipNumbers(reader, reader.varint() + 1)
+  // Variables, integer constants, the size of the memory; blocks, branches, calls.
+  else if (opcode >= 0x20 || [0x02, op.loop, op.if, 0x0c, 0x0d, op.call].includes(opcode)) skipNumbers(reader, 1)
+}

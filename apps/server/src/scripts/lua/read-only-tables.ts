@@ -1,0 +1,89 @@
+import { globalsIndex, type Lua, luaType } from './lua.js'
+
+const readOnly = 'Attempt to modify a readonly table'
+
+/**
+ * Makes the globals and the libraries read-only, so that no script can change what later ones do. Scripts only get proxies:
+ * empty tables whose metatables read from the real ones. The real table of the globals is at the top, and stays there.
+ */
+export function protectGlobals(lua: Lua): void {
+  const { c } = lua
+  /** By the address of each proxy: its real table. */
+  const tables = new Map<number, number>()
+  const tableOfArgument = () => tables.get(c.lua_topointer(lua.state, 1))
+
+  /** Replaces the table at the top with a proxy. `pushShown` pushes what `getmetatable` gives for it. */
+  const protect = (pushShown: () => unknown = () => lua.push(false)) => {
+    const table = lua.keep()
+    lua.pushTable()
+    tables.set(c.lua_topointer(lua.state, -1), table)
+    lua.pushTable()
+    lua.setFields({ __newindex: () => lua.fail(readOnly) })
+    lua.pushKept(table)
+    lua.setField('__index')
+    pushShown()
+    lua.setField('__metatable')
+    c.lua_setmetatable(lua.state, -2)
+  }
+
+  // These functions ignore metatables.
+  const writing = (original: () => number) => {
+    if (tableOfArgument() === undefined) return original()
+    lua.push(readOnly)
+    return lua.raise()
+  }
+  const reading = (original: () => number) => {
+    const table = tableOfArgument()
+    if (table !== undefined) {
+      lua.pushKept(table)
+      c.lua_replace(lua.state, 1)
+    }
+    return original()
+  }
+  for (const name of ['rawset', 'setmetatable']) lua.wrap(name, writing)
+  for (const name of ['rawget', 'next']) lua.wrap(name, reading)
+  lua.pushField('table', luaType.table)
+  lua.wrap('insert', writing)
+  lua.pop()
+  // `pairs` has its own reference to `next`.
+  lua.pushField('pairs', luaType.function)
+  lua.pushName('next')
+  c.lua_rawget(lua.state, globalsIndex)
+  c.lua_setupvalue(lua.state, -2, 1)
+  lua.pop()
+
+  // The libraries, and `_G`.
+  lua.forEachPair(() => {
+    if (lua.type(-1) !== luaType.table) return
+    const isGlobals = lua.text(-2) === '_G'
+    const pushEmpty = () => {
+      lua.pushTable()
+      protect()
+    }
+    lua.pushCopy(-2)
+    lua.pushCopy(-2)
+    protect(isGlobals ? pushEmpty : undefined)
+    c.lua_rawset(lua.state, globalsIndex)
+  })
+
+  // The metatable of strings leads to the library `string`.
+  const pushStringMetatable = () => {
+    lua.pushTable()
+    lua.pushName('string')
+    c.lua_rawget(lua.state, globalsIndex)
+    lua.setField('__index')
+  }
+  lua.push('')
+  pushStringMetatable()
+  pushStringMetatable()
+  protect()
+  lua.setField('__metatable')
+  c.lua_setmetatable(lua.state, -2)
+  lua.pop()
+
+  lua.pushTable()
+  lua.setFields({ __index: () => lua.fail(`Script attempted to access nonexistent global variable '${lua.text(2)}'`) })
+  c.lua_setmetatable(lua.state, -2)
+  lua.pushField('_G', luaType.table)
+  c.lua_replace(lua.state, globalsIndex)
+}

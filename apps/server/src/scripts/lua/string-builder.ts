@@ -1,0 +1,52 @@
+import { type Lua, luaBytesMax, outOfMemory } from './lua.js'
+
+/** Builds a string for Lua, within the limits of the script for time and memory. */
+export class StringBuilder {
+  length = 0
+  readonly #lua: Lua
+  #bytes = Buffer.allocUnsafe(128)
+
+  constructor(lua: Lua) {
+    this.#lua = lua
+  }
+
+  /** Returns where the new bytes begin. */
+  #extend(count: number): number {
+    const start = this.length
+    this.length += count
+    this.#lua.work(10 + count)
+    if (this.length > luaBytesMax / 2) throw outOfMemory()
+    if (this.length > this.#bytes.length) {
+      const larger = Buffer.allocUnsafe(2 * this.length)
+      this.#bytes.copy(larger, 0, 0, start)
+      this.#bytes = larger
+    }
+    return start
+  }
+
+  byte(value: number): void {
+    const at = this.#extend(1)
+    this.#bytes[at] = value
+  }
+
+  text(text: string): void {
+    const at = this.#extend(text.length)
+    this.#bytes.write(text, at, 'latin1')
+  }
+
+  integer(value: bigint, size: number, isLittleEndian = false): void {
+    for (let i = 0; i < size; i++) this.byte(Number((value >> BigInt(8 * (isLittleEndian ? i : size - 1 - i))) & 255n))
+  }
+
+  float(value: number, size: number, isLittleEndian = false): void {
+    const at = this.#extend(size)
+    if (size === 4) this.#bytes.writeFloatBE(value, at)
+    else this.#bytes.writeDoubleBE(value, at)
+    if (isLittleEndian) this.#bytes.subarray(at, at + size).reverse()
+  }
+
+  push(): 1 {
+    this.#lua.pushBytes(this.#bytes, 0, this.length)
+    return 1
+  }
+}

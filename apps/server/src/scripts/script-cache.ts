@@ -1,0 +1,64 @@
+import { createHash } from 'node:crypto'
+
+export interface Script {
+  readonly sha: string
+  /** As latin1. */
+  readonly source: string
+  /** The source without its line `#!lua`. */
+  readonly body: string
+  /** Of that line, if there is one. */
+  readonly flags: readonly string[] | undefined
+}
+
+const scriptsMax = 10_000
+const bytesMax = 32 * 1024 * 1024
+const sourceBytesMax = 8 * 1024 * 1024
+const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
+
+export const sha1Of = (text: string): string => createHash('sha1').update(text, 'latin1').digest('hex')
+
+/** Throws a `RangeError` if it is too long, or its first line is wrong. */
+export function scriptOf(source: string): Script {
+  if (source.length > sourceBytesMax)
+    throw new RangeError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
+  const sha = sha1Of(source)
+  if (!source.startsWith('#!')) return { sha, source, body: source, flags: undefined }
+  const end = source.indexOf('\n')
+  if (end < 0 || end > 1024) throw new RangeError('Invalid script shebang')
+  const [engine, ...options] = source.slice(0, end).trim().split(/\s+/)
+  if (engine !== '#!lua') throw new RangeError(`Unexpected engine in script shebang: ${engine}`)
+  const flags = options.flatMap((option) => {
+    if (!option.startsWith('flags=')) throw new RangeError(`Unknown lua shebang option: ${option}`)
+    return option === 'flags=' ? [] : option.slice('flags='.length).split(',')
+  })
+  const unknown = flags.find((flag) => !knownFlags.includes(flag))
+  if (unknown !== undefined) throw new RangeError(`Unexpected flag in script shebang: ${unknown}`)
+  return { sha, source, body: source.slice(end), flags }
+}
+
+/** The scripts that a node knows. When they are too many, the oldest ones go, those of SCRIPT LOAD last. */
+export class ScriptCache {
+  readonly bySha = new Map<string, Script>()
+  readonly bySource = new Map<string, Script>()
+  bytes = 0
+  readonly #notLoaded = new Set<Script>()
+
+  add(script: Script, isLoaded: boolean): void {
+    const known = this.bySha.get(script.sha)
+    if (known !== undefined) {
+      if (isLoaded) this.#notLoaded.delete(known)
+      return
+    }
+    this.bytes += script.source.length
+    while (this.bySha.size >= scriptsMax || this.bytes > bytesMax) {
+      const [oldest] = this.#notLoaded.size > 0 ? this.#notLoaded : this.bySha.values()
+      this.bySha.delete(oldest!.sha)
+      this.bySource.delete(oldest!.source)
+      this.#notLoaded.delete(oldest!)
+      this.bytes -= oldest!.source.length
+    }
+    this.bySha.set(script.sha, script)
+    this.bySource.set(script.source, script)
+    if (!isLoaded) this.#notLoaded.add(script)
+  }
+}
