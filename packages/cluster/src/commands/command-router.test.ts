@@ -208,7 +208,7 @@ test('an answer to a command of an earlier process answers no other one', () => 
 test('a step of a transaction does not run at a leader without a majority: it would have no outcome', () => {
   const of = pair()
   of.leader.holds = false
-  const step = writeStep({ kind: 'forget', ids: [] })
+  const step = writeStep({ kind: 'forget' }, [])
   of.submit(step, true, true)
   of.send('command')
   of.arrive()

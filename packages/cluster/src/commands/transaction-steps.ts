@@ -27,8 +27,9 @@ const builder = new WriteListBuilder()
  * wait, and run again. docs/cluster/transactions.md has the protocol, and the numbers of rules in comments.
  */
 export function runStep(view: CommandView, bytes: Uint8Array, partition: number, run: RunCommand): Uint8Array {
-  const step = readStep(bytes)
+  const { step, forgotten } = readStep(bytes)
   const result = runAny(view, step, partition, run)
+  for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blocked !== undefined
   if (isBlocked && ('waits' in step ? step.waits : step.kind === 'read')) return result
   // The end of a transaction writes no more than its beginning.
@@ -46,7 +47,6 @@ function runAny(view: CommandView, step: Step, partition: number, run: RunComman
   if (step.kind === 'run') return runAtHome(view, step, partition, run)
   if (step.kind === 'unlock') unlock(view, step)
   else if (step.kind === 'ask') return ask(view, step)
-  else for (const id of step.ids) view.deleteHidden(hiddenKind.outcome, id)
   return writeResult('done')
 }
 

@@ -72,6 +72,7 @@ function node(elsewhere: readonly number[] = [], isDead = false) {
     now,
     turn,
     store,
+    entries: () => [0, 1, 2, 3].reduce((sum, partition) => sum + partitions.status(partition)!.applied, 0),
     /** Returns the answers, which come later. */
     submit(key: string, run: Run, client?: number): string[] {
       const { name, asker, answers } = begin(run, client)
@@ -284,4 +285,15 @@ test('records that transactions have read count as their memory', () => {
     return answers
   }
   expect([look(a, c), look(a, c), look(a, b, c), look(a, c)]).toEqual([['ok'], ['ok'], [], ['unavailable']])
+})
+
+test('a transaction over two partitions takes three entries, if another one follows', () => {
+  const { transact, turn, entries, store } = node()
+  const before = entries()
+  for (let i = 0; i < 10; i++) {
+    transact([a, b], (records) => void write(records, a, 'x'))
+    turn(200)
+  }
+  turn(2000)
+  expect([entries() - before, store.openRecords()]).toEqual([31, []])
 })

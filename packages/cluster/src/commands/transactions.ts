@@ -80,6 +80,8 @@ const attemptMs = 600_000
 const endingMs = 2000
 /** If a transaction is open for so long, the leaders of its partitions end it. */
 const patienceMs = 1000
+/** So long the removal of an outcome waits for another step of its partition, so that it needs no entry of its own. */
+const forgetMs = 1500
 /** Each partition is looked at about every `looks` times `lookEveryMs`. */
 const lookEveryMs = 100
 const looks = 5
@@ -106,7 +108,7 @@ export class Transactions implements Asker {
   /** When the next attempt begins. */
   readonly #pauses = new Map<Open, number>()
   /** Outcomes that are not needed any more, by home. */
-  readonly #forgotten = new Map<number, AttemptId[]>()
+  readonly #forgotten = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
   /** Open transactions that this node is ending for others. */
   readonly #ending = new Set<string>()
   /** Memory of transactions without an answer. The router only counts their steps. */
@@ -166,7 +168,10 @@ export class Transactions implements Asker {
   #step(partition: number, step: Step, deadlineMs: number, ended: Ended): void {
     const place = this.#freePlaces.pop() ?? this.#ended.length
     this.#ended[place] = ended
-    this.#router.submit(new Command(this, place, partition, writeStep(step), true, deadlineMs, true), this.#now)
+    const forgotten = step.kind === 'read' ? undefined : this.#forgotten.get(partition)
+    if (forgotten !== undefined) this.#forgotten.delete(partition)
+    const bytes = writeStep(step, forgotten?.ids)
+    this.#router.submit(new Command(this, place, partition, bytes, true, deadlineMs, true), this.#now)
   }
 
   /** The next steps are only made in `tick`. */
@@ -308,7 +313,7 @@ export class Transactions implements Asker {
     const writes = new Map(parts.map((part) => [part.partition, part.writes]))
     const all = open.others.map(([partition]) => ({ partition, writes: writes.get(partition) ?? nothing }))
     this.#unlock(id, all, () => {
-      if (parts.length > 0) this.#forget(open.home, id)
+      if (parts.length > 0) this.#forget(open.home, id, forgetMs)
     })
   }
 
@@ -327,10 +332,10 @@ export class Transactions implements Asker {
   }
 
   /** Rule 6. */
-  #forget(home: number, id: AttemptId): void {
+  #forget(home: number, id: AttemptId, afterMs: number): void {
     const others = this.#forgotten.get(home)
-    if (others === undefined) this.#forgotten.set(home, [id])
-    else others.push(id)
+    if (others === undefined) this.#forgotten.set(home, { ids: [id], atMs: this.#now.monotonicMs + afterMs })
+    else others.ids.push(id)
   }
 
   // Turns
@@ -353,11 +358,12 @@ export class Transactions implements Asker {
   /** Rule 7: ends transactions that others have left. */
   #look(): void {
     this.#looksAtMs = this.#now.monotonicMs + lookEveryMs
-    for (const [home, ids] of this.#forgotten)
-      this.#step(home, { kind: 'forget', ids }, this.#now.monotonicMs + endingMs, () => {})
-    this.#forgotten.clear()
+    const { monotonicMs } = this.#now
+    for (const [home, { atMs }] of this.#forgotten)
+      if (atMs <= monotonicMs) this.#step(home, { kind: 'forget' }, monotonicMs + endingMs, () => {})
     for (let count = Math.ceil(this.#partitions / looks); count > 0; count--) {
-      for (const open of this.#strong.openTransactions(this.#next, patienceMs)) this.#endForOthers(open)
+      for (const open of this.#strong.openTransactions(this.#next, patienceMs, patienceMs + forgetMs))
+        this.#endForOthers(open)
       this.#next = (this.#next + 1) % this.#partitions
     }
   }
@@ -371,7 +377,7 @@ export class Transactions implements Asker {
     }
     if (kind === hiddenKind.outcome) {
       const done = () => {
-        this.#forget(partition, id)
+        this.#forget(partition, id, 0)
         ended()
       }
       this.#unlock(id, readParts(value), done, ended)

@@ -232,7 +232,9 @@ export class CommandView implements PartitionStore {
   }
 
   getHidden(kind: number, name: Uint8Array): Uint8Array | undefined {
-    return this.getEntry(this.#hiddenKey(kind, name))?.value
+    const key = this.#hiddenKey(kind, name)
+    const record = this.borrow(key, 0, key.length)
+    return record && Buffer.from(record.bytes.subarray(record.valueStart, record.valueEnd))
   }
 
   putHidden(kind: number, name: Uint8Array, value: Uint8Array, expiresAt = 0): void {

@@ -6,7 +6,7 @@ import { Following } from './following.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { Leading } from './leading.js'
 import { Leases } from './leases.js'
-import { locksOf } from './locks.js'
+import { hiddenKind, locksOf } from './locks.js'
 import type { Office } from './office.js'
 import { Owner } from './owner.js'
 import { OwnerData } from './owner-data.js'
@@ -282,13 +282,13 @@ export class StrongNode {
    * Records of transactions in a partition that this node leads, if it has known them for so long. They are committed, and
    * not ended as far as this node knows.
    */
-  openTransactions(partition: number, forMs: number): OpenTransaction[] {
+  openTransactions(partition: number, lockMs: number, outcomeMs: number): OpenTransaction[] {
     if (this.leadsSince(partition) === 0) return []
     const { store, now } = this.#parts
     const found: OpenTransaction[] = []
     const locks = locksOf(this.#owners[partition]!, this.#parts)
     for (const record of locks.open) {
-      if (now.monotonicMs - record.sinceMs < forMs) continue
+      if (now.monotonicMs - record.sinceMs < (record.kind === hiddenKind.lock ? lockMs : outcomeMs)) continue
       const value = store.records.getEntry(Buffer.from(record.name, 'latin1'))?.value
       if (value !== undefined) found.push({ partition, kind: record.kind, id: locks.idOf(record), value })
     }

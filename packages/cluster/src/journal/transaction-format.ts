@@ -61,7 +61,7 @@ export type Step =
     }
   | { readonly kind: 'unlock'; readonly id: AttemptId; readonly writes: Uint8Array }
   | { readonly kind: 'ask'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
-  | { readonly kind: 'forget'; readonly ids: readonly AttemptId[] }
+  | { readonly kind: 'forget' }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
 
 const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read'] as const
@@ -102,13 +102,13 @@ export const attemptId = (member: number, number: number): AttemptId =>
     writer.varint(number)
   })
 
-export const writeStep = (step: Step): Uint8Array =>
+/** `forgotten`: outcomes that the partition removes in the same entry. The step `forget` does nothing else. */
+export const writeStep = (step: Step, forgotten: readonly AttemptId[] = []): Uint8Array =>
   written((writer) => {
+    writer.varint(forgotten.length)
+    for (const id of forgotten) writer.shortBytes(id)
     writer.u8(kinds.indexOf(step.kind))
-    if (step.kind === 'forget') {
-      for (const id of step.ids) writer.shortBytes(id)
-      return
-    }
+    if (step.kind === 'forget') return
     if (step.kind === 'read') {
       writeKeys(writer, step.keys)
       return
@@ -140,14 +140,16 @@ export const writeStep = (step: Step): Uint8Array =>
   })
 
 /** Its bytes may be parts of `bytes`. */
-export function readStep(bytes: Uint8Array): Step {
+export function readStep(bytes: Uint8Array): { readonly step: Step; readonly forgotten: readonly AttemptId[] } {
   const reader = readerOf(bytes)
+  const forgotten: AttemptId[] = []
+  for (let count = reader.varint(); count > 0; count--) forgotten.push(reader.shortBytes())
+  return { step: readFields(reader), forgotten }
+}
+
+function readFields(reader: ByteReader): Step {
   const kind = kinds[reader.u8()]
-  if (kind === 'forget') {
-    const ids: AttemptId[] = []
-    while (reader.remaining > 0) ids.push(reader.shortBytes())
-    return { kind, ids }
-  }
+  if (kind === 'forget') return { kind }
   if (kind === 'read') return { kind, keys: readKeys(reader) }
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
@@ -163,10 +165,10 @@ export function readStep(bytes: Uint8Array): Step {
   return { kind, id, limitMs, waits, token, lent, command: reader.bytes(reader.remaining) }
 }
 
-export const writeResult = (result: StepResult, rest: Uint8Array = new Uint8Array()): Uint8Array =>
+export const writeResult = (result: StepResult, rest?: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.u8(results.indexOf(result))
-    writer.bytes(rest)
+    if (rest !== undefined) writer.bytes(rest)
   })
 
 export const readResult = (bytes: Uint8Array): { readonly result: StepResult; readonly rest: Uint8Array } => ({
