@@ -15,7 +15,9 @@ catalog:
   "@fastify/type-provider-typebox": ^6.3.0
   "@types/node": ^20.19.0
   "@keyv/test-suite": ^2.1.2
+  "@xterm/headless": ^6.0.0
   abstract-level: ^3.1.1
+  axe-core: ^4.14.1
   benny: ^3.7.1
   bloom-filters: ^3.0.4
   cache-manager: ^7.2.9
@@ -25,6 +27,7 @@ catalog:
   commander: ^14.0.3
   connect-redis: ^9.0.0
   crc-32: ^1.2.2
+  dockerfile-utils: ^0.16.3
   express: ^5.2.0
   express-rate-limit: ^8.7.6
   express-session: ^1.19.0
@@ -39,6 +42,8 @@ catalog:
   lz4-napi: ^2.10.0
   picocolors: ^1.1.1
   pino: ^10.4.0
+  playwright-core: ^1.66.1
+  preact: ^11.3.0
   prom-client: ^15.1.3
   publint: ^0.3.25
   rate-limit-redis: ^6.0.1
@@ -53,6 +58,7 @@ catalog:
   typescript: 7.0.2
   unstorage: ^1.17.6
   uplot: ^1.6.32
+  vite: ^8.3.8
   vitest: ^4.1.12
   # Exactly: the server uses its WebAssembly file without its JavaScript.
   wasmoon-lua5.1: 1.18.10

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { env, pnpm, root } from './pnpm.mjs'
+import { env, pnpm, root, run } from './pnpm.mjs'
 
 const stampPath = join(root, '.tools', 'installed.json')
 
@@ -48,6 +48,17 @@ export function compile(project) {
     .find(existsSync)
   const result = spawnSync(process.execPath, [compiler, '-b', project], { cwd: root, env, stdio: ['inherit', 2, 2] })
   if (result.status !== 0) process.exit(result.status ?? 1)
+}
+
+/** Builds the admin page if one of its sources is newer. It also imports files of the server. */
+export function buildPage() {
+  const server = join(root, 'apps/server')
+  const timeOf = (...path) => statSync(join(server, ...path), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  const sources = readdirSync(join(server, 'page'), { recursive: true }).map((name) => timeOf('page', name))
+  if (timeOf('bundle/index.html.gz') > Math.max(timeOf('dist/.tsbuildinfo'), ...sources)) return
+  run(process.execPath, [join(server, 'node_modules/vite/bin/vite.js'), 'build', join(server, 'page')], {
+    stdout: 'stderr',
+  })
 }
 
 /** Removes compiled files whose source is gone: a stale test would run, a stale worker would ship. */

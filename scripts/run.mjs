@@ -4,10 +4,10 @@ import './node-version.mjs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { isMain, root } from './pnpm.mjs'
-import { compile, install } from './prepare.mjs'
+import { buildPage, compile, install } from './prepare.mjs'
 
 const commands = {
-  caskade: { filter: '@caskade/server...', project: 'apps/server', entry: 'bin/caskade.js' },
+  caskade: { filter: '@caskade/server...', project: 'apps/server', entry: 'bin/caskade.js', hasPage: true },
   loadgen: { filter: '@caskade/loadgen...', project: 'apps/loadgen', entry: 'bin/loadgen.js' },
   crash: { filter: '@caskade/test...', project: 'test', entry: 'crash/crash-main.js' },
   chaos: { filter: '@caskade/test...', project: 'test', entry: 'chaos/chaos-main.js' },
@@ -21,13 +21,16 @@ const commands = {
   // All packages: it packs ours, with tools of the root.
   'bench:embed': { filter: '*', project: 'bench/peers', entry: 'embed-main.js' },
   'bench:native': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'native-main.js' },
+  pictures: { filter: '@caskade/test...', project: 'test', entry: 'page/pictures-main.js', hasPage: true },
+  'bench:page': { filter: '@caskade/bench...', project: 'bench', entry: 'page/page-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
 }
 
 export async function become(name, args) {
-  const { filter, project, entry } = commands[name]
+  const { filter, project, entry, hasPage } = commands[name]
   install(filter)
   compile(project)
+  if (hasPage) buildPage()
   // It starts nodes: with the command line of this very tree.
   if (name === 'loadgen' && args.some((arg) => arg.startsWith('--store'))) {
     install(commands.caskade.filter)

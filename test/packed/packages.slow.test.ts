@@ -168,6 +168,7 @@ test('npx @caskade/server runs a node, and its other commands', async () => {
   const url = /http:\/\/127\.0\.0\.1:\d+/.exec(output)![0]
   const caskade = (...args: string[]) =>
     run('npx', ['--no-install', '@caskade/server', ...args, '--url', url], { cwd: project, env })
+  for (const path of ['/', '/page/index.js']) expect((await fetch(url + path)).status).toBe(200)
   await caskade('put', 'greeting', 'hello')
   expect((await caskade('get', 'greeting')).stdout).toBe('hello')
   process.kill(Number(/process (\d+)/.exec(output)![1]))

@@ -7,7 +7,7 @@ export interface SourceFile {
   text: string
 }
 
-const skipped = new Set(['node_modules', 'dist', '.git', '.turbo', '.tools', 'data', 'results', 'fixtures'])
+const skipped = new Set(['node_modules', 'dist', 'bundle', '.git', '.turbo', '.tools', 'data', 'results', 'fixtures'])
 
 function walk(root: string, directory: string, paths: string[]): void {
   for (const entry of readdirSync(join(root, directory), { withFileTypes: true })) {

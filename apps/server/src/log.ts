@@ -1,5 +1,5 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
-import { type Logger, pino } from 'pino'
+import { type Logger, levels, pino } from 'pino'
 import { ConfigError } from './config/config-error.js'
 
 export type { Logger }
@@ -12,6 +12,21 @@ export interface Log {
   close(): void
 }
 
+export interface LogLine extends Record<string, unknown> {
+  level: string
+  time: string
+  event?: string
+  msg?: string
+  err?: { message?: string }
+}
+
+export interface LogOptions {
+  level: string
+  file?: string | undefined
+  /** Gets each line from the level `info` on, also those that are not written. */
+  onLine?: (line: LogLine) => void
+}
+
 const standardError = 2
 
 /**
@@ -19,7 +34,7 @@ const standardError = 2
  * crashes. Lines that cannot be written, for example to a full disk, are dropped. Keys, values and passwords must not
  * be logged.
  */
-export function createLog({ level, file }: { level: string; file?: string | undefined }): Log {
+export function createLog({ level, file, onLine }: LogOptions): Log {
   const open = (path: string) => openSync(path, 'a')
   let descriptor: number | undefined
   try {
@@ -29,8 +44,11 @@ export function createLog({ level, file }: { level: string; file?: string | unde
   }
   // The disk became full in the middle of a line. The next line then starts with a line feed.
   let cut = false
+  const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
   const write = (line: string) => {
-    if (descriptor === undefined) return
+    const fields = JSON.parse(line) as LogLine
+    onLine?.(fields)
+    if (descriptor === undefined || rank(fields.level) < rank(level)) return
     const bytes = Buffer.from(cut ? `\n${line}` : line)
     try {
       cut = writeSync(descriptor, bytes) < bytes.length
@@ -38,7 +56,7 @@ export function createLog({ level, file }: { level: string; file?: string | unde
   }
   const log = pino(
     {
-      level,
+      level: rank(level) < rank('info') ? level : 'info',
       base: { pid: process.pid },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },

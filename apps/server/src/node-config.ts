@@ -43,6 +43,8 @@ export interface NodeConfig {
   drainMs: number
   logLevel: string
   logFile: string | undefined
+  /** Only in `caskade demo`, whose admin page can kill nodes. */
+  killDemoNode?: (node: number) => void
   /** For tests. */
   httpLimits: Partial<HttpLimits>
   /** Of the cluster. All its nodes need the same number, so only tests change it. */

@@ -5,6 +5,9 @@ import { Backups } from './backups.js'
 import { ConfigError } from './config/config-error.js'
 import { isLoopback } from './http/authorization.js'
 import { createHttpServer, type HttpServer } from './http/http-server.js'
+import { LiveView } from './live/live-view.js'
+import { RecentWarnings } from './live/recent-warnings.js'
+import { Traffic } from './live/traffic.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
 import { clusterFields } from './metrics/cluster-gauges.js'
 import { watchLoopDelay } from './metrics/loop-delay.js'
@@ -45,7 +48,12 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const config = resolveNodeConfig(given)
   const refusal = bindRefusal(config)
   if (refusal !== undefined) throw new ConfigError(refusal)
-  const { log, reopen: reopenLog, close: closeLog } = createLog({ level: config.logLevel, file: config.logFile })
+  const warnings = new RecentWarnings()
+  const {
+    log,
+    reopen: reopenLog,
+    close: closeLog,
+  } = createLog({ level: config.logLevel, file: config.logFile, onLine: (line) => warnings.add(line) })
   const startedAt = config.clock()
   let phase: ReadinessFacts['phase'] = 'starting'
 
@@ -92,7 +100,9 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       clock: config.clock,
       onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
     })
+    const traffic = new Traffic()
     const resp = new RespServer({
+      traffic,
       store,
       ...(partitions !== undefined && { partitions }),
       backups,
@@ -110,7 +120,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       }),
     })
     listening.push({ server: resp })
+    const live = new LiveView({ config, store, partitions, cluster, resp, traffic, warnings, log })
     const http = await createHttpServer({
+      traffic,
+      live,
+      killDemoNode: config.killDemoNode,
       store,
       partitions,
       partitionCount: config.partitions,

@@ -1,4 +1,5 @@
 import type { StoreStats } from '@caskade/engine'
+import { bytesText } from './number-text.js'
 
 export interface SummaryFacts {
   version: string
@@ -25,14 +26,6 @@ export function commandAt(path: string): string {
 const shown = (host: string) => (host.includes(':') ? `[${host}]` : host)
 /** A client cannot connect to the address that stands for all addresses of the machine. */
 const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
-
-export function bytesText(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  let unit = 0
-  let value = bytes
-  for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024
-  return `${unit === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`
-}
 
 /** What `caskade server` prints when it is ready. */
 export function startSummary(facts: SummaryFacts): string {
@@ -63,6 +56,8 @@ export function startSummary(facts: SummaryFacts): string {
     `  redis-cli${respHost} -p ${resp.port}${password.redis} SET greeting hello`,
     `  curl${password.curl} ${base}/api/v1/kv/greeting`,
     `  ${facts.command} get greeting${url}${password.caskade}`,
+    '',
+    `Or open ${base} in a browser${facts.passwordSet ? ', with any user name and the password' : ''}.`,
     '',
     'Ctrl-C stops the node. Acknowledged writes are kept.',
     '',

@@ -16,5 +16,6 @@ process.on('disconnect', () => {
   }
 })
 
-const streams = { out: process.stdout, err: process.stderr, input: process.stdin }
+const killDemoNode = (node: number) => void process.send!(node)
+const streams = { out: process.stdout, err: process.stderr, input: process.stdin, killDemoNode }
 process.exit(await main(['server', '--data-dir', directory, ...args], streams, process.env))

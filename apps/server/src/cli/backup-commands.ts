@@ -4,7 +4,7 @@ import { LockedError, openStore, type Store, storeExists, storeKind } from '@cas
 import { type Backup, type BackupRequest, Backups, unfinishedMark } from '../backups.js'
 import { passwordFrom } from '../config/load-config.js'
 import type { Config } from '../config/resolve-config.js'
-import { bytesText } from '../start-summary.js'
+import { bytesText } from '../number-text.js'
 import { onStopSignal } from '../stop-signals.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'

@@ -4,6 +4,8 @@ import type { ExitCode } from './exit-code.js'
 export interface Output {
   readonly isTTY?: boolean
   readonly columns?: number
+  readonly rows?: number
+  hasColors?(): boolean
   write(data: string | Uint8Array): boolean
   once(event: 'drain', listener: () => void): unknown
 }
@@ -15,6 +17,8 @@ export interface CommandContext {
   out: Output
   err: Output & NodeJS.WritableStream
   input: NodeJS.ReadableStream
+  /** See `NodeConfig`. */
+  killDemoNode?: (node: number) => void
 }
 
 export type Command = (context: CommandContext) => Promise<ExitCode>

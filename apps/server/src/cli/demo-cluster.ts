@@ -88,6 +88,8 @@ export class DemoCluster {
     child.stderr!.on('data', (chunk: Buffer) => {
       errors = (errors + chunk).slice(-errorCharsMax)
     })
+    // Its admin page names a node to kill.
+    child.on('message', (number) => this.nodes.find((node) => node.number === number)?.process.kill('SIGKILL'))
     child.once('close', () => void this.#restart(directory, errors))
     return child
   }

@@ -48,6 +48,8 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
   const lines = [
     '',
     table.header() + table.rows(rows),
+    `Open http://127.0.0.1:${first.ports.http} in a browser to see the cluster.`,
+    '',
     'Try it in another terminal. Each node answers for all keys:',
     '',
     `  redis-cli -p ${first.ports.resp} SET greeting hello`,

@@ -10,7 +10,7 @@ import {
   valueTag,
   versionMin,
 } from '@caskade/engine'
-import { bytesText } from '../start-summary.js'
+import { bytesText } from '../number-text.js'
 import { type Command, write } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 

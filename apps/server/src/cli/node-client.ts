@@ -1,4 +1,5 @@
 import { Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'node:http'
+import { createInterface } from 'node:readline'
 import { passwordFrom } from '../config/load-config.js'
 import type { Config } from '../config/resolve-config.js'
 import { CliError, exitCode } from './exit-code.js'
@@ -17,6 +18,9 @@ export interface Ask {
   body?: Uint8Array | string
   /** Statuses from 400 that do not throw. */
   accept?: readonly number[]
+  signal?: AbortSignal
+  /** Gets each line of a successful answer when it arrives. The answer then has no `body`. */
+  onLine?: (line: string) => void
 }
 
 /** No answer came. The node may have done the request. */
@@ -81,7 +85,7 @@ export class NodeClient {
   }
 
   /** Throws a `ConnectionError` if no answer came, and a `CliError` with the node's message for statuses from 400. */
-  async ask({ method = 'GET', path, headers, body, accept = [] }: Ask): Promise<Answer> {
+  async ask({ method = 'GET', path, headers, body, accept = [], signal, onLine }: Ask): Promise<Answer> {
     const answer = await new Promise<Answer>((resolve, reject) => {
       const sent = request(
         {
@@ -90,6 +94,7 @@ export class NodeClient {
           port: this.url.port || 80,
           method,
           path,
+          signal,
           timeout: this.#timeoutMs,
           headers: {
             host: this.url.host,
@@ -100,7 +105,11 @@ export class NodeClient {
         },
         (response) => {
           const chunks: Buffer[] = []
-          response.on('data', (chunk: Buffer) => chunks.push(chunk))
+          if (onLine !== undefined && response.statusCode === 200)
+            createInterface(response)
+              .on('line', onLine)
+              .on('error', () => {})
+          else response.on('data', (chunk: Buffer) => chunks.push(chunk))
           response.on('error', (error) => reject(this.#connectionError(error)))
           response.on('end', () =>
             resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) }),
@@ -114,6 +123,11 @@ export class NodeClient {
     if (answer.status >= 400 && !accept.includes(answer.status))
       throw new CliError(exitCode.failed, this.#refusal(answer))
     return answer
+  }
+
+  /** Passes on the data of server-sent events until the node ends them. Throws as `ask` does. */
+  async listen(path: string, signal: AbortSignal, onData: (data: string) => void): Promise<void> {
+    await this.ask({ path, signal, onLine: (line) => line.startsWith('data: ') && onData(line.slice(6)) })
   }
 
   #refusal({ status, body }: Answer): string {

@@ -8,7 +8,7 @@ import { version } from '../version.js'
 import type { Command } from './command-context.js'
 import { exitCode } from './exit-code.js'
 
-export const server: Command = async ({ config, out, err }) => {
+export const server: Command = async ({ config, out, err, killDemoNode }) => {
   const nodeConfig = await nodeConfigFrom(config, defaultLogLevel(config.has('log-file'), err.isTTY === true))
   // Signals can arrive during recovery, before there is a node. They take effect after it.
   let node: Node | undefined
@@ -21,7 +21,7 @@ export const server: Command = async ({ config, out, err }) => {
     if (earlier === 1) node?.hurry()
     else process.exit(exitCode.failed)
   })
-  node = await startNode(nodeConfig)
+  node = await startNode({ ...nodeConfig, killDemoNode })
   if (logRenamed) node.reopenLog()
   out.write(
     startSummary({

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport } from '../http/cluster-schema.js'
-import { bytesText } from '../start-summary.js'
+import { bytesText, countText } from '../number-text.js'
 import { type Command, type Output, write } from './command-context.js'
 import { exitCode } from './exit-code.js'
 import { ConnectionError, NodeClient } from './node-client.js'
+import { watchOnScreen } from './status-watch.js'
 import { Table } from './table.js'
 
 interface Status {
@@ -26,8 +27,6 @@ function uptime(seconds: number): string {
   return days === 0 ? clock : `${days} d ${clock}`
 }
 
-const count = (value: number) => value.toLocaleString('en-US')
-
 function nodeText(found: Status): string {
   const table = new Table([{ title: '' }, { title: '' }], Number.POSITIVE_INFINITY)
   return table.rows([
@@ -39,8 +38,8 @@ function nodeText(found: Status): string {
     ['HTTP', `${found.http.host}:${found.http.port}`],
     ['data', found.directory],
     ['durability', found.durability],
-    ['keys', `about ${count(found.store.keysEstimate)}`],
-    ['writes', count(found.store.sequence)],
+    ['keys', `about ${countText(found.store.keysEstimate)}`],
+    ['writes', countText(found.store.sequence)],
     ['disk', bytesText(found.store.diskBytes)],
     ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],
   ])
@@ -65,8 +64,8 @@ function clusterText({ node, nodes, summary }: ClusterReport): string {
     each.deadSince === undefined ? each.state : `dead since ${new Date(each.deadSince).toLocaleTimeString('en-GB')}`,
     each.resp ?? '-',
     each.http ?? '-',
-    count(each.leads),
-    count(each.holds),
+    countText(each.leads),
+    countText(each.holds),
     each.state === 'dead' || each.residentMemoryBytes === undefined ? '-' : bytesText(each.residentMemoryBytes),
   ])
   table.fit(rows)
@@ -96,10 +95,15 @@ async function ask(client: NodeClient): Promise<Found> {
   }
 }
 
-export const status: Command = async ({ config, out }) => {
+export const status: Command = async (context) => {
+  const { config, out } = context
   const client = await NodeClient.from(config)
   const forPeople = config.text('output') === 'table'
   try {
+    if (config.boolean('watch') && forPeople && out.isTTY === true) {
+      await watchOnScreen(client, context)
+      return exitCode.ok
+    }
     if (config.boolean('watch')) await watch(client, out, forPeople)
     const { ready, text, json } = await ask(client)
     out.write(forPeople ? text : json)
@@ -109,7 +113,7 @@ export const status: Command = async ({ config, out }) => {
   }
 }
 
-/** On a terminal the text stays in its place; elsewhere there is a line for each change. */
+/** For files and pipes: a line for each change, or JSON once a second. */
 async function watch(client: NodeClient, out: Output, forPeople: boolean): Promise<never> {
   let before = ''
   for (;;) {
@@ -120,10 +124,6 @@ async function watch(client: NodeClient, out: Output, forPeople: boolean): Promi
     const line = typeof found === 'string' ? found : found.line
     if (!forPeople) {
       if (typeof found !== 'string') await write(out, found.json)
-    } else if (out.isTTY === true) {
-      const text = typeof found === 'string' ? `${found}\n` : found.text
-      await write(out, `${before === '' ? '' : `\x1b[${rowsOf(before, out.columns)}A\x1b[J`}${text}`)
-      before = text
     } else if (line !== before) {
       await write(out, `${new Date().toLocaleTimeString('en-GB')} ${line}\n`)
       before = line
@@ -133,10 +133,3 @@ async function watch(client: NodeClient, out: Output, forPeople: boolean): Promi
 }
 
 const watchMs = 1000
-
-/** How many rows of the terminal the text takes. */
-const rowsOf = (text: string, columns = 80): number =>
-  text
-    .slice(0, -1)
-    .split('\n')
-    .reduce((rows, line) => rows + Math.max(1, Math.ceil(line.length / columns)), 0)

@@ -249,7 +249,7 @@ export const settings = [
     name: 'watch',
     type: 'boolean',
     default: false,
-    help: 'go on, and show each change until Ctrl-C',
+    help: 'go on until Ctrl-C: a full-screen view on a terminal, else a line for each change',
     commands: ['status'],
   },
   {

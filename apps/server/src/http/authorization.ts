@@ -37,3 +37,13 @@ export function requestedHost(request: IncomingMessage, target: string): string 
   const host = /^https?:\/\/([^/?]*)/i.exec(target)?.[1] ?? request.headers.host ?? ''
   return host.replace(/:\d*$/, '')
 }
+
+/**
+ * Whether a page of another site has made a browser send the request. The browser adds the password that its user has typed
+ * for the admin page. It sends `Sec-Fetch-Site` only over HTTPS and to loopback addresses, but `Origin` with every write.
+ */
+export function isFromOtherSite({ headers }: IncomingMessage): boolean {
+  const { 'sec-fetch-site': site, origin, host } = headers
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
+  return origin !== undefined && origin.replace(/^https?:\/\//, '') !== host
+}

@@ -58,6 +58,7 @@ const CopyFacts = Type.Object(copyFacts)
 export type CopyFacts = Static<typeof CopyFacts>
 
 export const ExplainAnswer = Type.Object({
+  slot: Type.Integer({ description: 'The hash of the key, from 0 to 16383, as in Redis Cluster.' }),
   partition: Type.Integer({ description: 'The partition that the key belongs to.' }),
   leader: NodeNumber,
   summary: Summary,

@@ -6,8 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { Backups } from '../backups.js'
+import type { Traffic } from '../live/traffic.js'
+import { kind } from '../live/update.js'
 import type { ClusterView } from '../partitions/cluster-view.js'
-import { isLoopback, passwordChecker, requestedHost } from './authorization.js'
+import { isFromOtherSite, isLoopback, passwordChecker, requestedHost } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
 import { readBody } from './body-reader.js'
 import { ByteBudget } from './byte-budget.js'
@@ -19,6 +21,7 @@ import { errorAnswer, errorBody, HttpError, type HttpErrorCode } from './http-er
 import { jsonType } from './kv-context.js'
 import { listRoute } from './list-route.js'
 import { type NodeProbes, nodeRoutes } from './node-routes.js'
+import { type PageOptions, pageRoutes } from './page-routes.js'
 import { hideKeyInPath } from './percent-bytes.js'
 import { schemaController } from './query-validator.js'
 import { recordRoutes } from './record-routes.js'
@@ -51,7 +54,7 @@ const wrongPasswordDelayMs = 100
 /** Smaller answers are not counted in the budget. */
 const countedAnswerBytes = 64 * 1024
 
-export interface HttpServerOptions extends RecordsOptions {
+export interface HttpServerOptions extends RecordsOptions, PageOptions {
   /** Longest value that the node takes, in bytes. */
   valueBytesMax: number
   backups: Backups
@@ -80,6 +83,15 @@ export interface HttpServer {
 }
 
 const routeOf = (request: FastifyRequest) => request.routeOptions.url ?? '(none)'
+
+/** Only requests for records count. That a record is absent, or a condition fails, is no error. */
+function noteOperation(traffic: Traffic, request: FastifyRequest, { statusCode, elapsedTime }: FastifyReply): void {
+  const route = routeOf(request)
+  if (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions') return
+  const isRead = request.method === 'GET' || request.method === 'HEAD' || route === '/api/v1/kv/batch'
+  traffic.waits.add(isRead ? kind.httpRead : kind.httpWrite, elapsedTime * 1000)
+  if (statusCode >= 400 && statusCode !== 404 && statusCode !== 412) traffic.httpErrors++
+}
 
 export async function createHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const limits = { ...httpLimits, ...options.limits }
@@ -184,11 +196,15 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
         'CASKADE_FORBIDDEN_HOST',
         'without a password this node accepts only localhost and loopback addresses as its host name',
       )
+    // Links to the admin page work.
+    if (isFromOtherSite(request.raw) && routeOf(request) !== '/')
+      throw new HttpError('CASKADE_FORBIDDEN_ORIGIN', 'pages of other sites may not send requests to this node')
     const { openOnLoopback } = request.routeOptions.config as { openOnLoopback?: boolean }
     const { authorization, expect } = request.headers
     if (checkPassword !== undefined && !(openOnLoopback === true && local) && !checkPassword(authorization)) {
       if (authorization !== undefined) await sleep(wrongPasswordDelayMs)
-      reply.header('www-authenticate', 'Bearer realm="caskade", Basic realm="caskade", charset="UTF-8"')
+      // Browsers read only the first scheme of a header.
+      reply.header('www-authenticate', ['Bearer realm="caskade"', 'Basic realm="caskade", charset="UTF-8"'])
       throw new HttpError(
         'CASKADE_UNAUTHORIZED',
         'this node requires a password: "Authorization: Bearer <password>", or Basic with any user name',
@@ -210,6 +226,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 
   app.addHook('onResponse', async (request, reply) => {
     counters.add(request.method, routeOf(request), reply.statusCode, reply.elapsedTime / 1000)
+    if (options.traffic.isWatched) noteOperation(options.traffic, request, reply)
   })
 
   app.setErrorHandler((error, request, reply) => {
@@ -231,6 +248,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     clusterRoutes(options.cluster),
   ]
   for (const plugin of documented) await app.register(plugin)
+  await app.register(pageRoutes(options))
   let document: string | undefined
   app.get('/openapi.json', async (_request, reply) => {
     // Loaded when somebody asks for it, so that the node starts faster.
@@ -259,6 +277,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     },
     async close(drainMs) {
       closing = true
+      options.live.close()
       const cut = setTimeout(() => server.closeAllConnections(), drainMs)
       closed ??= new Promise<void>((resolve) => {
         server.close(() => resolve())

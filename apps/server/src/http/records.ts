@@ -2,6 +2,7 @@ import { type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
 import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
 import type { FastifyReply } from 'fastify'
 import { databaseRecords } from '../partitions/database-listing.js'
+import type { Traffic } from '../live/traffic.js'
 import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from '../partitions/passed-command-format.js'
 import {
@@ -32,6 +33,7 @@ export interface Done extends Omit<Outcome, 'version'> {
 
 export interface RecordsOptions {
   readonly store: Store
+  readonly traffic: Traffic
   /** Absent: this node can have no others. */
   readonly partitions?: Partitions | undefined
   /** How many there are, or would be. */
@@ -59,12 +61,18 @@ export class Records {
     return partitions?.areShared === true ? partitions : undefined
   }
 
+  #sample(key: Uint8Array): void {
+    const { traffic } = this.#options
+    if (traffic.isWatched && traffic.wantsKey()) traffic.sample(key)
+  }
+
   async read(
     keys: readonly Buffer[],
     reply: FastifyReply,
     consistency: Consistency = 'strong',
   ): Promise<(Entry | undefined)[]> {
     const partitions = this.#shared
+    for (const key of keys) this.#sample(key)
     const found = partitions
       ? await this.#readShared(partitions, keys, reply, consistency)
       : readRecords(this.#options.store, keys, keys.length === 1 ? undefined : answerBytesMax)
@@ -176,6 +184,7 @@ export class Records {
 
   async #run(operations: readonly RecordOperation[], reply: FastifyReply, token?: Buffer): Promise<Done> {
     const partitions = this.#shared
+    for (const { key } of operations) this.#sample(key)
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
     if (partitions === undefined) return this.#runAlone(operations, token)
     const session = new SessionToken(sessionOf(reply))

@@ -31,26 +31,26 @@ describe('the cluster in words', () => {
     [
       'a new node gets copies',
       { ...fewer, copyingTo: [3] },
-      '120 of 1024 partitions have only 2 copies: they are being copied to node 3. ' +
+      '120 of 1,024 partitions have only 2 copies: they are being copied to node 3. ' +
         'If a node ends, requests for some keys wait until it is back.',
     ],
     [
       'two new nodes get copies',
       { ...fewer, fewestCopies: 1, copyingTo: [2, 3] },
-      '120 of 1024 partitions have fewer than 3 copies, some only 1: they are being copied to nodes 2 and 3. ' +
+      '120 of 1,024 partitions have fewer than 3 copies, some only 1: they are being copied to nodes 2 and 3. ' +
         'If a node ends, requests for some keys wait until it is back.',
     ],
     [
       'a node is dead',
       { ...fewer, nodes: nodes([2]) },
-      '120 of 1024 partitions have only 2 copies, because node 2 is dead. ' +
+      '120 of 1,024 partitions have only 2 copies, because node 2 is dead. ' +
         'If one more node ends, requests for some keys wait until it is back.',
     ],
     [
       'two nodes are dead',
       { withoutLeader: 1024, withFewerCopies: 1024, fewestCopies: 1, nodes: nodes([2, 3]) },
-      '1024 of 1024 partitions have no leader: requests for their keys wait. ' +
-        '1024 of 1024 partitions have fewer than 3 copies, some only 1, because nodes 2 and 3 are dead.',
+      'All 1,024 partitions have no leader: requests for their keys wait. ' +
+        'All 1,024 partitions have fewer than 3 copies, some only 1, because nodes 2 and 3 are dead.',
     ],
     [
       'one node',

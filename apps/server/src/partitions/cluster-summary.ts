@@ -1,4 +1,5 @@
 import type { ClusterReport, Explanation } from '../http/cluster-schema.js'
+import { countText } from '../number-text.js'
 
 /** `node 3`, or `nodes 1, 2 and 3`. */
 export function nodeNames(nodes: readonly number[]): string {
@@ -11,11 +12,13 @@ const copies = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
 /** How safe the data is, in sentences. */
 export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[] {
   const { nodes, partitions, withoutLeader, copiesWanted, withFewerCopies, fewestCopies, copyingTo } = report
+  if (nodes.length === 1 && nodes[0]!.peers === '') return ['One node has all records.']
   if (nodes.length === 1) return [`One node has all records. Others join it with: --join ${nodes[0]!.peers}`]
   const dead = nodes.filter(({ state }) => state === 'dead').map(({ node }) => node)
+  const some = (count: number) =>
+    `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
   const sentences: string[] = []
-  if (withoutLeader > 0)
-    sentences.push(`${withoutLeader} of ${partitions} partitions have no leader: requests for their keys wait.`)
+  if (withoutLeader > 0) sentences.push(`${some(withoutLeader)} have no leader: requests for their keys wait.`)
   if (withFewerCopies > 0) {
     const few =
       fewestCopies === copiesWanted - 1
@@ -27,7 +30,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
         : dead.length > 0
           ? `, because ${nodeNames(dead)} ${dead.length === 1 ? 'is' : 'are'} dead`
           : ''
-    sentences.push(`${withFewerCopies} of ${partitions} partitions have ${few}${reason}.`)
+    sentences.push(`${some(withFewerCopies)} have ${few}${reason}.`)
   }
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
   if (withoutLeader === 0) sentences.push(spareSentence(report.spareNodes, dead.length))
@@ -41,7 +44,7 @@ function spareSentence(spareNodes: number, dead: number): string {
 }
 
 /** Why a read of a key answers as it does, in sentences. */
-export function readSummary({ partition, leader, copies: all }: Omit<Explanation, 'summary'>): string[] {
+export function readSummary({ partition, leader, copies: all }: Omit<Explanation, 'summary' | 'slot'>): string[] {
   const leading = all.find(({ node }) => node === leader)
   if (leading?.leads !== true) {
     const why = leading === undefined || leading.state === 'alive' ? 'has not taken over yet' : `is ${leading.state}`

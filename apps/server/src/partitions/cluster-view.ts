@@ -1,11 +1,12 @@
 import { addressFrom, addressText, type ClusterOverview } from '@caskade/cluster'
-import type { Entry, Store } from '@caskade/engine'
+import { type Entry, type Store, slotOfKey } from '@caskade/engine'
 import type { ClusterReport, CopyFacts, Explanation, NodeFacts } from '../http/cluster-schema.js'
+import type { NodeSample } from '../live/node-sampler.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { Partitions } from './partitions.js'
 
 /** What one node asks another, as JSON. */
-type Question = { about: 'node' } | { about: 'record'; key: string }
+type Question = { about: 'node' } | { about: 'sample' } | { about: 'record'; key: string }
 
 export interface ClusterViewOptions {
   store: Store
@@ -21,6 +22,8 @@ export interface ClusterViewOptions {
 export class ClusterView {
   /** What this node tells of itself. Absent until it listens. */
   facts: (() => NodeFacts) | undefined
+  /** The same for somebody who watches the cluster. */
+  sample: (() => NodeSample | undefined) | undefined
   readonly #options: ClusterViewOptions
   /** By node: the last answer, so that the addresses of a dead node are known. */
   readonly #known = new Map<number, NodeFacts>()
@@ -94,6 +97,13 @@ export class ClusterView {
     return { summary: clusterSummary(report), ...report }
   }
 
+  /** By node, of those that answer. */
+  async samples({ node: self, nodes }: ClusterReport): Promise<Map<number, NodeSample>> {
+    const alive = nodes.filter(({ state }) => state === 'alive').map(({ node }) => node)
+    const answers = await Promise.all(alive.map((node) => this.#ask<NodeSample>(node, self, { about: 'sample' })))
+    return new Map(answers.flatMap((sample, i) => (sample === undefined ? [] : [[alive[i]!, sample]])))
+  }
+
   async explain(key: Buffer): Promise<Explanation> {
     const { partitions } = this.#options
     const partition = partitions?.of(key, 0, key.length) ?? 0
@@ -111,7 +121,7 @@ export class ClusterView {
       }),
     )
     const found = { partition, leader, copies }
-    return { summary: readSummary(found), ...found }
+    return { summary: readSummary(found), slot: slotOfKey(key, 0, key.length), ...found }
   }
 
   async #ask<Facts>(node: number, self: number, question: Question): Promise<Facts | undefined> {
@@ -128,6 +138,7 @@ export class ClusterView {
   #answer(question: Question): unknown {
     const topic = this.#options.partitions?.topics.get(question.about)
     if (question.about === 'node') return this.facts?.()
+    if (question.about === 'sample') return this.sample?.()
     if (question.about === 'record') return this.#copyOf(Buffer.from(question.key, 'base64'))
     return topic?.(question)
   }

@@ -257,12 +257,19 @@ function account(node: RespNode, client: Client, command: Command, args: Command
   node.mark = now
   const microseconds = ((now - started) * 1000) | 0
   node.statistics.add(command.number, microseconds)
-  const { slowLog, latency } = node
+  const { slowLog, latency, traffic } = node
+  if (traffic.isWatched && traffic.wantsKey()) sampleKey(node, command, args)
   if (microseconds >= slowLog.threshold && slowLog.threshold >= 0) logSlow(node, client, command, args, microseconds)
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'
     latency.add(event, Math.floor(microseconds / 1000), Math.floor(node.clock() / 1000))
   }
+}
+
+function sampleKey({ traffic, random }: RespNode, command: Command, args: CommandArguments): void {
+  const indexes = keyIndexes(command, args)
+  const index = indexes[Math.floor(random() * indexes.length)]
+  traffic.sample(index === undefined ? undefined : args.bytes.subarray(args.start(index), args.end(index)))
 }
 
 function logSlow(

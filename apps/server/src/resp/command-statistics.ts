@@ -17,15 +17,25 @@ export class CommandStatistics {
     this.#histograms = new Float64Array(commands * buckets)
   }
 
-  add(command: number, microseconds: number): void {
-    this.calls[command]!++
-    this.microseconds[command]! += microseconds
-    this.#histograms[command * buckets + 31 - Math.clz32(microseconds | 1)]!++
+  add(command: number, microseconds: number, calls = 1): void {
+    this.calls[command]! += calls
+    this.microseconds[command]! += calls * microseconds
+    this.#histograms[command * buckets + 31 - Math.clz32(microseconds | 1)]! += calls
   }
 
   reset(): void {
     for (const figures of [this.calls, this.microseconds, this.failed, this.rejected]) figures.fill(0)
     this.#histograms.fill(0)
+  }
+
+  /** Adds the calls of each bucket to `sums`, and returns it. Empty buckets at the end are left out. */
+  addBuckets(command: number, sums: number[]): number[] {
+    for (let bucket = 0, left = this.calls[command]!; left > 0; bucket++) {
+      const calls = this.#histograms[command * buckets + bucket]!
+      sums[bucket] = (sums[bucket] ?? 0) + calls
+      left -= calls
+    }
+    return sums
   }
 
   /** For each bucket with calls: its upper bound in microseconds, and the number of calls up to it. */

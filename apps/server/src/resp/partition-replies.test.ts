@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest'
 import { PartitionReplies } from './partition-replies.js'
 import { ReplyWriter } from './reply-writer.js'
+import { RespCounters } from './resp-counters.js'
 import { defaultLimits } from './resp-limits.js'
 
 function start() {
-  const node = { clientBytes: 0, limits: defaultLimits, evict() {} }
+  const node = { clientBytes: 0, limits: defaultLimits, counters: new RespCounters(), evict() {} }
   let complete = 0
   const replies = new PartitionReplies(1, node, () => complete++)
   const answer = (place: number, reply: string) => replies.answered(place, 'ok', Buffer.from(reply))

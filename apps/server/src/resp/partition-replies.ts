@@ -25,7 +25,7 @@ const none = new Uint8Array()
 /** The replies to commands of one connection, which come in any order and are sent in that of the commands. */
 export class PartitionReplies implements Asker {
   readonly client: number
-  readonly #node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict'>
+  readonly #node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters'>
   readonly #complete: () => void
   /** Of commands and replies; a part of the node's `clientBytes`. */
   #bytes = 0
@@ -38,7 +38,11 @@ export class PartitionReplies implements Asker {
   isClosed = false
 
   /** `client`: the number of the connection. `complete` is called when no reply is missing any more. */
-  constructor(client: number, node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict'>, complete: () => void) {
+  constructor(
+    client: number,
+    node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters'>,
+    complete: () => void,
+  ) {
     this.client = client
     this.#node = node
     this.#complete = complete
@@ -81,6 +85,7 @@ export class PartitionReplies implements Asker {
   answered(place: number, outcome: CommandOutcome, reply: Uint8Array): void {
     // The connection has been closed meanwhile.
     if (this.#missing === 0) return
+    if (outcome !== 'ok') this.#node.counters.errorReplies++
     const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
     this.#missing--

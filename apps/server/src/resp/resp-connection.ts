@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { kind } from '../live/update.js'
 import type { Reply } from './command.js'
 import { CommandBatch } from './command-batch.js'
 import { dispatch } from './command-run.js'
@@ -61,6 +62,9 @@ export class RespConnection implements SessionLink, Replier {
   #replies: PartitionReplies | undefined
   /** So many commands are submitted at once: few until the size of their replies is known. */
   #submittedMax = 4
+  /** When they were submitted (`monotonic`). */
+  #submittedAt = 0
+  #submittedWrites = 0
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter) {
     this.#node = node
@@ -260,6 +264,8 @@ export class RespConnection implements SessionLink, Replier {
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
     const replies = this.#replies
+    this.#submittedAt = this.#node.mark
+    this.#submittedWrites = 0
     for (;;) {
       const start = parser.frameStart
       parser.unauthenticated = !session.authenticated
@@ -267,6 +273,7 @@ export class RespConnection implements SessionLink, Replier {
       const parsed = hasRoom ? parser.next(bytes, end) : 'more'
       if (parsed === 'more') break
       if (parsed === 'command' && submitCommand(session, parser.args, replies)) {
+        if (session.lastCommand!.isWrite) this.#submittedWrites++
         if (this.#ended) return
         continue
       }
@@ -304,6 +311,7 @@ export class RespConnection implements SessionLink, Replier {
     const out = this.#out
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
+    if (this.#node.traffic.isWatched) this.#noteWait(replies.count)
     const most = Math.floor((submittedBytesMax * replies.count) / replies.bytes)
     this.#submittedMax = Math.min(Math.max(most, 1), commandsInARowMax)
     let wait: Promise<void> | undefined
@@ -313,6 +321,14 @@ export class RespConnection implements SessionLink, Replier {
     wait = this.#emit() ?? wait
     if (wait !== undefined) this.#wait(wait)
     else this.#goOn()
+  }
+
+  /** Commands that were submitted together are answered together. */
+  #noteWait(replies: number): void {
+    const { traffic, monotonic } = this.#node
+    const microseconds = (monotonic() - this.#submittedAt) * 1000
+    traffic.waits.add(kind.redisWrite, microseconds, this.#submittedWrites)
+    traffic.waits.add(kind.redisRead, microseconds, replies - this.#submittedWrites)
   }
 
   /** Sends the earlier replies, then that of the long command. */

@@ -4,6 +4,8 @@ import { performance } from 'node:perf_hooks'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import { Backups } from '../backups.js'
+import { Traffic } from '../live/traffic.js'
+import { kind } from '../live/update.js'
 import type { Partitions } from '../partitions/partitions.js'
 import { answerAboutScripts, type ScriptQuestion } from '../scripts/cluster-scripts.js'
 import { Scripts } from '../scripts/scripts.js'
@@ -28,6 +30,7 @@ const outputBytesSoftMin = 128 * 1024
 export interface RespServerOptions {
   store: Store
   partitions?: Partitions
+  traffic?: Traffic
   /** Shared with whatever else makes backups of the store. */
   backups?: Backups
   /** Milliseconds since the epoch; default `Date.now`. Must be the clock of the store. */
@@ -97,6 +100,7 @@ export class RespServer {
       password: password === '' ? undefined : password,
       commands,
       statistics: new CommandStatistics(commands.numbered.length),
+      traffic: options.traffic ?? new Traffic(),
       slowLog,
       latency,
       cursors: new ScanCursors(limits.cursorBytesMax, random),
@@ -159,6 +163,20 @@ export class RespServer {
         histogram: statistics.histogram(number),
       }
     }
+  }
+
+  /** The times of all commands, for the kinds of Redis: see `CommandStatistics.addBuckets`. */
+  bucketsByKind(): number[][] {
+    const { commands, statistics } = this.#node
+    const byKind: number[][] = [[], [], []]
+    for (const { number, isWrite, runOnKeys } of commands.numbered) {
+      if (statistics.calls[number] === 0) continue
+      statistics.addBuckets(
+        number,
+        byKind[runOnKeys === undefined ? kind.redisOther : isWrite ? kind.redisWrite : kind.redisRead]!,
+      )
+    }
+    return byKind
   }
 
   /** Port 0 takes a free one. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */

@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../backups.js'
+import type { Traffic } from '../live/traffic.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { Command, CommandContext } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
@@ -27,6 +28,7 @@ export interface RespNode extends CommandContext {
   readonly password: string | undefined
   readonly commands: CommandTable
   readonly statistics: CommandStatistics
+  readonly traffic: Traffic
   readonly slowLog: SlowLog
   readonly latency: LatencyEvents
   readonly cursors: ScanCursors

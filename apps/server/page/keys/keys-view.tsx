@@ -1,0 +1,79 @@
+import './keys.css'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { keyText, type RankedKey } from '../../src/live/update.js'
+import { bytesText, countText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+import { Bar, Card } from '../parts/card.js'
+import { linkTo, useRoute } from '../route.js'
+import { KeyList } from './key-list.js'
+import { RecordCard } from './record-card.js'
+import { RecordForm } from './record-form.js'
+
+export function KeysView({ live }: { live: Live }) {
+  const { key } = useRoute()
+  const [isAdding, setAdding] = useState(false)
+  const [done, setDone] = useState({ count: 0, key, message: '' })
+  const detail = useRef<HTMLDivElement>(null)
+  const finish = (message: string, about = key) => {
+    location.hash = linkTo('keys', about)
+    setDone({ count: done.count + 1, key: about, message })
+  }
+  // The focus takes the keyboard to the record, and on a phone also the view.
+  useLayoutEffect(() => {
+    setAdding(false)
+    if (key !== undefined || done.count > 0) detail.current!.focus()
+  }, [key, done])
+  return (
+    <>
+      <div class="columns wide-second">
+        <Card
+          title="Find keys"
+          actions={
+            <button type="button" onClick={() => setAdding(true)}>
+              New key
+            </button>
+          }
+        >
+          <KeyList chosen={key} changes={done.count} />
+        </Card>
+        <div ref={detail} tabIndex={-1} class="detail">
+          <div role="status">
+            {done.message && done.key === key && !isAdding && <p class="notice good">{done.message}</p>}
+          </div>
+          {isAdding ? (
+            <Card title="New key">
+              <RecordForm onSaved={(saved) => finish(`Saved ${keyText(saved)}.`, saved)} onCancel={() => finish('')} />
+            </Card>
+          ) : key === undefined ? (
+            <p class="card empty">Choose a key to read, change or delete it, or make a new one.</p>
+          ) : (
+            <RecordCard key={`${done.count} ${key}`} recordKey={key} now={live.at} onDone={finish} />
+          )}
+        </div>
+      </div>
+      <div class="columns">
+        <Card title="Hot keys" hint="The most operations in the last seconds, estimated from a sample.">
+          <Ranking keys={live.hotKeys} text={(amount) => `${countText(amount)}/s`} empty="No key stands out now." />
+        </Card>
+        <Card title="Big keys" hint="The longest values found so far. The search goes on while this page is open.">
+          <Ranking keys={live.bigKeys} text={bytesText} empty="None found yet." />
+        </Card>
+      </div>
+    </>
+  )
+}
+
+function Ranking({ keys, text, empty }: { keys: RankedKey[]; text: (amount: number) => string; empty: string }) {
+  if (keys.length === 0) return <p class="empty">{empty}</p>
+  return (
+    <ol class="bars">
+      {keys.map(({ key, amount }) => (
+        <li key={key}>
+          <a href={linkTo('keys', key)}>{keyText(key)}</a>
+          <Bar part={amount} of={keys[0]!.amount} />
+          <span>{text(amount)}</span>
+        </li>
+      ))}
+    </ol>
+  )
+}

@@ -1,0 +1,82 @@
+import { useState } from 'preact/hooks'
+import { keyText } from '../../src/live/update.js'
+import { durationText } from '../../src/number-text.js'
+import { deleteRecord, explainKey, readRecord } from '../api.js'
+import { Card, Facts, Problem } from '../parts/card.js'
+import { ConfirmButton } from '../parts/confirm-button.js'
+import { Copies } from '../parts/copies.js'
+import { linkTo } from '../route.js'
+import { useAnswer } from '../use-answer.js'
+import { JsonTree } from './json-tree.js'
+import { RecordForm, typeNames } from './record-form.js'
+
+interface RecordCardProps {
+  recordKey: string
+  /** By the clock of the node. */
+  now: number
+  /** The user has finished something. The card is then made anew. */
+  onDone: (message: string) => void
+}
+
+const expiryText = (leftMs: number) => (leftMs > 0 ? `in ${durationText(leftMs)}` : 'it has expired')
+
+export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
+  const [isEditing, setEditing] = useState(false)
+  const { value: record, error } = useAnswer(() => readRecord(key), [key])
+  const { value: explanation } = useAnswer(() => explainKey(key), [key, now])
+  const name = keyText(key)
+  if (record && isEditing)
+    return (
+      <Card title={name}>
+        <RecordForm
+          existing={{ ...record, key }}
+          onSaved={() => onDone(`Saved ${name}.`)}
+          onCancel={() => onDone('')}
+        />
+      </Card>
+    )
+  const actions = (
+    <>
+      {record && (
+        <button type="button" class="primary" onClick={() => setEditing(true)}>
+          Edit
+        </button>
+      )}
+      <button type="button" onClick={() => onDone('')}>
+        Reload
+      </button>
+      {record && (
+        <ConfirmButton
+          label="Delete"
+          question={`Delete ${name}?`}
+          consequence="It is removed from all nodes. This cannot be undone."
+          action={() => deleteRecord(key, record.version).then(() => onDone(`Deleted ${name}.`))}
+        />
+      )}
+    </>
+  )
+  return (
+    <Card title={name} actions={actions}>
+      <Problem text={error} />
+      {record === null && <p class="empty">There is no record with this key.</p>}
+      {record && (
+        <>
+          <JsonTree text={record.text} />
+          <Facts
+            facts={{
+              Type: typeNames[record.type],
+              Version: record.version,
+              Written: record.timestamp && `${durationText(now - record.timestamp)} ago`,
+              Expires: record.expiresAt === undefined ? 'never' : expiryText(record.expiresAt - now),
+            }}
+          />
+          <div class="row spread">
+            <h3>Where it is</h3>
+            <a href={linkTo('ring', key)}>Show it on the ring</a>
+          </div>
+          {explanation && <Copies explanation={explanation} />}
+        </>
+      )}
+    </Card>
+  )
+}

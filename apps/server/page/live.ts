@@ -1,0 +1,54 @@
+import { useEffect, useState } from 'preact/hooks'
+import type { Ring, Update } from '../src/live/update.js'
+import { urlOf } from './api.js'
+
+export interface Live extends Update {
+  ring: Ring
+  /** The oldest first. */
+  history: Pick<Update, 'at' | 'byKind'>[]
+}
+
+const historyMs = 120_000
+/** After so long without an update, the page connects again. */
+const silenceMs = 6000
+
+function withUpdate(before: Live | undefined, update: Update): Live {
+  const { at, byKind, ring = before!.ring } = update
+  // Nodes begin to measure with the first update.
+  const history =
+    before === undefined ? [] : [...before.history.filter((each) => each.at > at - historyMs), { at, byKind }]
+  return { ...update, ring, history }
+}
+
+/** The latest update. A page that is hidden disconnects, so that it causes no load. */
+export function useLive(): { live: Live | undefined; isLost: boolean } {
+  const [live, setLive] = useState<Live>()
+  const [isLost, setLost] = useState(false)
+  useEffect(() => {
+    let events: EventSource | undefined
+    let timer: number | undefined
+    const expectMore = () => {
+      clearTimeout(timer)
+      timer = window.setTimeout(() => {
+        setLost(true)
+        connect()
+      }, silenceMs)
+    }
+    const connect = () => {
+      events?.close()
+      clearTimeout(timer)
+      if (document.hidden) return
+      events = new EventSource(urlOf('page/events'))
+      events.onerror = () => setLost(true)
+      events.onmessage = ({ data }) => {
+        setLive((before) => withUpdate(before, JSON.parse(data)))
+        setLost(false)
+        expectMore()
+      }
+      expectMore()
+    }
+    connect()
+    document.addEventListener('visibilitychange', connect)
+  }, [])
+  return { live, isLost }
+}

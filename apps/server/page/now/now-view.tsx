@@ -1,0 +1,78 @@
+import { kindNames } from '../../src/live/update.js'
+import { countOf, countText, latencyText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+import { Card, Tiles } from '../parts/card.js'
+import { Changes } from '../parts/changes.js'
+import { Dot } from '../parts/node-name.js'
+import { RingPicture } from '../ring/ring-picture.js'
+import { linkTo } from '../route.js'
+import { Chart, kindColor } from './chart.js'
+import { FirstSteps } from './first-steps.js'
+import { LatencyCard } from './latency-card.js'
+
+export function NowView({ live }: { live: Live }) {
+  const { total, byKind, errorsPerSecond, nodes, history, ring } = live
+  const alive = nodes.filter(({ state }) => state === 'alive').length
+  return (
+    <>
+      <FirstSteps live={live} />
+      <Tiles
+        tiles={[
+          ['Operations', countText(total.perSecond), 'per second, on all nodes'],
+          [
+            'Median latency',
+            latencyText(total.p50Us),
+            total.p99Us === undefined ? 'no operations now' : `99 % within ${latencyText(total.p99Us)}`,
+          ],
+          ['Errors', countText(errorsPerSecond), 'per second'],
+          ['Nodes alive', `${alive} of ${nodes.length}`, `with ${countOf(ring.owners.length, 'partition')}`],
+        ]}
+      />
+      <div class="columns wide-first">
+        <div class="stack">
+          <Card title="Operations per second">
+            <Chart history={history} figure="perSecond" text={countText} />
+          </Card>
+          <LatencyCard history={history} />
+          <Changes live={live} />
+        </div>
+        <div class="stack">
+          <Card
+            title="Who has which keys"
+            hint="Each dot is a partition: a group of keys."
+            actions={<a href={linkTo('ring')}>Open the ring</a>}
+          >
+            <RingPicture live={live} />
+          </Card>
+          <Card title="By kind">
+            <table>
+              <thead>
+                <tr>
+                  <th>Kind</th>
+                  <th>Per second</th>
+                  <th>Median</th>
+                  <th>99 %</th>
+                </tr>
+              </thead>
+              <tbody>
+                {byKind.map(({ perSecond, p50Us, p99Us }, kind) => (
+                  <tr key={kindNames[kind]}>
+                    <th scope="row">
+                      <span class="name">
+                        <Dot number={kindColor(kind)} />
+                        {kindNames[kind]}
+                      </span>
+                    </th>
+                    <td>{countText(perSecond)}</td>
+                    <td>{latencyText(p50Us)}</td>
+                    <td>{latencyText(p99Us)}</td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          </Card>
+        </div>
+      </div>
+    </>
+  )
+}

@@ -1,0 +1,69 @@
+import type { ComponentChildren } from 'preact'
+
+interface CardProps {
+  title: string
+  /** Explains the card to somebody who is new. */
+  hint?: string
+  actions?: ComponentChildren
+  children?: ComponentChildren
+}
+
+export function Card({ title, hint, actions, children }: CardProps) {
+  return (
+    <section class="card" aria-label={title}>
+      <div>
+        <div class="row spread">
+          <h2>{title}</h2>
+          {actions && <div class="row">{actions}</div>}
+        </div>
+        {hint && <p class="hint">{hint}</p>}
+      </div>
+      {children}
+    </section>
+  )
+}
+
+export function Tiles({ tiles }: { tiles: [name: string, value: string, hint: string][] }) {
+  return (
+    <dl class="tiles">
+      {tiles.map(([name, value, hint]) => (
+        <div class="card" key={name}>
+          <dt>{name}</dt>
+          <dd class="figure">{value}</dd>
+          <dd class="hint">{hint}</dd>
+        </div>
+      ))}
+    </dl>
+  )
+}
+
+/** Those without a value are left out. */
+export function Facts({ facts }: { facts: Record<string, ComponentChildren> }) {
+  return (
+    <dl class="facts">
+      {Object.entries(facts).map(
+        ([name, value]) =>
+          value && (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  )
+}
+
+/** Only illustrates a figure that stands beside it. */
+export const Bar = ({ part, of, color }: { part: number; of: number; color?: string }) => (
+  <span class="bar">
+    <span style={{ width: `${Math.min(100, (100 * part) / (of || 1))}%`, background: color }} />
+  </span>
+)
+
+export const Problem = ({ text }: { text: string | undefined }) =>
+  text === undefined ? null : (
+    <p class="notice bad" role="alert">
+      {text}
+    </p>
+  )

@@ -1,0 +1,31 @@
+import { progressText, transferText } from '../../src/live/transfers.js'
+import { clockText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+import { Bar, Card } from './card.js'
+import { colorOf } from './node-name.js'
+
+export function Changes({ live: { changes, transfers } }: { live: Live }) {
+  return (
+    <Card title="What happened">
+      {transfers.map((transfer) => (
+        <div key={transfer.node}>
+          <p>{transferText(transfer)}</p>
+          <Bar part={transfer.done} of={transfer.total} color={colorOf(transfer.node)} />
+          <p class="hint">{progressText(transfer)}</p>
+        </div>
+      ))}
+      {changes.length + transfers.length === 0 && (
+        <p class="hint">Nothing yet. Nodes that join, die or come back while you watch are listed here.</p>
+      )}
+      <ol class="changes">
+        {changes.slice(0, 8).map(({ at, level, text }) => (
+          <li key={at + text} class={level}>
+            <time class="hint">{clockText(at)}</time>
+            <span class="dot" />
+            {text}
+          </li>
+        ))}
+      </ol>
+    </Card>
+  )
+}

@@ -1,0 +1,44 @@
+import { useId, useRef, useState } from 'preact/hooks'
+import { Problem } from './card.js'
+
+interface ConfirmProps {
+  label: string
+  look?: 'danger' | 'primary'
+  question: string
+  consequence: string
+  action: () => Promise<unknown>
+}
+
+/** A button for a destructive action, which asks first. */
+export function ConfirmButton({ label, look = 'danger', question, consequence, action }: ConfirmProps) {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const id = useId()
+  const [error, setError] = useState<string>()
+  const close = () => dialog.current?.close()
+  return (
+    <>
+      <button type="button" class={look} onClick={() => dialog.current!.showModal()}>
+        {label}
+      </button>
+      <dialog ref={dialog} aria-label={question} aria-describedby={id} onClose={() => setError(undefined)}>
+        <div class="stack">
+          <h2>{question}</h2>
+          <p id={id}>{consequence}</p>
+          <Problem text={error} />
+          <div class="row">
+            <button type="button" onClick={close}>
+              Cancel
+            </button>
+            <button
+              type="button"
+              class="primary bad"
+              onClick={() => action().then(close, ({ message }) => setError(message))}
+            >
+              {label}
+            </button>
+          </div>
+        </div>
+      </dialog>
+    </>
+  )
+}

@@ -1,0 +1,38 @@
+import { clockText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+
+const titles = { good: 'Healthy', warning: 'Fewer copies', bad: 'Requests fail or wait' }
+
+/** How the cluster is, in words. Screen readers announce the title and each change, but not the seconds that pass. */
+export function HealthLine({ live, isLost }: { live: Live | undefined; isLost: boolean }) {
+  const level = isLost ? 'bad' : live?.health.level
+  const others = live?.nodes.filter(({ node, state, http }) => node !== live.self && state === 'alive' && http) ?? []
+  return (
+    <section class={`notice health ${level ?? ''}`} aria-label="Health">
+      <strong class="name" role="status">
+        <span class="dot" />
+        {isLost ? 'Not connected' : level ? titles[level] : 'Connecting'}
+      </strong>
+      {isLost ? (
+        <p>
+          This node does not answer. The page keeps trying.{live && ` It shows the state of ${clockText(live.at)}.`}
+          {others.slice(0, 3).map(({ node, http }) => (
+            <span key={node}>
+              {' '}
+              <a href={`http://${http}/${location.hash}`}>Open node {node}.</a>
+            </span>
+          ))}
+        </p>
+      ) : (
+        <p>{live?.health.sentences.join(' ')}</p>
+      )}
+      <span class="unseen" role="status">
+        {live?.changes
+          .filter(({ at }) => at === live.changes[0]!.at)
+          .map(({ text }) => text)
+          .reverse()
+          .join(' ')}
+      </span>
+    </section>
+  )
+}

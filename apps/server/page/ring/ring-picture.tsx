@@ -1,0 +1,75 @@
+import './ring.css'
+import type { LiveNode } from '../../src/live/update.js'
+import { countOf, countText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+import { colorOf } from '../parts/node-name.js'
+import { dotsPath, nodeTransform, partitionPoint, ticksPath } from './ring-shapes.js'
+
+interface RingProps {
+  live: Live
+  /** The node whose partitions stand out. */
+  chosen?: number
+  onChoose?: (node: number) => void
+  /** That of a key. It is marked, and its owners say so. */
+  partition?: number
+}
+
+function captionOf({ node, state, leads }: LiveNode, ownersOfKey: number[] | undefined): string {
+  if (state === 'dead') return 'is dead'
+  if (ownersOfKey === undefined) return `leads ${countText(leads)}`
+  return ownersOfKey[0] === node ? 'leads the key' : ownersOfKey.includes(node) ? 'has a copy' : 'has no copy'
+}
+
+export function RingPicture({
+  live: {
+    ring: { owners, tokens },
+    nodes,
+  },
+  chosen,
+  onChoose,
+  partition = -1,
+}: RingProps) {
+  const ownersOfKey = owners[partition]
+  const label = nodes.map((each) => `Node ${each.node} ${captionOf(each, ownersOfKey)}.`).join(' ')
+  return (
+    <svg
+      class={onChoose ? 'ring' : 'ring small'}
+      viewBox="-250 -250 500 500"
+      role="img"
+      aria-label={`A ring of ${countOf(owners.length, 'partition')}. ${label}`}
+    >
+      {nodes.map((each, i) => {
+        const { node, state, zone } = each
+        return (
+          // biome-ignore lint/a11y/noStaticElementInteractions: the list of nodes has buttons that do the same
+          <g
+            key={node}
+            class={`node ${state} ${chosen === undefined || chosen === node ? '' : 'faded'}`}
+            style={{ '--node': colorOf(node) }}
+            onClick={() => onChoose?.(node)}
+          >
+            <path class="led" d={dotsPath(owners, ([leader]) => leader === node)} />
+            {chosen === node && <path class="copies" d={dotsPath(owners, (those) => those.includes(node, 1))} />}
+            <path class="tokens" d={ticksPath(tokens[node])} />
+            <g transform={nodeTransform(i, nodes.length)}>
+              <circle r="40" />
+              <text class="title" y="-2">
+                Node {node}
+              </text>
+              <text y="12">{captionOf(each, ownersOfKey)}</text>
+              <text y="25">{zone.length > 9 ? `…${zone.slice(-8)}` : zone}</text>
+            </g>
+          </g>
+        )
+      })}
+      {ownersOfKey && (
+        <circle
+          class="marker"
+          r="10"
+          style={{ fill: colorOf(ownersOfKey[0]!) }}
+          transform={`translate(${partitionPoint(partition, owners.length)})`}
+        />
+      )}
+    </svg>
+  )
+}

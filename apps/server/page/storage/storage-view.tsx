@@ -1,0 +1,54 @@
+import { useState } from 'preact/hooks'
+import type { Storage } from '../../src/live/update.js'
+import { bytesText, countText } from '../../src/number-text.js'
+import type { Live } from '../live.js'
+import { Bar, Card } from '../parts/card.js'
+import { NodeName } from '../parts/node-name.js'
+import { BitcaskStorage } from './bitcask-storage.js'
+import { LsmStorage } from './lsm-storage.js'
+
+export function StorageView({ live: { nodes, self } }: { live: Live }) {
+  const [chosen, setChosen] = useState(self)
+  const storage = nodes.find(({ node }) => node === chosen)?.storage
+  const Backend = storage !== undefined && 'lsm.debtBytes' in storage.details ? LsmStorage : BitcaskStorage
+  return (
+    <>
+      {nodes.length > 1 && (
+        <div class="row">
+          {nodes.map(({ node }) => (
+            <button key={node} type="button" aria-pressed={node === chosen} onClick={() => setChosen(node)}>
+              <NodeName node={node} />
+            </button>
+          ))}
+        </div>
+      )}
+      {storage === undefined ? (
+        <p class="card empty">Node {chosen} does not answer.</p>
+      ) : (
+        <div class="columns">
+          <Backend storage={storage} />
+          <Disk storage={storage} />
+        </div>
+      )}
+    </>
+  )
+}
+
+function Disk({ storage: { keys, diskBytes, disk } }: { storage: Storage }) {
+  return (
+    <Card title="Disk" hint="If it gets full, the node refuses writes. Reads and deletes still work.">
+      <p>
+        <span class="figure">{bytesText(diskBytes)}</span> for about {countText(keys)} keys, with space set aside for
+        the log
+      </p>
+      {disk && (
+        <div>
+          <Bar part={disk.totalBytes - disk.freeBytes} of={disk.totalBytes} />
+          <p class="hint">
+            {bytesText(disk.freeBytes)} of {bytesText(disk.totalBytes)} are free on the whole disk.
+          </p>
+        </div>
+      )}
+    </Card>
+  )
+}

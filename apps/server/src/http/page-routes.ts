@@ -1,0 +1,61 @@
+import { readFile } from 'node:fs/promises'
+import type { FastifyPluginAsync } from 'fastify'
+import { type LiveView, viewersMax } from '../live/live-view.js'
+import { HttpError } from './http-error.js'
+
+export interface PageOptions {
+  live: LiveView
+  killDemoNode: ((node: number) => void) | undefined
+}
+
+/** Vite builds them from `page/`, each also with `.gz` after its name. */
+const directory = new URL('../../bundle/', import.meta.url)
+const files = [
+  ['/', 'index.html', 'text/html'],
+  ['/page/index.js', 'page/index.js', 'text/javascript'],
+  ['/page/index.css', 'page/index.css', 'text/css'],
+  ['/page/icon.svg', 'page/icon.svg', 'image/svg+xml'],
+] as const
+
+const headers = {
+  'content-security-policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  'x-content-type-options': 'nosniff',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'same-origin',
+  'cache-control': 'no-store',
+}
+
+/** The admin page at `/`, and what it needs below `/page/`. These paths are no part of the API. */
+export function pageRoutes({ live, killDemoNode }: PageOptions): FastifyPluginAsync {
+  return async (app) => {
+    for (const [path, name, type] of files)
+      app.get(path, async (request, reply) => {
+        const takesGzip = /\bgzip\b(?!; ?q=0(\.0*)?(,|$))/.test(request.headers['accept-encoding'] ?? '')
+        const bytes = await readFile(new URL(takesGzip ? `${name}.gz` : name, directory)).catch((error) => {
+          if (error.code !== 'ENOENT') throw error
+          throw new HttpError('CASKADE_NO_ROUTE', 'the admin page is not built: run "npm run build"')
+        })
+        if (takesGzip) reply.header('content-encoding', 'gzip')
+        return reply.headers(headers).type(`${type}; charset=utf-8`).send(bytes)
+      })
+
+    app.get('/page/events', { exposeHeadRoute: false }, async (_request, reply) => {
+      if (live.isFull)
+        throw new HttpError(
+          'CASKADE_OVERLOADED',
+          `${viewersMax} pages and terminals watch this node: close one, or use another node`,
+        )
+      reply.hijack()
+      // Without the last header, nginx holds events back.
+      live.add(reply.raw.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }))
+    })
+
+    if (killDemoNode !== undefined)
+      app.delete<{ Params: { node: string } }>('/page/demo-nodes/:node(^\\d+$)', async (request, reply) => {
+        killDemoNode(Number(request.params.node))
+        return reply.code(202).send()
+      })
+  }
+}

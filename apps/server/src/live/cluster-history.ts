@@ -1,0 +1,61 @@
+import type { ClusterReport } from '../http/cluster-schema.js'
+import { countOf, durationText } from '../number-text.js'
+import { transferText } from './transfers.js'
+import type { Change, Health, LiveNode, Transfer } from './update.js'
+
+type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies'> & { nodes: LiveNode[] }
+
+const changesMax = 20
+
+/** Says in words how the cluster is, and what has changed while somebody has watched. */
+export class ClusterHistory {
+  #changes: Change[] = []
+  #before: { nodes: LiveNode[]; level: Health['level'] } | undefined
+  /** By node: how many partitions it led when it last answered. */
+  readonly #led = new Map<number, number>()
+
+  next(report: Report, transfers: readonly Transfer[], at: number): { health: Health; changes: Change[] } {
+    const health = this.#health(report, transfers, at)
+    const say = (level: Change['level'], text: string) => {
+      this.#changes = [{ at, level, text }, ...this.#changes].slice(0, changesMax)
+    }
+    const before = this.#before ?? { nodes: report.nodes, level: health.level }
+    for (const now of report.nodes) {
+      const { node, state } = now
+      const was = before.nodes.find((each) => each.node === node)
+      if (was === undefined) say('good', `Node ${node} has joined.`)
+      else if (was.state !== state && state === 'dead') say('bad', `Node ${node} has stopped answering.`)
+      else if (was.state !== state) say('good', `Node ${node} is back.`)
+      const led = this.#led.get(node) ?? 0
+      if (isReplaced(now) && was !== undefined && !isReplaced(was) && led > 0)
+        say('warning', `Other nodes now lead the ${countOf(led, 'partition')} of node ${node}.`)
+      if (now.storage !== undefined) this.#led.set(node, now.leads)
+    }
+    if (health.level === 'good' && before.level !== 'good') say('good', health.sentences[0]!)
+    this.#before = { nodes: report.nodes, level: health.level }
+    return { health, changes: this.#changes }
+  }
+
+  #health(
+    { nodes, summary, withoutLeader, withFewerCopies }: Report,
+    transfers: readonly Transfer[],
+    at: number,
+  ): Health {
+    const refusing = nodes.flatMap(({ node, storage }) =>
+      storage?.writesRefused === undefined ? [] : [`Node ${node} refuses writes: ${storage.writesRefused}.`],
+    )
+    const dead = nodes.flatMap(({ node, deadSince, leads }) => {
+      if (deadSince === undefined) return []
+      const since = `Node ${node} has been dead for ${durationText(at - deadSince)}`
+      const moved = (this.#led.get(node) ?? 0) - leads
+      if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
+      return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
+    })
+    const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
+    const isBad = withoutLeader > 0 || refusing.length > 0 || nodes.length === 0
+    const level = isBad ? 'bad' : dead.length + behind.length + withFewerCopies > 0 ? 'warning' : 'good'
+    return { level, sentences: [...refusing, ...dead, ...behind, ...summary] }
+  }
+}
+
+const isReplaced = ({ state, leads }: LiveNode) => state === 'dead' && leads === 0

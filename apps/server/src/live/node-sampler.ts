@@ -1,0 +1,102 @@
+import { statfsSync } from 'node:fs'
+import { BigKeys } from './big-keys.js'
+import { HotKeys } from './hot-keys.js'
+import type { LiveSources } from './live-view.js'
+import type { Operations } from './rates.js'
+import { kind, type RankedKey, type Storage, type Warning } from './update.js'
+
+/** What a node tells of its last second. */
+export interface NodeSample {
+  byKind: Operations[]
+  errorsPerSecond: number
+  storage: Storage
+  hotKeys: RankedKey[]
+  bigKeys: RankedKey[]
+  warnings: Warning[]
+  /** By partition: the number of the last entry that the node has applied. -1: it has no complete copy. */
+  applied: number[]
+}
+
+/** Several nodes may ask. Within this time they get the same sample. */
+const sampleMs = 800
+const busyPerSecond = 1000
+
+const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
+/** CONFIG RESETSTAT sets counters back. */
+const growth = (now: readonly number[], before: readonly number[]) =>
+  now.map((n, i) => Math.max(0, n - (before[i] ?? 0)))
+
+/** Measures this node. It exists only while somebody watches. */
+export class NodeSampler {
+  readonly #sources: LiveSources
+  readonly #hotKeys = new HotKeys()
+  readonly #bigKeys: BigKeys
+  #totals: Totals
+  #latest: NodeSample | undefined
+
+  constructor(sources: LiveSources) {
+    this.#sources = sources
+    this.#bigKeys = new BigKeys(sources.store)
+    this.#totals = totalsOf(sources)
+  }
+
+  sample(): NodeSample {
+    const before = this.#totals
+    if (this.#latest !== undefined && performance.now() - before.atMs < sampleMs) return this.#latest
+    const { traffic, partitions, warnings } = this.#sources
+    const now = totalsOf(this.#sources)
+    this.#totals = now
+    const seconds = (now.atMs - before.atMs) / 1000
+    const byKind = now.runs.map((runs, i) => ({
+      perSecond: sum(growth(runs, before.runs[i]!)) / seconds,
+      buckets: growth(now.waits[i]!, before.waits[i]!),
+    }))
+    const keys = traffic.takeKeys()
+    const isBusy = this.#latest === undefined || sum(byKind.map(({ perSecond }) => perSecond)) > busyPerSecond
+    const { strong, topology } = partitions?.node ?? {}
+    this.#latest = {
+      byKind,
+      errorsPerSecond: Math.max(0, now.errors - before.errors) / seconds,
+      storage: storageOf(this.#sources),
+      hotKeys: this.#hotKeys.add(keys, seconds),
+      bigKeys: this.#bigKeys.step(keys, isBusy),
+      warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
+      applied: (topology?.rows ?? []).map((_, partition) => {
+        const status = strong?.status(partition)
+        return status === undefined || status.partial ? -1 : status.applied
+      }),
+    }
+    return this.#latest
+  }
+}
+
+interface Totals {
+  atMs: number
+  /** Buckets by kind: of the operations that this node has run, and of those for which its clients have waited. */
+  runs: number[][]
+  waits: number[][]
+  errors: number
+}
+
+function totalsOf({ resp, traffic, partitions }: LiveSources): Totals {
+  const waited = (of: number) => traffic.waits.addBuckets(of, [])
+  const runs = [...resp.bucketsByKind(), waited(kind.httpRead), waited(kind.httpWrite)]
+  // In a cluster, a Redis client also waits for the leader and for the copies.
+  const waits =
+    partitions?.areShared === true ? [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)] : runs
+  return { atMs: performance.now(), runs, waits, errors: resp.counters.errorReplies + traffic.httpErrors }
+}
+
+function storageOf({ store, config }: LiveSources): Storage {
+  const { keysEstimate: keys, diskBytes, writesRefused, details } = store.stats()
+  return { keys, diskBytes, disk: diskOf(store.directory), cacheBytesMax: config.cacheBytes, writesRefused, details }
+}
+
+function diskOf(directory: string): Storage['disk'] {
+  try {
+    const { bsize, bavail, blocks } = statfsSync(directory)
+    return { freeBytes: bsize * bavail, totalBytes: bsize * blocks }
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,81 @@
+import { buildRing, type Topology } from '@caskade/cluster'
+import { ClusterHistory } from './cluster-history.js'
+import { highest } from './hot-keys.js'
+import type { LiveSources } from './live-view.js'
+import type { NodeSample } from './node-sampler.js'
+import { rateOf } from './rates.js'
+import { Transfers } from './transfers.js'
+import { kindNames, type RankedKey, type Ring, type Update } from './update.js'
+
+const warningsMax = 50
+
+/** Asks all nodes for their samples, and combines them. */
+export class UpdateBuilder {
+  readonly #sources: LiveSources
+  readonly #history = new ClusterHistory()
+  readonly #transfers = new Transfers()
+  /** The ring stays the same object until the topology changes. */
+  #ring: Ring
+  #epoch: number | undefined
+
+  constructor(sources: LiveSources) {
+    this.#sources = sources
+    this.#ring = { owners: Array.from({ length: sources.partitions?.count ?? 1 }, () => [1]), tokens: {} }
+  }
+
+  async next(): Promise<Update> {
+    const { cluster, partitions, config } = this.#sources
+    const topology = partitions?.node.topology
+    const report = await cluster.report()
+    const samples = await cluster.samples(report)
+    if (topology !== undefined && topology.epoch !== this.#epoch) this.#ring = ringOf(topology)
+    this.#epoch = topology?.epoch
+    const at = config.clock()
+    const all = [...samples.values()]
+    const nodes = report.nodes.map((node) => {
+      const sample = samples.get(node.node)
+      return { ...node, ...(sample && { perSecond: rateOf(sample.byKind).perSecond, storage: sample.storage }) }
+    })
+    const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, samples, at) : []
+    return {
+      at,
+      self: report.node,
+      isDemo: config.killDemoNode !== undefined,
+      ...this.#history.next({ ...report, nodes }, transfers, at),
+      total: rateOf(all.flatMap(({ byKind }) => byKind)),
+      byKind: kindNames.map((_, i) => rateOf(all.map(({ byKind }) => byKind[i]!))),
+      errorsPerSecond: all.reduce((sum, { errorsPerSecond }) => sum + errorsPerSecond, 0),
+      nodes,
+      transfers,
+      hotKeys: combined(all, 'hotKeys', (a, b) => a + b),
+      bigKeys: combined(all, 'bigKeys', Math.max),
+      warnings: [...samples]
+        .flatMap(([node, { warnings }]) => warnings.map((warning) => ({ ...warning, node })))
+        .sort((a, b) => b.at - a.at)
+        .slice(0, warningsMax),
+      ring: this.#ring,
+    }
+  }
+}
+
+function combined(
+  samples: NodeSample[],
+  list: 'hotKeys' | 'bigKeys',
+  combine: (a: number, b: number) => number,
+): RankedKey[] {
+  const amounts = new Map<string, number>()
+  for (const sample of samples)
+    for (const { key, amount } of sample[list]) amounts.set(key, combine(amounts.get(key) ?? 0, amount))
+  return highest(amounts)
+}
+
+function ringOf({ rows, members }: Topology): Ring {
+  const placesOf = (tokens: Uint32Array) => Array.from(tokens, (token) => Number((token / 2 ** 32).toFixed(4)))
+  return {
+    owners: rows.map((each) => {
+      const { leader, owners } = each.at(-1)!
+      return [leader, ...owners.filter((owner) => owner !== leader)]
+    }),
+    tokens: Object.fromEntries(members.map((member) => [member.number, placesOf(buildRing([member]).tokens)])),
+  }
+}

@@ -1,0 +1,81 @@
+/** What an event of the log means, and what to do. The first match counts. `{node}` is the node that it is about. */
+export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
+  [
+    /^verdict (dead|left)$|^peer-not-reached$/,
+    'Could not reach {node}.',
+    'If it is still dead, check its machine and its log, and start it with the same data directory. It then gets what it has missed.',
+  ],
+  [
+    /^(peer|join|frame)-refused$/,
+    'A connection or a message between nodes was refused.',
+    'Check that all nodes have the same password and version, and that no client uses the port for other nodes.',
+  ],
+  [
+    /^peer-port-taken$/,
+    'The port for other nodes is taken, so none can join.',
+    'For a cluster, start this node again with another --peer-port.',
+  ],
+  [
+    /^(disk-full|reserve-used|no-reserve|values-refused)$|CASKADE_DISK_FULL/,
+    'The disk is full, or nearly so.',
+    'Free some space, or delete keys. Reads and deletes still work.',
+  ],
+  [
+    /^read-only$|CASKADE_READ_ONLY|may not be durable/,
+    'A write to the disk has failed.',
+    'Check the disk, then restart the node. Until then it may only answer reads.',
+  ],
+  [
+    /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared)$/,
+    'The node could not write one of its files.',
+    'Check the free space and the permissions of the data directory.',
+  ],
+  [
+    /^out-of-descriptors$/,
+    'The process may open no more files.',
+    'Raise its limit (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.',
+  ],
+  [
+    /^(tables-set-aside|journal-damaged)$|CASKADE_CORRUPTION/,
+    'A file is damaged.',
+    'Check the disk. Stop the node, and run "caskade check" on its data directory.',
+  ],
+  [
+    /^(tail-cut|segment-dropped)$/,
+    'The end of the log was incomplete, and was removed at the start.',
+    'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.',
+  ],
+  [
+    /^writes-may-be-lost$/,
+    'The latest writes of a partition may be lost.',
+    'Check the latest writes of your application. With --durability sync they survive a power cut of several machines.',
+  ],
+  [
+    /^(keydir|hint)-unusable$/,
+    'A saved index could not be used, and was built again.',
+    'No record is lost. If it happens again, check the disk.',
+  ],
+  [
+    /CASKADE_UNAVAILABLE/,
+    'A request found no leader for its key, and was not run.',
+    'Start the nodes that are dead. The client can send the request again.',
+  ],
+  [
+    /CASKADE_UNCERTAIN/,
+    'A write got no answer. It may have been made or not.',
+    'Look for dead nodes. The client should read the key before it writes again.',
+  ],
+  [
+    /use too much memory/,
+    'A client was disconnected, because all clients together used too much memory.',
+    'Find clients with very long pipelines or unread replies with CLIENT LIST.',
+  ],
+  [
+    /^background save failed$/,
+    'A backup has failed.',
+    'Check the free space and the permissions of the backup directory, then try again.',
+  ],
+]
+
+export const generalAdvice =
+  'Read the log of the node around this time. If it happens again, report it with these lines.'

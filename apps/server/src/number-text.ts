@@ -1,0 +1,33 @@
+// Numbers for people. The admin page imports this file too, so it uses nothing of Node.
+
+const whole = (value: number) => String(Math.round(value))
+
+/** Not with `toLocaleString`, whose first call stops a node for some 20 ms. */
+export const countText = (value: number): string => whole(value).replace(/\B(?=(\d{3})+$)/g, ',')
+
+/** `1 partition`, or `1,024 partitions`. */
+export const countOf = (value: number, noun: string): string => `${countText(value)} ${noun}${value === 1 ? '' : 's'}`
+
+export function bytesText(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  let unit = 0
+  let value = bytes
+  for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024
+  return `${unit === 0 || value >= 100 ? whole(value) : value.toFixed(1)} ${units[unit]}`
+}
+
+export function latencyText(us: number | undefined): string {
+  if (us === undefined) return '–'
+  const [value, unit] = us < 1000 ? [us, 'µs'] : us < 1e6 ? [us / 1000, 'ms'] : [us / 1e6, 's']
+  return `${Number(value.toPrecision(2))} ${unit}`
+}
+
+export function durationText(ms: number): string {
+  const seconds = Math.max(0, ms / 1000)
+  if (seconds < 120) return `${whole(seconds)} s`
+  if (seconds < 7200) return `${whole(seconds / 60)} min`
+  return seconds < 2 * 86_400 ? `${whole(seconds / 3600)} h` : `${whole(seconds / 86_400)} days`
+}
+
+/** The local time of day. */
+export const clockText = (ms: number): string => new Date(ms).toTimeString().slice(0, 8)

@@ -1,0 +1,127 @@
+import { type NodeConfig, startNode } from '@caskade/server'
+import type { Browser } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { TemporaryDirectory } from '../temporary-directory.js'
+import { button, card, confirm, hasChromium, showView, startBrowser } from './browser.js'
+import { expectAccessible, openPage } from './page-checks.js'
+import { hasScript, watchInTerminal } from './watch-terminal.js'
+
+async function start(config: Partial<NodeConfig> = {}) {
+  const directory = new TemporaryDirectory()
+  const node = await startNode({ dataDir: directory.path, respPort: 0, httpPort: 0, peerPort: 0, ...config })
+  onTestFinished(() => node.close().then(() => directory[Symbol.dispose]()))
+  const url = `http://127.0.0.1:${node.http.port}`
+  const put = (key: string, body: string) =>
+    fetch(`${url}/api/v1/kv/${key}`, { method: 'PUT', body, headers: { 'content-type': 'application/json' } })
+  const get = async (key: string) => (await fetch(`${url}/api/v1/kv/${key}`)).text()
+  return { node, url, put, get }
+}
+
+describe.skipIf(!hasChromium)('the admin page', () => {
+  let browser: Browser
+  beforeAll(async () => {
+    browser = await startBrowser()
+  })
+  afterAll(() => browser.close())
+
+  test('a key is written and deleted with the keyboard, and deleting asks first', async () => {
+    const { url, get } = await start()
+    const { page, problems } = await openPage(browser, url)
+    const press = async (...keys: string[]) => {
+      for (const key of keys) await page.keyboard.press(key)
+    }
+    await page.getByRole('link', { name: 'Write one here' }).press('Enter')
+    await button(page, 'New key').press('Enter')
+    await page.keyboard.insertText('foo')
+    await press('Tab')
+    await page.keyboard.insertText('<img src=x>')
+    await press('Tab', 'Tab', 'ArrowDown')
+    await expectAccessible(page)
+    await press('Tab', 'Enter')
+    // As CLUSTER KEYSLOT of Redis answers.
+    await page.getByText('slot 12182').waitFor()
+    await card(page, 'foo').getByText('<img src=x>').waitFor()
+    await press('Tab', 'Tab', 'Tab', 'Enter')
+    await page.getByRole('dialog', { name: 'Delete foo?' }).waitFor()
+    await expectAccessible(page)
+    await press('Enter')
+    const { expiresAt, timestamp } = JSON.parse(await get('foo'))
+    expect(expiresAt - timestamp).toBe(3_600_000)
+    await press('Enter', 'Tab', 'Enter')
+    await page.getByText('There is no record with this key.').waitFor()
+    expect(await get('foo')).toContain('CASKADE_NOT_FOUND')
+    expect(problems).toEqual([])
+  })
+
+  test('an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write', async () => {
+    const { url, put, get } = await start()
+    const value = '{"id": 12345678901234567890,"version":[null]}'
+    await put('z%ff', `{"value": ${value}, "expiresAt": 9000000000000}`)
+    for (let i = 0; i < 50; i++) await put(`key${i}`, '{"value": 1}')
+    const { page } = await openPage(browser, `${url}/#/keys`)
+    await button(page, 'Next').click()
+    await card(page, 'Find keys').getByRole('link', { name: 'z%ff' }).click()
+    await page.getByText('id: 12345678901234567890').waitFor()
+    await expectAccessible(page)
+    await button(page, 'Edit').click()
+    await confirm(page, 'Save')
+    await page.getByText('Saved z%ff.').waitFor()
+    expect(await get('z%ff')).toContain(`"value":${value},"version":52`)
+    expect(await get('z%ff')).toContain('"expiresAt":9000000000000')
+    await button(page, 'Edit').click()
+    await put('z%ff', '{"value": "newer"}')
+    await confirm(page, 'Save')
+    await page.getByRole('alert').getByText('somebody else has written').waitFor()
+    expect(await get('z%ff')).toContain('newer')
+  })
+
+  test('with a password: the page works, disconnects while hidden, and tells when its node is away', async () => {
+    const password = 'secret'
+    const { node } = await start({ password, store: 'bitcask' })
+    const { port } = node.http
+    const { page, problems } = await openPage(browser, `http://node.test:${port}/#/keys/a`, {
+      httpCredentials: { username: '', password },
+    })
+    await page.getByText('There is no record with this key.').waitFor()
+    await showView(page, 'Storage')
+    expect(await card(page, 'Data files').textContent()).not.toContain('NaN')
+    const setHidden = (value: boolean) =>
+      page.evaluate(
+        `Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true }).dispatchEvent(new Event('visibilitychange'))`,
+      )
+    await Promise.all([
+      page.waitForEvent('requestfailed', (request) => request.url().endsWith('/events')),
+      setHidden(true),
+    ])
+    await Promise.all([page.waitForResponse('**/events'), setHidden(false)])
+    expect(problems).toEqual([])
+    await node.close()
+    await page.getByText('Not connected').waitFor()
+    await start({ password, httpPort: port })
+    await card(page, 'Levels').waitFor()
+  })
+
+  test('another site reaches a node neither by its own name (DNS rebinding) nor by the address of the node', async () => {
+    const { node, url } = await start()
+    const { page } = await openPage(browser, `http://evil.test:${node.http.port}`)
+    expect(await page.content()).toContain('CASKADE_FORBIDDEN_HOST')
+    await Promise.all([page.waitForURL(`${url}/**`), page.evaluate(`location.href = '${url}/api/v1/kv'`)])
+    expect(await page.content()).toContain('CASKADE_FORBIDDEN_ORIGIN')
+  })
+})
+
+test.skipIf(!hasScript)('status --watch fills the terminal, outlasts the node, and restores the screen', async () => {
+  const { node, url, put } = await start()
+  await put('big%1B[2J', '{"value": "hello"}')
+  await using watch = watchInTerminal(url, 80, 24)
+  const text = () => expect.poll(watch.text, { timeout: 60_000 })
+  await text().toMatch(
+    /^Caskade.*One node has all records.*\n1 +alive +1,024.*Redis reads.*Big keys {2}big\\x1b\[2J \(5 B\)/s,
+  )
+  expect(watch.text()).not.toContain('…')
+  await node.close()
+  await text().toContain('nothing answers')
+  expect(watch.text()).not.toContain('alive')
+  expect(await watch.quit()).toBe(0)
+  await text().not.toContain('Caskade')
+})
