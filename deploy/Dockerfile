@@ -1,0 +1,23 @@
+# Build it in the root of the repository: docker build --file deploy/Dockerfile --tag caskade .
+FROM node:22-bookworm-slim AS build
+WORKDIR /source
+COPY . .
+RUN npm run build
+RUN for package in packages/mmap packages/engine packages/cluster apps/loadgen apps/server; do \
+      node scripts/pnpm.mjs --dir "$package" pack --pack-destination /packed || exit 1; \
+    done
+WORKDIR /opt/caskade
+RUN npm install --prefix . --ignore-scripts --no-audit --no-fund /packed/*.tgz
+
+FROM node:22-bookworm-slim
+COPY --from=build /opt/caskade /opt/caskade
+RUN install --directory --owner node --group node /var/lib/caskade
+USER node
+ENV PATH=/opt/caskade/node_modules/.bin:$PATH
+# With these addresses, the node starts only if it gets a password: CASKADE_PASSWORD or CASKADE_PASSWORD_FILE.
+ENV CASKADE_RESP_HOST=0.0.0.0 CASKADE_HTTP_HOST=0.0.0.0 CASKADE_DATA_DIR=/var/lib/caskade/data
+VOLUME /var/lib/caskade
+EXPOSE 7379 7380 7381
+HEALTHCHECK --start-period=60s CMD ["caskade", "status"]
+ENTRYPOINT ["caskade"]
+CMD ["server"]

@@ -1,0 +1,75 @@
+# Add this file to `rule_files` in prometheus.yml. The job that scrapes the nodes must have the name `caskade`.
+groups:
+  - name: caskade
+    rules:
+      - alert: CaskadeNodeDown
+        expr: up{job="caskade"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} does not answer Prometheus.
+          description: Check its machine and its log, and start it with the same data directory.
+
+      - alert: CaskadePartitionsWithoutLeader
+        expr: caskade_cluster_partitions_without_leader > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} knows no leader for some partitions, so requests for their keys fail.
+          description: Start the nodes that are dead, and check the network between the nodes.
+
+      - alert: CaskadeWritesRefused
+        expr: caskade_store_writes_refused == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} refuses writes.
+          description: Free space on its disk. If the disk has failed, repair it and restart the node.
+
+      - alert: CaskadeFewerCopies
+        expr: caskade_cluster_partitions_with_fewer_copies > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} sees partitions with too few copies.
+          description: Start the nodes that are dead. The admin page shows whether copies are being made.
+
+      - alert: CaskadeNotReady
+        expr: caskade_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} is not ready.
+          description: Its path /readyz tells why.
+
+      - alert: CaskadeOverloaded
+        expr: caskade_event_loop_delay_p99_seconds > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} lets requests wait for more than 100 ms.
+          description: Look for hot and big keys on the admin page. Give the node a core of its own, or add nodes.
+
+      - alert: CaskadeCompactionBehind
+        expr: rate(caskade_store_lsm_paused_seconds[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} makes writes wait for compaction more than a tenth of the time.
+          description: Use a faster disk or more cores, or add nodes.
+
+      - alert: CaskadeHttpErrors
+        expr: sum by (job, instance) (rate(caskade_http_request_duration_seconds_count{status=~"5..", route!="/readyz"}[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} answers HTTP requests with server errors.
+          description: See the view Logs of the admin page.
+
+      - alert: CaskadeNoBackup
+        expr: time() - caskade_backup_time_seconds > 26 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has made no backup for more than a day.
+          description: Check the job that runs "caskade backup".
