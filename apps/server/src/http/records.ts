@@ -1,8 +1,8 @@
 import { type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
 import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
 import type { FastifyReply } from 'fastify'
-import { databaseRecords } from '../partitions/database-listing.js'
 import type { Traffic } from '../live/traffic.js'
+import { databaseRecords } from '../partitions/database-listing.js'
 import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from '../partitions/passed-command-format.js'
 import {

@@ -1,5 +1,6 @@
-import { CaskadeError, type Store, valueTag } from '@caskade/engine'
+import { CaskadeError, type Store } from '@caskade/engine'
 import { percentDecode, percentEncode } from '../http/percent-bytes.js'
+import { isInDatabase } from '../partitions/database-listing.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
 import { type KeySample, sampledKeyBytesMax } from './traffic.js'
 import type { RankedKey } from './update.js'
@@ -53,7 +54,7 @@ export class BigKeys {
 
   #note(key: Uint8Array, bytes: number, tag: number): void {
     const smallest = this.#found[rankedKeysMax - 1]?.amount ?? 0
-    if (bytes <= smallest || tag === valueTag.hidden || key.length > sampledKeyBytesMax) return
+    if (bytes <= smallest || !isInDatabase(0, { key, tag }) || key.length > sampledKeyBytesMax) return
     const sizes = new Map(this.#found.map(({ key, amount }) => [key, amount]))
     this.#found = highest(sizes.set(percentEncode(key), bytes))
   }

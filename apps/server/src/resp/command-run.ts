@@ -177,6 +177,7 @@ function runInDatabase(
   out: ReplyWriter,
 ): void {
   if (database === 0) {
+    if (node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
     command.runOnKeys!(context, args, out)
     return
   }
@@ -257,8 +258,7 @@ function account(node: RespNode, client: Client, command: Command, args: Command
   node.mark = now
   const microseconds = ((now - started) * 1000) | 0
   node.statistics.add(command.number, microseconds)
-  const { slowLog, latency, traffic } = node
-  if (traffic.isWatched && traffic.wantsKey()) sampleKey(node, command, args)
+  const { slowLog, latency } = node
   if (microseconds >= slowLog.threshold && slowLog.threshold >= 0) logSlow(node, client, command, args, microseconds)
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'
