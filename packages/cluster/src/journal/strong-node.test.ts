@@ -5,6 +5,7 @@ import { StoreError } from '../store/store-error.js'
 import type { Member } from '../testing/strong-cluster.js'
 import { StrongHistory } from '../testing/strong-history.js'
 import { runStrongHistory } from '../testing/strong-world.js'
+import type { StrongMessage } from './strong-message.js'
 
 test('random histories keep every promise', () => {
   let answered = 0
@@ -262,6 +263,24 @@ test('a partition without a majority does not hold back the log of the others', 
   history.partition = first!
   history.work(20, [1, 2, 3])
   expect(history.answered).toBe(51)
+})
+
+test('an owner that refuses the entries of one partition takes those of the next one in the same frame', () => {
+  const history = new StrongHistory({ secondOwners: [1, 2, 3] })
+  history.partition = history.partitions[1]!
+  for (const member of history.members) history.tell(member)
+  history.work(150, [1, 2, 3])
+  // Member 2 misses an entry of the first partition.
+  history.partition = history.partitions[0]!
+  history.write(1)
+  history.turn(1)
+  for (history.partition of history.partitions) history.write(1)
+  const frame: StrongMessage[] = []
+  history.work(1, [1, 2], (message, to) => to === 2 && frame.push(message) > 0)
+  expect(frame.filter(({ kind }) => kind === 'append')).toMatchObject([{ partition: 1 }, { partition: 2 }])
+  history.member(2).node.receive(1, frame, history.clock(history.member(2)))
+  history.work(3, [1, 2], (_, to) => to === 2)
+  expect(history.partitions.map(({ answered }) => answered)).toEqual([0, 1])
 })
 
 /** Member 1 leads alone, and syncs nothing. Member 2 learns. */
