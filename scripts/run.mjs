@@ -12,6 +12,7 @@ const commands = {
   crash: { filter: '@caskade/test...', project: 'test', entry: 'crash/crash-main.js' },
   chaos: { filter: '@caskade/test...', project: 'test', entry: 'chaos/chaos-main.js' },
   sim: { filter: '@caskade/test...', project: 'test', entry: 'simulator/sim-main.js' },
+  model: { filter: '@caskade/test...', project: 'test', entry: 'model/model-main.js' },
   'bench:micro': { filter: '@caskade/bench...', project: 'bench', entry: 'micro/micro-main.js' },
   'bench:redis': { filter: '@caskade/bench...', project: 'bench', entry: 'redis/redis-main.js' },
   'bench:cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'cluster/cluster-main.js' },

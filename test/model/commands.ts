@@ -1,0 +1,77 @@
+import { type Command, isMajority, keeps, type Node, ownersIn, termOf, Violation, type World } from './world.js'
+
+/* When commands are answered, and whether the answers are true: rules 15, 22, 24 and 28. */
+
+export function serves(world: World, { office, commit }: Node): boolean {
+  if (!office?.first) return false
+  return office.since < office.term || commit >= office.first || !keeps(world, 'serve-after-first-entry')
+}
+
+function holdsLeases(world: World, { id, office, held }: Node): boolean {
+  const since = keeps(world, 'lease-names-term') ? office!.since : 0
+  return isMajority(ownersIn(world, office!.term), (owner) => owner === id || (held[owner]?.term ?? -1) >= since)
+}
+
+/** As if each leader got a read now that depends on no pending entry. */
+export function checkReads(world: World): void {
+  for (const node of world.nodes) {
+    if (!serves(world, node) || !(node.office!.sawLease || holdsLeases(world, node))) continue
+    if (node.commit < world.committed.length) answer(node, 'stale read')
+    node.office!.sawLease = !keeps(world, 'check-lease-after-read')
+  }
+}
+
+/** A read that depends on the last entry. */
+export function read(world: World, node: Node): void {
+  if (!serves(world, node)) return
+  const command = node.journal.includes(world.committed.at(-1)!) ? 'read' : 'stale read'
+  node.office!.read = { command, last: node.journal.length }
+}
+
+export function endTurn(world: World, node: Node): void {
+  const { office } = node
+  if (office?.read === undefined) return
+  const { command, last } = office.read
+  if (!holdsLeases(world, node) && (last <= node.commit || keeps(world, 'waiting-read-needs-lease'))) return
+  office.read = undefined
+  waitFor(node, command, last)
+}
+
+export function leaveOffice(world: World, node: Node): void {
+  const read = node.office?.read
+  node.office = undefined
+  if (!keeps(world, 'no-repeat-if-unknown'))
+    world.refused = [
+      ...world.refused,
+      ...node.waits.filter((wait) => wait.command === 'write').map((wait) => wait.entry),
+    ]
+  if (read === undefined) return
+  const number = keeps(world, 'kept-read-needs-later-entry') ? read.last + 1 : read.last
+  if (number <= node.journal.length) waitFor(node, read.command, number)
+}
+
+export function waitFor(node: Node, command: Command, number: number): void {
+  if (number <= node.commit) answer(node, command)
+  else node.waits = [...node.waits, { command, number, entry: node.journal[number - 1]! }]
+}
+
+function answer({ id }: Node, command: Command): void {
+  if (command === 'stale read') throw new Violation(`node ${id} answers a read that has missed a committed entry`)
+}
+
+export function apply(world: World, node: Node, end: number): void {
+  if (end <= node.commit) return
+  const applied = node.journal.slice(0, end)
+  // A learner may hear late of an entry that has been lost since.
+  if (!world.lost.includes(applied.at(-1)!) && applied.some((entry, i) => entry !== world.committed[i]))
+    throw new Violation(`node ${node.id} applies an entry that is not committed`)
+  node.commit = end
+  node.waits = node.waits.filter(({ command, number, entry }) => {
+    if (number > end && termOf(entry) >= termOf(applied.at(-1))) return true
+    if (termOf(applied[number - 1]) === termOf(entry)) answer(node, command)
+    else if (command === 'write') world.refused = [...world.refused, entry]
+    return false
+  })
+  if (world.refused.some((entry) => world.committed.includes(entry)))
+    throw new Violation('a write is committed, and runs again at another leader')
+}

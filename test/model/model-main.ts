@@ -1,0 +1,59 @@
+import { parseArgs } from 'node:util'
+import { allStates, smallSettings } from './all-states.js'
+import { bite } from './bite.js'
+import { type Finding, randomHistories } from './random-histories.js'
+import { type Rule, rules } from './rules.js'
+
+const usage = `npm run -s model -- [options]
+
+Looks for violations in the model of a strong partition (docs/cluster/model.md), by default with random histories.
+Prints one JSON object per line. If it finds a violation, the exit code is 1.
+
+  --histories N   default 10000
+  --seed N        of the first history, default 1
+  --all-states    goes through all states of some small settings
+  --bite          leaves out one rule at a time; the exit code is 1 if that leads to no violation
+  --without RULE  leaves out this rule, and prints a history with a violation; --bite lists the names
+`
+
+function refuse(reason: string): never {
+  process.stderr.write(`${reason}\n\n${usage}`)
+  process.exit(2)
+}
+
+function readOptions() {
+  const flag = { type: 'boolean' } as const
+  const text = { type: 'string' } as const
+  try {
+    return parseArgs({
+      options: { histories: text, seed: text, without: text, 'all-states': flag, bite: flag, help: flag },
+    }).values
+  } catch (error) {
+    return refuse((error as Error).message)
+  }
+}
+
+function report(head: object, found: Partial<Finding> = {}): void {
+  const history = found.history?.map((step) => step.join(' ')).join(', ')
+  console.log(JSON.stringify({ ...head, ...found, violation: found.violation ?? null, history }))
+  if (found.violation !== undefined) process.exitCode = 1
+}
+
+const options = readOptions()
+const histories = Number(options.histories ?? 10_000)
+const seed = Number(options.seed ?? 1)
+const without = options.without as Rule | undefined
+if (![histories, seed].every((number) => Number.isSafeInteger(number) && number > 0))
+  refuse('--histories and --seed must be whole numbers above 0')
+if (without !== undefined && !Object.hasOwn(rules, without)) refuse(`There is no rule '${without}'`)
+
+if (options.help) process.stdout.write(usage)
+else if (options.bite)
+  for (const [name, rule] of Object.entries(rules)) {
+    const violation = bite(name as Rule)?.violation ?? null
+    console.log(JSON.stringify({ rule, without: name, violation }))
+    if (violation === null) process.exitCode = 1
+  }
+else if (options['all-states']) for (const bounds of smallSettings) report({ bounds }, allStates(bounds, without))
+else if (without !== undefined) report({ without }, bite(without))
+else report({ histories, seed }, randomHistories(seed, histories))

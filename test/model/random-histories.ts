@@ -1,0 +1,104 @@
+import { SeededRandom } from '@caskade/engine/testing'
+import type { Rule } from './rules.js'
+import { run, type Step } from './steps.js'
+import { newWorld, type Setting, Violation, type World } from './world.js'
+
+export interface Finding {
+  readonly violation: string
+  readonly setting: Setting
+  readonly history: readonly Step[]
+}
+
+/** Runs the steps, and returns what they have violated. */
+export function violationOf(world: World, steps: readonly Step[]): string | undefined {
+  try {
+    run(world, ...steps)
+    return undefined
+  } catch (error) {
+    if (error instanceof Violation) return error.message
+    throw error
+  }
+}
+
+/** Runs a history for each seed from `first` on, up to the first violation. */
+export function randomHistories(
+  first: number,
+  count: number,
+  without?: Rule,
+): (Finding & { seed: number }) | undefined {
+  for (let seed = first; seed < first + count; seed++) {
+    const random = new SeededRandom(seed)
+    const rates = Array.from({ length: random.pick([2, 3, 3, 4, 5]) }, () => random.pick([2, 3]))
+    const setting = { rates, owners: random.pick([rates.length, 1 + random.below(rates.length)]) }
+    const world = newWorld(setting, without)
+    const moves = randomMoves(world, random)
+    const history: Step[] = []
+    for (let left = 200; left >= 0; left--) {
+      const steps: Step[] = left > 0 ? random.pick(moves)() : [['heal', random.pick([-1, random.below(rates.length)])]]
+      history.push(...steps)
+      const violation = violationOf(world, steps)
+      if (violation !== undefined) return { seed, ...shorten({ violation, setting, history }, without) }
+    }
+  }
+  return undefined
+}
+
+/** Each move is listed several times, and differently often in each history. */
+function randomMoves(world: World, random: SeededRandom): (() => Step[])[] {
+  const ids = world.nodes.map(({ id }) => id)
+  const any = () => random.pick(ids)
+  const leader = () => random.pick(world.nodes.filter(({ office }) => office))?.id ?? any()
+  const term = () => Math.max(world.rows.length - random.pick([0, 0, 0, 0, 1, 2, 3]), 1)
+  const named = (of = term()) => world.rows[of - 1]!.leader
+  const number = (id: number) => random.below(world.nodes[id]!.journal.length + 1)
+  const powerCut = (id: number): Step => ['powerCut', id, number(id)]
+  const delays = random.pick([0.1, 0.3, 0.6])
+  const send = (step: Step): Step[] =>
+    random.chance(delays)
+      ? [step, ['pass', random.pick([0, 1, 1, 2, 3])], ['delay', random.below(4)]]
+      : [step, ['pass']]
+  const toSome = (name: Step[0], from: number) =>
+    ids.flatMap((to) => (to !== from && random.chance(0.6) ? send([name, from, to]) : []))
+  const row = (...changed: number[]): Step[] => {
+    const owners = ids.filter((id) => world.rows.at(-1)!.owners.includes(id) !== changed.includes(id))
+    return owners.length > 0 ? [['row', random.pick(owners), ...owners]] : []
+  }
+  const work: [number, () => Step[]][] = [
+    [6, (of = term()) => [['takeUp', named(of), of]]],
+    [6, () => toSome('ask', named())],
+    [4, () => toSome('append', leader())],
+    [6, () => send(['append', leader(), any()])],
+    [4, (id = leader()) => send(['append', id, any(), random.pick([0, number(id)]), number(id) + 1])],
+    [4, () => send(['resend', random.below(4)])],
+    [3, () => send(['hello', any(), leader()])],
+    [4, () => [['write', leader()]]],
+    [2, () => [['read', leader()]]],
+    [2, () => [['endTurn', leader()]]],
+    [5, () => [['tick']]],
+    [3, () => [['settle']]],
+    [1, () => row()],
+  ]
+  const optional: typeof work = [
+    [4, () => toSome('beat', leader())],
+    [2, () => send(['snapshot', leader(), any()])],
+    [1, () => send(['release', named(), any()])],
+    [2, () => row(any())],
+    [1, () => row(any(), any())],
+    [4, () => [['drop', any(), term()]]],
+    [1, () => [['restart', any()]]],
+    [2, () => [powerCut(any())]],
+    [1, () => (random.chance(0.8) ? ids.map(powerCut) : [['loseDisk', any()]])],
+  ]
+  const chosen = [...work, ...optional.filter(() => random.chance(0.5))]
+  return chosen.flatMap(([weight, move]) => Array(weight * random.pick([1, 2, 4])).fill(move))
+}
+
+/** Removes steps that the violation does not need. */
+function shorten({ violation, setting, history }: Finding, without: Rule | undefined): Finding {
+  for (const size of [32, 8, 3, 2, 1, 2, 1])
+    for (let at = history.length - size; at >= 0; at -= size) {
+      const rest = history.toSpliced(at, size)
+      if (violationOf(newWorld(setting, without), rest) === violation) history = rest
+    }
+  return { violation, setting, history }
+}

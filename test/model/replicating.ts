@@ -1,0 +1,140 @@
+import { apply, serves, waitFor } from './commands.js'
+import { promise } from './promises.js'
+import {
+  entryOf,
+  type Journal,
+  keeps,
+  type MessageOf,
+  type Node,
+  type Office,
+  ownersIn,
+  replyTo,
+  termOf,
+  Violation,
+  type World,
+} from './world.js'
+
+/* Rules 16 to 22, 26 and 27. A leader sends to any node: one that is no owner is a learner. */
+
+export function write(world: World, node: Node): void {
+  if (!serves(world, node)) return
+  node.journal = [...node.journal, entryOf(node.promised, ++world.writes)]
+  waitFor(node, 'write', node.journal.length)
+  advance(world, node, node.office!)
+}
+
+/** Sends the entries after `before`, up to `end`. */
+export function append(world: World, node: Node, to: number, before = 0, end = node.journal.length): void {
+  const { id: from, office, commit, promised: term } = node
+  const journal = node.journal.slice(0, end)
+  if (!office?.first || before > journal.length) return
+  const toBoot = commit < office.first && keeps(world, 'whole-only-after-report') ? 0 : (node.boots[to] ?? 0)
+  world.sent = { kind: 'append', from, to, term, journal, before, commit, last: node.journal.length, toBoot }
+}
+
+export function onAppend(world: World, node: Node, message: MessageOf<'append'>): void {
+  const { journal, before, commit, last, toBoot } = message
+  if (!follow(world, node, message, before) || node.journal.length < before) return
+  if (differs(node, journal, before) && keeps(world, 'entry-before-must-match')) return
+  const end = journal.length
+  let same = before
+  while (same < end && (same < node.commit || !differs(node, journal, same + 1))) same++
+  if (same < end || (end >= node.commit && !keeps(world, 'cut-only-at-conflict')))
+    node.journal = [...node.journal.slice(0, same), ...journal.slice(same)]
+  apply(world, node, Math.min(commit, keeps(world, 'apply-only-compared') ? end : node.journal.length))
+  if (end >= last && (toBoot === node.boot || !keeps(world, 'whole-only-by-new-message'))) node.whole = true
+  syncTerm(world, node)
+  const has = keeps(world, 'acknowledge-only-compared') ? end : node.journal.length
+  world.sent = { kind: 'appended', ...replyTo(message), has }
+}
+
+export function snapshot(world: World, { id, office, journal, commit }: Node, to: number): void {
+  if (office?.first)
+    world.sent = { kind: 'snapshot', from: id, to, term: office.term, journal: journal.slice(0, commit) }
+}
+
+/** It takes two messages: at the first one the node gives up what it has. Anything may happen before the second one. */
+export function onSnapshot(world: World, node: Node, message: MessageOf<'snapshot'>): void {
+  const { journal } = message
+  if (!follow(world, node, message, journal.length)) return
+  if (node.journal.length === 0) {
+    node.journal = node.synced = journal
+    apply(world, node, journal.length)
+  } else if (differs(node, journal, journal.length) || !keeps(world, 'ignore-known-snapshot')) {
+    giveUp(node)
+    return
+  }
+  syncTerm(world, node)
+  world.sent = { kind: 'appended', ...replyTo(message), has: journal.length }
+}
+
+const differs = (node: Node, journal: Journal, number: number) =>
+  termOf(node.journal[number - 1]) !== termOf(journal[number - 1])
+
+/** Returns whether the node takes the message. It compares what it has applied from the entry `start` on. */
+function follow(world: World, node: Node, message: MessageOf<'append' | 'snapshot'>, start: number): boolean {
+  const { term, from, journal } = message
+  if (term < node.promised && keeps(world, 'refuse-lower-terms')) return false
+  promise(world, node, term, from)
+  node.leader = from
+  const end = Math.min(node.commit, journal.length)
+  if (end >= start && differs(node, journal, end) && keeps(world, 'learner-begins-anew')) {
+    node.whole = false
+    giveUp(node)
+  }
+  return true
+}
+
+export function giveUp(node: Node): void {
+  node.journal = node.synced = node.waits = []
+  node.commit = 0
+}
+
+/** Syncs as little as rule 19 allows. */
+function syncTerm(world: World, node: Node): void {
+  const first = entryOf(termOf(node.journal.at(-1)))
+  if (!node.synced.includes(first) && keeps(world, 'sync-new-term'))
+    node.synced = node.journal.slice(0, node.journal.indexOf(first) + 1)
+}
+
+export function hello(world: World, { id, whole, boot }: Node, to: number): void {
+  if (!whole) world.sent = { kind: 'hello', from: id, to, term: 0, boot }
+}
+
+export function onHello(_: World, node: Node, { from, boot }: MessageOf<'hello'>): void {
+  node.boots = { ...node.boots, [from]: Math.max(boot, node.boots[from] ?? 0) }
+}
+
+export function onAppended(world: World, node: Node, { term, from, has }: MessageOf<'appended'>): void {
+  const { office } = node
+  if (!office?.first || (office.term !== term && keeps(world, 'acknowledgement-names-term'))) return
+  office.has = { ...office.has, [from]: Math.max(has, office.has[from] ?? 0) }
+  advance(world, node, office)
+}
+
+export function advance(world: World, node: Node, office: Office): void {
+  const owners = ownersIn(world, office.term)
+  const counted = keeps(world, 'learners-do-not-count') ? owners : world.nodes.map(({ id }) => id)
+  const reached = counted
+    .map((id) => (id === node.id ? node.journal.length : (office.has[id] ?? 0)))
+    .sort((a, b) => b - a)
+  const end = reached[keeps(world, 'commit-needs-majority') ? owners.length >> 1 : 0]!
+  if (end <= node.commit || (termOf(node.journal[end - 1]) !== office.term && keeps(world, 'count-only-own-term')))
+    return
+  syncTerm(world, node)
+  checkCommit(world, office, node.journal.slice(0, end))
+  office.mayHaveLost = false
+  node.whole = true
+  apply(world, node, end)
+}
+
+function checkCommit(world: World, { term, mayHaveLost }: Office, journal: Journal): void {
+  const { committed, committedIn } = world
+  const same = journal.findIndex((entry, i) => entry !== committed[i])
+  if (same < 0) return
+  if (same < committed.length && !(mayHaveLost && committedIn.at(-1)! < term))
+    throw new Violation(`two committed entries have the number ${same + 1}`)
+  world.lost = [...world.lost, ...committed.slice(same)]
+  world.committed = journal
+  world.committedIn = journal.map((_, i) => (i < same ? committedIn[i]! : term))
+}

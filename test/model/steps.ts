@@ -1,0 +1,149 @@
+import { checkReads, endTurn, leaveOffice, read } from './commands.js'
+import { beat, onBeat, onBeaten, onRelease, promise, release, tick } from './promises.js'
+import { append, giveUp, hello, onAppend, onAppended, onHello, onSnapshot, snapshot, write } from './replicating.js'
+import { ask, onAsk, onFetch, onFetched, onPromised, takeUp } from './taking-office.js'
+import { emptyMemory, isMajority, keeps, type Node, rowsSinceSettled, termOf, Violation, type World } from './world.js'
+
+/** Its name and arguments. A step that is not possible does nothing. */
+export type Step = readonly [keyof typeof worldSteps | keyof typeof nodeSteps, ...number[]]
+
+const receivers = {
+  ask: onAsk,
+  promised: onPromised,
+  fetch: onFetch,
+  fetched: onFetched,
+  append: onAppend,
+  appended: onAppended,
+  snapshot: onSnapshot,
+  hello: onHello,
+  beat: onBeat,
+  beaten: onBeaten,
+  release: onRelease,
+}
+
+const worldSteps = {
+  tick,
+  heal,
+  /** The newest message arrives, then the answer to it, and so on: `count` messages in all. */
+  pass(world: World, count = 4) {
+    for (; count > 0 && world.sent !== undefined; count--) {
+      const { sent } = world
+      const node = world.nodes[sent.to]!
+      world.sent = undefined
+      if (!node.isGone && sent.to !== sent.from) receivers[sent.kind](world, node, sent as never)
+    }
+  },
+  /** Keeps a copy of the newest message. */
+  delay(world: World, place: number) {
+    if (world.sent !== undefined) world.delayed = { ...world.delayed, [place]: world.sent }
+  },
+  resend(world: World, place: number) {
+    world.sent = world.delayed[place]
+  },
+  /** Rules 1 and 6. */
+  row(world: World, leader: number, ...owners: number[]) {
+    const rows = rowsSinceSettled(world, world.rows.length + 1).slice(
+      keeps(world, 'compare-all-unsettled-rows') ? 0 : -1,
+    )
+    const changes = rows.map(
+      (row) => world.nodes.filter(({ id }) => row.owners.includes(id) !== owners.includes(id)).length,
+    )
+    if (!owners.includes(leader) || (Math.max(...changes) > 1 && keeps(world, 'one-owner-at-a-time'))) return
+    if (rows.length > 1 && changes.at(-1)! > 0 && !keeps(world, 'owners-may-change-back')) return
+    world.rows = [...world.rows, { leader, owners, settled: false }]
+  },
+  /** Rule 2. */
+  settle(world: World) {
+    const { rows, committed } = world
+    if (termOf(committed.at(-1)) === rows.length) world.rows = rows.with(-1, { ...rows.at(-1)!, settled: true })
+  },
+}
+
+/** The first argument of each is the node. */
+const nodeSteps = {
+  takeUp,
+  ask,
+  append,
+  snapshot,
+  hello,
+  beat,
+  release,
+  write,
+  read,
+  endTurn,
+  restart,
+  /** Rule 8: the node reads the row of this term, perhaps late. */
+  drop(world: World, node: Node, term: number) {
+    const row = world.rows[term - 1]
+    if (row === undefined || row.owners.includes(node.id) || node.journal.length === 0) return
+    if (!row.settled && keeps(world, 'drop-only-if-settled')) return
+    if (term < node.promised && keeps(world, 'no-drop-for-old-row')) return
+    leaveOffice(world, node)
+    promise(world, node, term, row.leader)
+    giveUp(node)
+    node.whole = true
+    if (!keeps(world, 'promise-outlives-data')) node.promised = 0
+  },
+  /** Rules 4 and 5: `kept` entries remain, and all that was synced. That may undo a cut. */
+  powerCut(world: World, node: Node, kept: number) {
+    const start = node.journal.slice(0, kept)
+    node.journal = node.synced = start.every((entry, i) => entry === node.synced[i]) ? node.synced : start
+    node.commit = Math.min(node.commit, kept)
+    if (keeps(world, 'power-cut-ends-whole')) node.whole = false
+    restart(world, node)
+  },
+  loseDisk(world: World, node: Node) {
+    restart(world, node)
+    node.isGone = true
+  },
+}
+
+function restart(world: World, node: Node): void {
+  Object.assign(node, emptyMemory)
+  node.boot++
+  if (!keeps(world, 'promise-survives-restart')) node.promised = termOf(node.journal.at(-1))
+}
+
+/** Throws a `Violation` if a promise of the partition is broken. */
+export function run(world: World, ...steps: readonly Step[]): void {
+  for (const [name, ...rest] of steps) {
+    if (name in worldSteps) Reflect.apply(worldSteps[name as keyof typeof worldSteps], undefined, [world, ...rest])
+    else {
+      const node = world.nodes[rest.shift()!]!
+      world.sent = undefined
+      if (!node.isGone) Reflect.apply(nodeSteps[name as keyof typeof nodeSteps], undefined, [world, node, ...rest])
+    }
+    checkReads(world)
+  }
+}
+
+/**
+ * The faults end, and the partition must take a write again. The node `deaf`, if there is one, hears nothing, but goes on
+ * sending heartbeats. Then a write is expected only if a majority of the last settled row works and is whole.
+ */
+function heal(world: World, deaf: number): void {
+  const working = world.nodes.filter(({ id, isGone }) => id !== deaf && !isGone)
+  const works = (id: number) => working.includes(world.nodes[id]!)
+  const term = world.rows.length + 1
+  const rows = rowsSinceSettled(world, term)
+  const { owners } = rows[0]!
+  const isCertain = isMajority(owners, (id) => works(id) && world.nodes[id]!.whole)
+  const canRecover = deaf < 0 && rows.every((row) => isMajority(row.owners, works))
+  if (!isCertain && !canRecover) return
+  // Not a former learner that has applied what the owners have lost: it would ask for another leader.
+  const lastTermOf = (id: number) => termOf(world.nodes[id]!.journal.at(-1))
+  const leader = owners.filter(works).reduce((a, b) => (lastTermOf(b) > lastTermOf(a) ? b : a))
+  run(world, ['row', leader, ...owners])
+  for (let round = 0; round < 4; round++) {
+    if (deaf >= 0) for (const { id } of working) run(world, ['beat', deaf, id], ['pass'])
+    run(world, ['tick'], ['takeUp', leader, term])
+    for (const { id } of working) run(world, ['ask', leader, id], ['pass'])
+  }
+  for (let round = 0; round < 2; round++) {
+    run(world, ['write', leader])
+    for (const { id } of working) run(world, ['hello', id, leader], ['pass'], ['append', leader, id], ['pass'])
+  }
+  if (termOf(world.committed.at(-2)) !== term)
+    throw new Violation('enough owners work, but the partition takes no write')
+  if (working.some(({ whole }) => !whole)) throw new Violation('a node has caught up, but is not whole')
+}

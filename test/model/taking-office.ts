@@ -1,0 +1,126 @@
+import { leaveOffice, serves } from './commands.js'
+import { isAsked, promise } from './promises.js'
+import { advance } from './replicating.js'
+import {
+  entryOf,
+  isMajority,
+  type Journal,
+  keeps,
+  type Message,
+  type MessageOf,
+  type Node,
+  newOffice,
+  type Office,
+  ownersIn,
+  type Promised,
+  replyTo,
+  rowsSinceSettled,
+  termOf,
+  Violation,
+  type World,
+} from './world.js'
+
+/* Rules 9 to 15. */
+
+const promiseOf = ({ journal, whole }: Node): Promised => ({
+  last: journal.length,
+  lastTerm: termOf(journal.at(-1)),
+  whole,
+})
+const ownersSinceSettled = (world: World, term: number) => rowsSinceSettled(world, term).flatMap(({ owners }) => owners)
+
+/** The node reads the row of this term, perhaps late. */
+export function takeUp(world: World, node: Node, term: number): void {
+  const { id, office } = node
+  if (world.rows[term - 1]?.leader !== id || term < node.promised || term === office?.term) return
+  if (term === node.promised && keeps(world, 'new-term-after-restart')) return
+  if (office && serves(world, node) && (office.term === term - 1 || !keeps(world, 'go-on-only-in-next-term'))) {
+    promise(world, node, term, id)
+    office.term = term
+    lead(world, node, office, node.journal)
+    return
+  }
+  const isAlone = ownersSinceSettled(world, term).every((owner) => owner === id)
+  if (!isAsked(world, node, term, id, isAlone)) return
+  leaveOffice(world, node)
+  promise(world, node, term, id)
+  node.office = { ...newOffice(term), promises: { [id]: promiseOf(node) } }
+  choose(world, node, node.office)
+}
+
+/** A new leader also asks while it waits for its own promise. */
+export function ask(world: World, { id, office, asked }: Node, to: number): void {
+  const term = office?.first === 0 ? office.term : asked
+  if (world.rows[term - 1]?.leader === id && ownersSinceSettled(world, term).includes(to))
+    world.sent = { kind: 'ask', from: id, to, term }
+}
+
+export function onAsk(world: World, node: Node, message: Message): void {
+  if (!isAsked(world, node, message.term, message.from, false)) return
+  promise(world, node, message.term, message.from)
+  world.sent = { kind: 'promised', ...replyTo(message), promise: promiseOf(node) }
+}
+
+export function onPromised(world: World, node: Node, { term, from, promise }: MessageOf<'promised'>): void {
+  const { office } = node
+  if (office?.term !== term || office.first > 0) return
+  office.promises = { ...office.promises, [from]: promise }
+  choose(world, node, office)
+}
+
+function choose(world: World, node: Node, office: Office): void {
+  const { term, promises } = office
+  const hasPromised = (id: number) => id in promises
+  if (!isMajority(ownersIn(world, term), hasPromised)) return
+  const rows = rowsSinceSettled(world, term)
+  const mayHaveLost = rows
+    .slice(keeps(world, 'whole-owner-in-each-row') ? 0 : -1)
+    .some(({ owners }) => isMajority(owners, (id) => !promises[id]?.whole))
+  if (mayHaveLost) {
+    const isAwaited = (id: number) => !hasPromised(id) && !world.nodes[id]!.isGone && keeps(world, 'recovery-asks-all')
+    if (rows.some(({ owners }) => owners.some(isAwaited) || !isMajority(owners, hasPromised))) return
+    if (!keeps(world, 'recover-if-too-few-are-whole')) return
+  }
+  office.mayHaveLost = mayHaveLost
+  office.source = node.id
+  for (const [id, { last, lastTerm }] of Object.entries(promises)) {
+    const best = promises[office.source]!
+    const byTerm = keeps(world, 'last-term-before-length') ? lastTerm - best.lastTerm : 0
+    if ((byTerm || last - best.last) > 0) office.source = Number(id)
+  }
+  if (office.source === node.id) lead(world, node, office, node.journal)
+  else world.sent = { kind: 'fetch', from: node.id, to: office.source, term }
+}
+
+export function onFetch(world: World, { promised, journal }: Node, message: Message): void {
+  if (promised === message.term) world.sent = { kind: 'fetched', ...replyTo(message), journal }
+}
+
+export function onFetched(world: World, node: Node, { term, from, journal }: MessageOf<'fetched'>): void {
+  const { office, commit } = node
+  if (office?.term !== term || office.source !== from) return
+  // Otherwise it has applied, as a learner, what the owners have lost. Another node must lead.
+  if (termOf(journal[commit - 1]) === termOf(node.journal[commit - 1])) lead(world, node, office, journal)
+}
+
+function lead(world: World, node: Node, office: Office, journal: Journal): void {
+  checkJournal(world, office, journal)
+  node.journal = [...journal, entryOf(office.term)]
+  office.first = node.journal.length
+  office.promises = {}
+  office.source = undefined
+  advance(world, node, office)
+}
+
+function checkJournal(world: World, { term, mayHaveLost }: Office, journal: Journal): void {
+  const missing = world.committed.find((entry, i) => journal[i] !== entry && world.committedIn[i]! < term)
+  if (missing === undefined) return
+  if (!mayHaveLost) throw new Violation(`the leader of term ${term} lacks a committed entry, and does not report it`)
+  // Owners that were added later do not count: they may have it as learners.
+  const owners = rowsSinceSettled(world, term)[0]!.owners.map((id) => world.nodes[id]!)
+  if (
+    world.nodes.every((node) => !node.isGone) &&
+    owners.some((node) => node.promised <= term && node.journal.includes(missing))
+  )
+    throw new Violation(`the leader of term ${term} gives up a committed entry that an owner has`)
+}

@@ -1,0 +1,162 @@
+import type { Rule } from './rules.js'
+
+/** Its term × 1000, plus a number that no other write has. The first entry of a term has 0. */
+export type Entry = number
+export type Journal = readonly Entry[]
+export const entryOf = (term: number, write = 0): Entry => term * 1000 + write
+export const termOf = (entry: Entry = 0): number => Math.floor(entry / 1000)
+
+/** A clock advances by 2 or 3 in each tick. Leases are kept as the time that is left of them. */
+export const leaseTime = 6
+
+type ByNode<T> = Readonly<Record<number, T>>
+
+export interface Row {
+  readonly leader: number
+  readonly owners: readonly number[]
+  readonly settled: boolean
+}
+
+export interface Promised {
+  readonly last: number
+  readonly lastTerm: number
+  readonly whole: boolean
+}
+
+export type Message = { readonly from: number; readonly to: number; readonly term: number } & (
+  | { kind: 'ask' }
+  | { kind: 'promised'; promise: Promised }
+  | { kind: 'fetch' }
+  | { kind: 'fetched'; journal: Journal }
+  // The receiver sees only the entries after `before`, and the term of that one.
+  | { kind: 'append'; journal: Journal; before: number; commit: number; last: number; toBoot: number }
+  | { kind: 'snapshot'; journal: Journal }
+  | { kind: 'appended'; has: number }
+  | { kind: 'hello'; boot: number }
+  | { kind: 'beat'; left: number }
+  | { kind: 'beaten'; left: number }
+  | { kind: 'release' }
+)
+export type MessageOf<Kind> = Extract<Message, { kind: Kind }>
+
+/** Only the checks know that a read is stale: it has missed a committed entry. */
+export type Command = 'write' | 'read' | 'stale read'
+
+export interface Office {
+  term: number
+  /** The first of the terms in which the node has led without interruption. */
+  since: number
+  /** The number of the first entry of the term. 0 while it asks for promises. */
+  first: number
+  promises: ByNode<Promised>
+  /** Whose journal it fetches. */
+  source: number | undefined
+  mayHaveLost: boolean
+  has: ByNode<number>
+  /** A read that needs a lease, and the last entry of the journal when it ran. */
+  read: { readonly command: Command; readonly last: number } | undefined
+  /** Only without the rule `check-lease-after-read`. */
+  sawLease: boolean
+}
+
+/** What a node has in memory when it starts. */
+export const emptyMemory = {
+  office: undefined as Office | undefined,
+  /** Of the promised term. -1: not known. */
+  leader: -1,
+  asked: 0,
+  released: 0,
+  startWait: leaseTime,
+  granted: {} as ByNode<number>,
+  /** What is left of the last lease, if it grants no more. */
+  lastLease: undefined as number | undefined,
+  held: {} as ByNode<{ readonly term: number; readonly left: number }>,
+  boots: {} as ByNode<number>,
+  /** Commands that wait until an entry is committed. */
+  waits: [] as readonly { readonly command: Command; readonly number: number; readonly entry: Entry }[],
+}
+
+export type Node = typeof emptyMemory & {
+  readonly id: number
+  readonly rate: number
+  promised: number
+  journal: Journal
+  /** The journal at its last sync. */
+  synced: Journal
+  commit: number
+  whole: boolean
+  boot: number
+  /** It has lost its disk, and does nothing any more. */
+  isGone: boolean
+}
+
+/** One partition. Lists and records are replaced, never changed, so that copies of a world can share them. */
+export interface World {
+  readonly without: Rule | undefined
+  readonly nodes: readonly Node[]
+  /** The first one has term 1. */
+  rows: readonly Row[]
+  /** The newest message. It is lost unless it is passed or delayed before the next one is sent. */
+  sent: Message | undefined
+  delayed: Readonly<Record<number, Message>>
+  writes: number
+  /** The rest is for the checks. */
+  committed: Journal
+  /** For each committed entry: the term in which it was committed. */
+  committedIn: readonly number[]
+  /** Committed entries whose loss was reported. */
+  lost: Journal
+  /** Writes that were answered with `elsewhere`. */
+  refused: Journal
+}
+
+export interface Setting {
+  /** Of the clock of each node. */
+  readonly rates: readonly number[]
+  /** So many nodes own the partition at first. Node 0 leads. */
+  readonly owners: number
+}
+
+export function newWorld({ rates, owners }: Setting, without: Rule | undefined): World {
+  const first = [entryOf(1)]
+  const nodes = rates.map((rate, id): Node => {
+    const journal = id < owners ? first : []
+    const stored = { promised: journal.length, journal, synced: journal, commit: journal.length, whole: true, boot: 1 }
+    return { id, rate, isGone: false, ...stored, ...emptyMemory, leader: id < owners ? 0 : -1, startWait: 0 }
+  })
+  nodes[0]!.office = { ...newOffice(1), first: 1 }
+  const rows = [{ leader: 0, owners: [...Array(owners).keys()], settled: true }]
+  const checked = { committed: first, committedIn: [1], lost: [], refused: [] }
+  return { without, nodes, rows, sent: undefined, delayed: {}, writes: 0, ...checked }
+}
+
+export const newOffice = (term: number): Office => ({
+  term,
+  since: term,
+  first: 0,
+  promises: {},
+  source: undefined,
+  mayHaveLost: false,
+  has: {},
+  read: undefined,
+  sawLease: false,
+})
+
+export const keeps = (world: World, rule: Rule): boolean => world.without !== rule
+export const ownersIn = (world: World, term: number): readonly number[] => world.rows[term - 1]!.owners
+export const isMajority = (owners: readonly number[], counts: (id: number) => unknown): boolean =>
+  2 * owners.filter(counts).length > owners.length
+export const replyTo = ({ from, to, term }: Message) => ({ from: to, to: from, term })
+
+/** The last settled row before the term, and all since, up to that of the term. */
+export function rowsSinceSettled({ rows }: World, term: number): readonly Row[] {
+  return rows.slice(
+    Math.max(
+      rows.findLastIndex(({ settled }, i) => settled && i + 1 < term),
+      0,
+    ),
+    term,
+  )
+}
+
+export class Violation extends Error {}
