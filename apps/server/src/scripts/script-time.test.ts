@@ -18,7 +18,7 @@ function simulate(commands: number[][]) {
     args.bytes = Buffer.of(command)
     args.add(0, 1)
     try {
-      time.run(args, () => {
+      time.run(commands[command]!, args, () => {
         for (const end = now + neededMs; now++ < end; ) time.check()
       })
       return true
@@ -29,6 +29,7 @@ function simulate(commands: number[][]) {
   }
   const ended = new Map<number, boolean[]>()
   let longestTurnMs = 0
+  let firstTurn: number[] | undefined
   for (; ended.size < commands.length && now < 1e6; now += 5) {
     const start = now
     for (const [command, scripts] of commands.entries()) {
@@ -40,9 +41,10 @@ function simulate(commands: number[][]) {
       }
     }
     longestTurnMs = Math.max(longestTurnMs, now - start)
+    firstTurn ??= [...ended.keys()]
     endTurn()
   }
-  return { ended, longestTurnMs }
+  return { ended, longestTurnMs, firstTurn }
 }
 
 const endless = Number.POSITIVE_INFINITY
@@ -54,10 +56,10 @@ test.each([
   ['transactions with 100 endless scripts', Array(100).fill(endless), false],
 ])('15 %s never hold a node for as long as a lease lasts', (_, scripts, succeeds) => {
   const { ended, longestTurnMs } = simulate(Array(15).fill(scripts))
-  expect(longestTurnMs).toBeLessThan(270)
+  expect(longestTurnMs).toBeLessThan(300)
   expect([...ended.values()].map(([first]) => first)).toEqual(Array(15).fill(succeeds))
 })
 
-test('a short script does not wait for the end of an endless one', () => {
-  expect([...simulate([[endless], [1]]).ended.keys()]).toEqual([1, 0])
+test('a short script runs in its first turn, also behind many endless ones', () => {
+  expect(simulate([...Array(15).fill([endless]), [1]]).firstTurn).toEqual([15])
 })

@@ -19,8 +19,11 @@ interface Unfinished {
   isKilled: boolean
 }
 
-/** When scripts have taken so long in a turn of the event loop, further ones wait. */
+/** When scripts have taken so long in a turn of the event loop, long ones wait. */
 const turnMsMax = 50
+/** Short ones then still have so much time together, and each of them `shortMs`. */
+const reserveMs = 20
+const shortMs = 2
 /** Each attempt has so many times as long as the one before. */
 const growth = 4
 /** So many scripts of an EXEC still begin after its time: the process may only have waited for a processor. */
@@ -36,6 +39,11 @@ export class ScriptTime {
   /** By a hash of the command. */
   readonly #unfinished = new Map<string, Unfinished>()
   #turnMs = 0
+  #usedReserveMs = 0
+  /** Scripts that were stopped, and have not been short since. */
+  readonly #long = new WeakSet<object>()
+  /** How long the latest attempt was. */
+  #latestMs = 0
   /** Until then, only first attempts run. */
   #pauseEndsAt = 0
   #deadline = 0
@@ -52,16 +60,25 @@ export class ScriptTime {
   }
 
   /** `attempt` runs the script of the command, and has no effect if it throws. This may throw `postponed`. */
-  run(args: CommandArguments, attempt: () => void): void {
+  run(script: object, args: CommandArguments, attempt: () => void): void {
     if (this.#isInExec) {
       this.#runInExec(attempt)
       return
     }
-    if (this.#turnMs >= turnMsMax) throw postponed
+    if (this.#turnMs >= turnMsMax) {
+      if (this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
+      if (this.#endsWithin(shortMs, attempt)) return
+      this.#long.add(script)
+      throw postponed
+    }
     const { monotonic, firstAttemptMs, limitMs } = this.#options
     const hadMs = this.#unfinished.size === 0 ? 0 : this.#resume(hashOf(args))
     const allowedMs = Math.min(hadMs === 0 ? firstAttemptMs() : growth * hadMs, limitMs())
-    if (this.#endsWithin(allowedMs, attempt)) return
+    if (this.#endsWithin(allowedMs, attempt)) {
+      if (this.#latestMs < shortMs) this.#long.delete(script)
+      return
+    }
+    this.#long.add(script)
     this.#unfinished.set(hashOf(args), { hadMs: allowedMs, seenAt: monotonic(), isKilled: false })
     throw postponed
   }
@@ -106,6 +123,7 @@ export class ScriptTime {
     } finally {
       const end = monotonic()
       const usedMs = end - start
+      this.#latestMs = usedMs
       this.count(usedMs)
       if (usedMs >= turnMsMax) this.#pauseEndsAt = Math.max(this.#pauseEndsAt, end + Math.min(usedMs, allowedMs))
     }
@@ -114,11 +132,13 @@ export class ScriptTime {
   /** Time that was used for scripts in this turn. */
   count(usedMs: number): void {
     if (this.#turnMs === 0) this.#options.afterTurn(this.#endTurn)
-    this.#turnMs += usedMs
+    if (this.#turnMs >= turnMsMax) this.#usedReserveMs += usedMs
+    else this.#turnMs += usedMs
   }
 
   readonly #endTurn = () => {
     this.#turnMs = 0
+    this.#usedReserveMs = 0
   }
 
   #tooLong(): LimitError {

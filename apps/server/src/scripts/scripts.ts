@@ -1,6 +1,7 @@
+import { createRequire } from 'node:module'
 import type { ReplyWriter } from '../resp/reply-writer.js'
 import type { RespNode } from '../resp/session.js'
-import { Interpreter } from './interpreter.js'
+import type { Interpreter } from './interpreter.js'
 import { type Script, ScriptCache, scriptOf } from './script-cache.js'
 import type { ScriptRequest } from './script-client.js'
 import { ScriptTime } from './script-time.js'
@@ -10,6 +11,13 @@ import type { StoreClock } from './store-clock.js'
 const clusterLimitMs = 200
 /** SCRIPT FLUSH keeps an interpreter that uses less memory: making a new one takes milliseconds. */
 const keptBytesMax = 64 * 1024
+
+const require = createRequire(import.meta.url)
+/** Loaded for the first script, so that the node starts faster. A command cannot wait for `import()`. */
+let loaded: typeof import('./interpreter.js') | undefined
+// Node 21 to 22.11 cannot load it with `require`.
+if (!('require_module' in process.features && process.features.require_module))
+  void import('./interpreter.js').then((module) => (loaded = module))
 
 /** The scripts of a node. */
 export class Scripts {
@@ -61,7 +69,7 @@ export class Scripts {
     try {
       this.#use((interpreter) => {
         const run = () => interpreter.run(script, request, now, out)
-        this.time.run(args, mayWrite ? () => context.store.atomic(run) : run)
+        this.time.run(script, args, mayWrite ? () => context.store.atomic(run) : run)
       })
     } catch (error) {
       // DBSIZE may have counted writes that were taken back.
@@ -76,7 +84,8 @@ export class Scripts {
     if (this.#interpreter === undefined) {
       const node = this.#node()
       const start = node.monotonic()
-      this.#interpreter = new Interpreter(node, this.time.check)
+      loaded ??= require('./interpreter.js') as typeof import('./interpreter.js')
+      this.#interpreter = new loaded.Interpreter(node, this.time.check)
       this.time.count(node.monotonic() - start)
     }
     try {
