@@ -123,7 +123,7 @@ export class ListClients {
   /** Transfers between accounts keep their sum. */
   #useMoney(client: number): void {
     const { random } = this.#cluster
-    const shuffled = [...this.#accounts].sort(() => random.next() - 0.5)
+    const shuffled = random.shuffled(this.#accounts)
     const isTransfer = random.chance(0.6)
     const command = isTransfer
       ? { keys: shuffled.slice(0, 2), appends: [], money: 1 + random.below(9) }

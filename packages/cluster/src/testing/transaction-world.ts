@@ -200,7 +200,7 @@ export class TransactionWorld implements ListCluster {
   /** The partition moves to other nodes. */
   #move(partition: number): void {
     const target = [...this.#topology.target]
-    const members = this.members.map(({ number }) => number).sort(() => this.random.next() - 0.5)
+    const members = this.random.shuffled(this.members).map(({ number }) => number)
     target[partition] = members.slice(0, target[partition]!.length)
     this.#change({ ...this.#topology, target })
   }

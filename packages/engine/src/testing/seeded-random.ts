@@ -33,6 +33,12 @@ export class SeededRandom {
     return choices[this.below(choices.length)]!
   }
 
+  /** A copy in random order. With a random comparison, `sort` would give other orders in other versions of Node. */
+  shuffled<T>(items: readonly T[]): T[] {
+    const left = [...items]
+    return items.map(() => left.splice(this.below(left.length), 1)[0]!)
+  }
+
   /** A second generator. Using it does not change the numbers of this one. */
   fork(): SeededRandom {
     return new SeededRandom(this.below(0x1_0000_0000))
