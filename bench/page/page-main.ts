@@ -95,7 +95,7 @@ await using b = await startLoadedNode()
   // Loads and compiles the code.
   using _a = await a.openPage()
   using _b = await b.openPage()
-  await delay(3000)
+  await Promise.all([a.commandsPerCpuSecond(), b.commandsPerCpuSecond()])
 }
 
 const speeds: number[] = []

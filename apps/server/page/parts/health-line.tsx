@@ -1,7 +1,7 @@
 import { clockText } from '../../src/number-text.js'
 import type { Live } from '../live.js'
 
-const titles = { good: 'Healthy', warning: 'Fewer copies', bad: 'Requests fail or wait' }
+const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wait' }
 
 /** How the cluster is, in words. Screen readers announce the title and each change, but not the seconds that pass. */
 export function HealthLine({ live, isLost }: { live: Live | undefined; isLost: boolean }) {

@@ -1,4 +1,4 @@
-import { bytesText, countText } from '../../src/number-text.js'
+import { bytesText, countOf, countText } from '../../src/number-text.js'
 import { killDemoNode } from '../api.js'
 import type { Live } from '../live.js'
 import { Bar, Card, Facts } from '../parts/card.js'
@@ -37,7 +37,7 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
             </div>
             <Bar part={leads} of={ring.owners.length} color={colorOf(node)} />
             <p class="hint">
-              Leads {countText(leads)} of its {countText(holds)} partitions
+              Leads {countText(leads)} of its {countOf(holds, 'partition')}
               {perSecond !== undefined && ` · ${countText(perSecond)} operations/s`}
             </p>
             {chosen === node && (

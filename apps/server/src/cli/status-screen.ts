@@ -18,7 +18,6 @@ export interface Screen {
 type Style = 'bold' | 'dim' | 'green' | 'yellow' | 'red' | 'cyan'
 type Line = [text: string, style?: Style]
 
-export const trendSeconds = 30
 const styleOf = { good: 'green', warning: 'yellow', bad: 'red' } as const
 
 /** The lines of `caskade status --watch`. They fit the terminal: the least important come last, and are left out first. */
@@ -122,7 +121,7 @@ function operationLines(updates: readonly Update[]): Line[] {
     return values.map((value) => ' ▁▂▃▄▅▆'[Math.ceil(6 * (value / most))]).join('')
   }
   return table(
-    ['OPERATIONS', 'PER SECOND', 'MEDIAN', '   P99', `LAST ${trendSeconds} SECONDS`],
+    ['OPERATIONS', 'PER SECOND', 'MEDIAN', '   P99', 'TREND'],
     [1, 3],
     [
       ...byKind.map(({ perSecond, p50Us, p99Us }, i) => [

@@ -3,13 +3,14 @@ import { ReadStream } from 'node:tty'
 import type { Update } from '../live/update.js'
 import type { CommandContext } from './command-context.js'
 import { ConnectionError, type NodeClient } from './node-client.js'
-import { screenLines, trendSeconds } from './status-screen.js'
+import { screenLines } from './status-screen.js'
 
 /** The second screen of the terminal, without a cursor and without wrapping of lines; and back. */
 const enter = '\x1b[?1049h\x1b[?25l\x1b[?7l'
 const leave = '\x1b[?7h\x1b[?25h\x1b[?1049l'
 const clear = '\x1b[2J'
 const ctrlC = '\x03'
+const trendUpdates = 30
 const retryMs = 1000
 
 /** Shows the cluster on the whole terminal until q or Ctrl-C. Only lines that have changed are drawn, so nothing flickers. */
@@ -47,7 +48,7 @@ export async function watchOnScreen(client: NodeClient, { out, input }: CommandC
     while (!signal.aborted) {
       try {
         await client.listen('/page/events', signal, (data) => {
-          updates = [...updates, JSON.parse(data)].slice(-trendSeconds)
+          updates = [...updates, JSON.parse(data)].slice(-trendUpdates)
           problem = undefined
           draw()
         })

@@ -17,7 +17,7 @@ export class ClusterHistory {
   next(report: Report, transfers: readonly Transfer[], at: number): { health: Health; changes: Change[] } {
     const health = this.#health(report, transfers, at)
     const say = (level: Change['level'], text: string) => {
-      this.#changes = [{ at, level, text }, ...this.#changes].slice(0, changesMax)
+      if (text !== this.#changes[0]?.text) this.#changes = [{ at, level, text }, ...this.#changes].slice(0, changesMax)
     }
     const before = this.#before ?? { nodes: report.nodes, level: health.level }
     for (const now of report.nodes) {
@@ -51,11 +51,16 @@ export class ClusterHistory {
       if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
       return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
     })
+    // A node has no figures the first time that it is asked.
+    const silent = nodes
+      .filter((each) => isSilent(each) && this.#before?.nodes.some((was) => was.node === each.node && !was.storage))
+      .map(({ node }) => `Node ${node} sends no figures: it is starting, or very busy.`)
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad = withoutLeader > 0 || refusing.length > 0 || nodes.length === 0
-    const level = isBad ? 'bad' : dead.length + behind.length + withFewerCopies > 0 ? 'warning' : 'good'
-    return { level, sentences: [...refusing, ...dead, ...behind, ...summary] }
+    const level = isBad ? 'bad' : dead.length + silent.length + behind.length + withFewerCopies > 0 ? 'warning' : 'good'
+    return { level, sentences: [...refusing, ...dead, ...silent, ...behind, ...summary] }
   }
 }
 
+const isSilent = ({ state, storage }: LiveNode) => state === 'alive' && storage === undefined
 const isReplaced = ({ state, leads }: LiveNode) => state === 'dead' && leads === 0

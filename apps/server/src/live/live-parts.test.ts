@@ -107,7 +107,8 @@ test('the death and the return of a node are told once', () => {
     level: 'warning',
     sentences: ['Node 3 has been dead for 40 s; 341 partitions have new leaders.', 'Summary.'],
   })
-  expect(next({}).changes.map(({ text }) => text)).toEqual([
+  expect(next({}).health.sentences[0]).toBe('Node 3 sends no figures: it is starting, or very busy.')
+  expect(next({ storage: {} as Storage }).changes.map(({ text }) => text)).toEqual([
     'Summary.',
     'Node 3 is back.',
     'Other nodes now lead the 341 partitions of node 3.',

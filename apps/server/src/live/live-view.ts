@@ -24,7 +24,9 @@ export interface LiveSources {
 }
 
 export const viewersMax = 64
+/** A busy node waits twice as long. */
 const everyMs = 1000
+const pause = () => sleep(everyMs, undefined, { ref: false })
 /** A node stops measuring when nobody has asked for so long. */
 const watchedMs = 4000
 
@@ -70,7 +72,10 @@ export class LiveView {
       const { UpdateBuilder } = await import('./update-builder.js')
       const builder = new UpdateBuilder(this.#sources)
       await this.#keepSampling()
-      while (this.#viewers.size > 0) await Promise.all([this.#send(builder), sleep(everyMs, undefined, { ref: false })])
+      for (let isFirst = true; this.#viewers.size > 0; isFirst = false) {
+        await Promise.all([this.#send(builder), pause()])
+        if (!isFirst && this.#sampler?.isBusy === true) await pause()
+      }
     } finally {
       this.#isSending = false
     }

@@ -19,7 +19,6 @@ export interface NodeSample {
 
 /** Several nodes may ask. Within this time they get the same sample. */
 const sampleMs = 800
-const busyPerSecond = 1000
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
 /** CONFIG RESETSTAT sets counters back. */
@@ -28,6 +27,8 @@ const growth = (now: readonly number[], before: readonly number[]) =>
 
 /** Measures this node. It exists only while somebody watches. */
 export class NodeSampler {
+  /** The event loop has worked for more than half of the time of the latest sample. */
+  isBusy = false
   readonly #sources: LiveSources
   readonly #hotKeys = new HotKeys()
   readonly #bigKeys: BigKeys
@@ -52,14 +53,14 @@ export class NodeSampler {
       buckets: growth(now.waits[i]!, before.waits[i]!),
     }))
     const keys = traffic.takeKeys()
-    const isBusy = this.#latest === undefined || sum(byKind.map(({ perSecond }) => perSecond)) > busyPerSecond
+    this.isBusy = now.idleMs - before.idleMs < (now.atMs - before.atMs) / 2
     const { strong, topology } = partitions?.node ?? {}
     this.#latest = {
       byKind,
       errorsPerSecond: Math.max(0, now.errors - before.errors) / seconds,
       storage: storageOf(this.#sources),
       hotKeys: this.#hotKeys.add(keys, seconds),
-      bigKeys: this.#bigKeys.step(keys, isBusy),
+      bigKeys: this.#bigKeys.step(keys, this.isBusy),
       warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
       applied: (topology?.rows ?? []).map((_, partition) => {
         const status = strong?.status(partition)
@@ -72,6 +73,7 @@ export class NodeSampler {
 
 interface Totals {
   atMs: number
+  idleMs: number
   /** Buckets by kind: of the operations that this node has run, and of those for which its clients have waited. */
   runs: number[][]
   waits: number[][]
@@ -84,7 +86,13 @@ function totalsOf({ resp, traffic, partitions }: LiveSources): Totals {
   // In a cluster, a Redis client also waits for the leader and for the copies.
   const waits =
     partitions?.areShared === true ? [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)] : runs
-  return { atMs: performance.now(), runs, waits, errors: resp.counters.errorReplies + traffic.httpErrors }
+  return {
+    atMs: performance.now(),
+    idleMs: performance.nodeTiming.idleTime,
+    runs,
+    waits,
+    errors: resp.counters.errorReplies + traffic.httpErrors,
+  }
 }
 
 function storageOf({ store, config }: LiveSources): Storage {

@@ -15,7 +15,7 @@ export class Transfers {
 
   /** `owners`: the leader first. `target`: the owners as they should be. */
   next(owners: ByPartition, target: ByPartition, positions: Positions, at: number): Transfer[] {
-    const earlier = this.#earlier.push(positions) > graceCalls ? this.#earlier.shift() : undefined
+    const earlier = this.#earlier.push(new Map(positions)) > graceCalls ? this.#earlier.shift() : undefined
     const found: Transfer[] = []
     for (const [node, { applied }] of positions) {
       const move: Transfer = { node, type: 'move', done: 0, total: 0 }
@@ -39,7 +39,8 @@ export class Transfers {
       const name = `${type} ${node}`
       const start = starts.get(name) ?? { at, done }
       this.#starts.set(name, start)
-      if (done > start.done) transfer.leftMs = ((total - done) * (at - start.at)) / (done - start.done)
+      // The first few partitions say little about the speed.
+      if (done - start.done > total / 50) transfer.leftMs = ((total - done) * (at - start.at)) / (done - start.done)
     }
     return found
   }

@@ -16,6 +16,8 @@ export class UpdateBuilder {
   readonly #transfers = new Transfers()
   /** The ring stays the same object until the topology changes. */
   #ring: Ring
+  /** The latest of each living node, so that progress and warnings stay while a busy node answers too late. */
+  readonly #known = new Map<number, NodeSample>()
   #epoch: number | undefined
 
   constructor(sources: LiveSources) {
@@ -30,13 +32,15 @@ export class UpdateBuilder {
     const samples = await cluster.samples(report)
     if (topology !== undefined && topology.epoch !== this.#epoch) this.#ring = ringOf(topology)
     this.#epoch = topology?.epoch
+    for (const { node, state } of report.nodes) if (state === 'dead') this.#known.delete(node)
+    for (const [node, sample] of samples) this.#known.set(node, sample)
     const at = config.clock()
     const all = [...samples.values()]
     const nodes = report.nodes.map((node) => {
       const sample = samples.get(node.node)
       return { ...node, ...(sample && { perSecond: rateOf(sample.byKind).perSecond, storage: sample.storage }) }
     })
-    const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, samples, at) : []
+    const transfers = topology ? this.#transfers.next(this.#ring.owners, topology.target, this.#known, at) : []
     return {
       at,
       self: report.node,
@@ -49,7 +53,7 @@ export class UpdateBuilder {
       transfers,
       hotKeys: combined(all, 'hotKeys', (a, b) => a + b),
       bigKeys: combined(all, 'bigKeys', Math.max),
-      warnings: [...samples]
+      warnings: [...this.#known]
         .flatMap(([node, { warnings }]) => warnings.map((warning) => ({ ...warning, node })))
         .sort((a, b) => b.at - a.at)
         .slice(0, warningsMax),

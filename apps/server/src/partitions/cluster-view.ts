@@ -107,12 +107,11 @@ export class ClusterView {
   async explain(key: Buffer): Promise<Explanation> {
     const { partitions } = this.#options
     const partition = partitions?.of(key, 0, key.length) ?? 0
-    const self = this.overview?.self ?? 0
+    const { overview } = this
+    const self = overview?.self ?? 0
     const row = partitions?.node.topology?.rows[partition]?.at(-1)
     const { leader, owners } = row ?? { leader: self, owners: [self] }
-    const dead = new Set(
-      this.overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number),
-    )
+    const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))
     const copies = await Promise.all(
       owners.map(async (node) => {
         if (dead.has(node)) return { node, state: 'dead' as const }
