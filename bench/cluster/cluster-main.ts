@@ -23,7 +23,7 @@ of a client. With three nodes, Redis Cluster and etcd are measured too, if their
   --nodes N             default 3
   --keys N              default 1,000,000, with more than three nodes 200,000
   --seconds N           how long each measurement takes, default 5
-  --warm-up N           seconds of load before the first measurement, and before clients go to any node, default 10
+  --warm-up N           seconds of load before the first measurement, and before each new kind of load, default 10
   --pipelines LIST      default 1,16,64
   --connections N       for each node, default 16
   --distributions LIST  which keys the operations are for, default uniform,zipfian (most are for few keys)
@@ -198,6 +198,7 @@ async function measureCaskade(): Promise<void> {
     ['cluster-transaction', { ...puts, isTogether: true }],
   ] as const
   for (const [bench, way] of pairs) {
+    await load(cluster, way, warmUpSeconds)
     const measured = await measure('caskade', cluster, bench, way)
     own.set(bench, measured)
     report(measured)
