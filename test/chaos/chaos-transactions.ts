@@ -83,7 +83,7 @@ export class ChaosTransactions {
     return answer
   }
 
-  /** Reads the values between MULTI and EXEC, or before them with WATCH. */
+  /** Reads the values between MULTI and EXEC, or before them with WATCH, or with MGET alone. */
   async #run(connection: RespClient, { keys, appends, money }: ListCommand): Promise<Answer> {
     const send = (commands: string[][]) => {
       connection.send(Buffer.concat(commands.map(encodeCommand)))
@@ -98,12 +98,13 @@ export class ChaosTransactions {
     if (isWatched && (before.length <= keys.length || before.some((reply) => reply.startsWith('-TRYAGAIN '))))
       return unavailable
 
-    const commands = [['MULTI'], ...(isWatched ? [] : reads), ...writes, ['EXEC']]
+    const isMget = !isWatched && writes.length === 0 && this.#random.chance(0.5)
+    const commands = isMget ? [['MGET', ...keys]] : [['MULTI'], ...(isWatched ? [] : reads), ...writes, ['EXEC']]
     const reply = (await send(commands))[commands.length - 1]
     if (reply === undefined || reply.startsWith('-UNCERTAIN ')) return uncertain
     if (reply.startsWith('-TRYAGAIN ') || (isWatched && reply === '*-1\r\n')) return unavailable
     const all = [...before, reply].join('')
-    if (reply.startsWith(`*${commands.length - 2}\r\n`) && !/^-[A-Z]/m.test(all))
+    if (reply.startsWith(`*${isMget ? keys.length : commands.length - 2}\r\n`) && !/^-[A-Z]/m.test(all))
       return { outcome: 'ok', found: stringsIn(all).slice(0, keys.length) }
     this.#wrongReplies.push(`wrong reply to a transaction: ${JSON.stringify(all.slice(0, 200))}`)
     return uncertain

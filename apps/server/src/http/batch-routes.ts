@@ -1,5 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { JsonScanner, JsonSyntaxError, utf8Of } from '../json/json-scanner.js'
+import { transactionKeysMax } from '../partitions/partitions.js'
 import { HttpError } from './http-error.js'
 import { jsonType, type KvContext } from './kv-context.js'
 import {
@@ -17,7 +18,6 @@ import {
   TransactionAnswer,
   TransactionBody,
   tokenBytesMax,
-  transactionKeysMax,
   WriteBody,
   WriteQuery,
 } from './kv-schema.js'

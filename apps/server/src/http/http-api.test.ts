@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { transactionKeysMax } from '../partitions/partitions.js'
 import { clientOf, redis } from '../testing/api-client.js'
 import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
 import { testNode } from '../testing/test-node.js'
-import { transactionKeysMax } from './kv-schema.js'
 
 const octets = { 'content-type': 'application/octet-stream' }
 

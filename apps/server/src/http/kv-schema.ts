@@ -1,5 +1,6 @@
 import { keyBytesMax } from '@caskade/engine'
 import type { TSchema } from 'typebox'
+import { transactionKeysMax } from '../partitions/partitions.js'
 import { Type } from './schema-type.js'
 
 /**
@@ -11,11 +12,6 @@ import { Type } from './schema-type.js'
 export const batchKeysMax = 1000
 /** Operations in a request to `batch/write`. */
 export const batchOperationsMax = 10_000
-/**
- * Operations in a transaction, and in a batch whose keys are in several partitions of a cluster. If another transaction has
- * locked one of the keys, the partitions are asked one after another. With 1,000 keys this can take 20 seconds.
- */
-export const transactionKeysMax = 100
 export const tokenBytesMax = 128
 /** Records in a page of a listing. */
 export const listLimitMax = 1000

@@ -3,7 +3,7 @@ import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/eng
 import type { FastifyReply } from 'fastify'
 import type { Traffic } from '../live/traffic.js'
 import { databaseRecords } from '../partitions/database-listing.js'
-import { indexesByPartition, type Partitions } from '../partitions/partitions.js'
+import { indexesByPartition, type Partitions, transactionKeysMax } from '../partitions/partitions.js'
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from '../partitions/passed-command-format.js'
 import {
   isWrite,
@@ -13,10 +13,11 @@ import {
   readRecords,
   runEncoded,
   runOperations,
+  withoutValue,
 } from '../partitions/record-operations.js'
 import { checkConditions } from './condition.js'
 import { HttpError } from './http-error.js'
-import { answerBytesMax, pageBytesMax, transactionKeysMax } from './kv-schema.js'
+import { answerBytesMax, pageBytesMax } from './kv-schema.js'
 import { SessionToken } from './session-token.js'
 
 /**
@@ -109,6 +110,10 @@ export class Records {
       }
     }
     const parts = byPartition(partitions, keys)
+    if (consistency === 'strong' && parts.size > 1 && keys.length <= transactionKeysMax) {
+      const together = await this.#readTogether(keys, reply)
+      if (together !== undefined) return together
+    }
     await Promise.all(
       Array.from(parts, ([partition, indexes]) => read(partition, indexes, Math.ceil(bytesAtOnce / parts.size))),
     )
@@ -118,6 +123,17 @@ export class Records {
     }
     reply.header('caskade-session', token.toString())
     return missing.length === 0 ? found : []
+  }
+
+  /** As a transaction. `undefined`: the records are too long for one. */
+  async #readTogether(keys: readonly Buffer[], reply: FastifyReply): Promise<(Entry | undefined)[] | undefined> {
+    const gets = keys.map((key) => withoutValue('get', key))
+    try {
+      return [...(await this.#run(gets, reply)).records]
+    } catch (error) {
+      if ((error as HttpError).code === 'CASKADE_TOO_LARGE') return undefined
+      throw error
+    }
   }
 
   #here(partitions: Partitions, partition: number, token: SessionToken, consistency: Consistency) {

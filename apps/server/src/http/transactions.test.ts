@@ -141,6 +141,8 @@ describe.each(places)('transactions $where', ({ api }) => {
       while (transfers < 40) {
         const balances = (await valuesOf(client, ...keys)) as number[]
         expect(balances.reduce((a, b) => a + b)).toBe(400)
+        const { items } = (await client.ask('POST', '/api/v1/kv/batch', JSON.stringify({ keys }))).body
+        expect(items.reduce((sum: number, { value }: Item) => sum + Number(value), 0)).toBe(400)
       }
     }
     const work = clients.flatMap((client, n) =>
@@ -150,6 +152,13 @@ describe.each(places)('transactions $where', ({ api }) => {
     )
     await Promise.all([...work, ...clients.map(watch)])
     expect(new Set(await valuesOf(clients[0]!, ...keys)).size).toBeGreaterThan(1)
+  })
+
+  test('a batch read may be longer than a transaction', async () => {
+    const [client] = await api()
+    for (const key of 'ab') await redis(client!.node.resp.port, 'SET', key, key.repeat(6_000_000))
+    const { items } = (await client!.ask('POST', '/api/v1/kv/batch', '{"keys": ["a", "b"]}')).body
+    expect(items.map(({ value }: { value: string }) => value.length)).toEqual([6_000_000, 6_000_000])
   })
 
   test('with a token are made once, also if the first answer was lost', async () => {

@@ -29,6 +29,12 @@ export interface ListedRange extends Partial<PageRange> {
 
 /** Other nodes have so long to answer a question. */
 const askMs = 1000
+/**
+ * Operations in a transaction, and in a batch whose keys are in several partitions of a cluster. If another transaction has
+ * locked one of the keys, the partitions are asked one after another. With 1,000 keys this can take 20 seconds.
+ */
+export const transactionKeysMax = 100
+
 const noBytes = new Uint8Array()
 const everything: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import type { PartitionStore, RunCommand } from '@caskade/cluster'
 import { CaskadeError, ownedCopy, versionOf } from '@caskade/engine'
+import { transactionKeysMax } from '../partitions/partitions.js'
 import {
   commandKind,
   decodeTransaction,
@@ -15,6 +16,7 @@ import { type CommandContext, firstScriptKey } from './command.js'
 import { CommandArguments } from './command-arguments.js'
 import { findCommand, refused, runOnKeys } from './command-run.js'
 import { inDatabase } from './databases/database-store.js'
+import { submitParts, submitWhole } from './divisible-commands.js'
 import { lockedKeys, merges, partsOf } from './key-partitions.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { ReplyWriter } from './reply-writer.js'
@@ -37,6 +39,13 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   const merge = parts && merges.get(command.name)
   const isTransaction = parts !== undefined && parts.size !== 1 && merge === undefined
   if (isTransaction && replies.count > 0) return false
+  const isWhole = merge !== undefined && parts!.size > 1 && args.count - at <= transactionKeysMax
+  if (
+    isWhole
+      ? !replies.reserve(Array.from({ length: args.count - at }, (_, i) => args.text(at + i)))
+      : replies.hasReserved
+  )
+    return false
   node.counters.commands++
   session.lastCommand = command
   const isSilent = session.replies !== 'on'
@@ -57,17 +66,8 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
     partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
     return true
   }
-  replies.split(
-    merge,
-    [...parts.values()].map((indexes) => indexes.map((index) => index - at)),
-    command.isWrite,
-  )
-  const encoded = [...parts].map(([partition, indexes]) => {
-    const bytes = encodeRedisCommand(protocol, database, args, [0, ...indexes])
-    return { partition, bytes, place: replies.add(bytes.length, isSilent) }
-  })
-  for (const { partition, bytes, place } of encoded)
-    partitions.submit(replies, place, partition, bytes, command.isWrite)
+  if (isWhole) submitWhole(session, { command, args: args.own(), database }, replies, isSilent)
+  else submitParts(session, { command, args, database }, replies, isSilent)
   return true
 }
 

@@ -10,6 +10,8 @@ interface Split {
   /** By part: which keys of the command it has. */
   readonly parts: readonly (readonly number[])[]
   readonly writes: boolean
+  /** The place of the first part. */
+  readonly first: number
 }
 
 const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
@@ -19,6 +21,8 @@ const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
 const partly = Buffer.from('-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n')
+/** Transactions of one connection that run at the same time have about so many keys. */
+const reservedMax = 1024
 const minus = 0x2d
 const none = new Uint8Array()
 
@@ -30,9 +34,10 @@ export class PartitionReplies implements Asker {
   /** Of commands and replies; a part of the node's `clientBytes`. */
   #bytes = 0
   readonly #replies: (Uint8Array | undefined)[] = []
-  /** By the place of the first part. */
+  /** By the place of the merged reply. */
   readonly #splits = new Map<number, Split>()
   readonly #silent = new Set<number>()
+  readonly #reserved = new Set<string>()
   #missing = 0
   /** Later commands must wait until these replies have come. */
   isClosed = false
@@ -60,6 +65,23 @@ export class PartitionReplies implements Asker {
     return this.#missing === 0
   }
 
+  /** Only commands that `reserve` their keys may follow. */
+  get hasReserved(): boolean {
+    return this.#reserved.size > 0
+  }
+
+  /**
+   * Whether a transaction with these keys may begin now. It has no order with other commands, so all that run beside it
+   * must have reserved other keys.
+   */
+  reserve(keys: readonly string[]): boolean {
+    const reserved = this.#reserved
+    if (this.count > 0 && !this.hasReserved) return false
+    if (reserved.size >= reservedMax || keys.some((key) => reserved.has(key))) return false
+    for (const key of keys) reserved.add(key)
+    return true
+  }
+
   /** The place of the next reply, that to a command of `bytes`. */
   add(bytes: number, isSilent: boolean): number {
     const place = this.#replies.length
@@ -77,9 +99,9 @@ export class PartitionReplies implements Asker {
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
-  /** The next replies are those of the parts of one command. */
-  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean): void {
-    this.#splits.set(this.#replies.length, { merge, parts, writes })
+  /** The next replies are those of the parts of one command. Together they are sent in the place `replaced`. */
+  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.count): void {
+    this.#splits.set(replaced, { merge, parts, writes, first: this.count })
   }
 
   answered(place: number, outcome: CommandOutcome, reply: Uint8Array): void {
@@ -100,9 +122,9 @@ export class PartitionReplies implements Asker {
       const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
       if (split === undefined) out.raw(replies[place]!)
       else {
-        const last = place + split.parts.length
-        writeMerged(out, split, replies.slice(place, last) as Uint8Array[])
-        place = last - 1
+        const last = split.first + split.parts.length
+        writeMerged(out, split, replies.slice(split.first, last) as Uint8Array[])
+        replies.fill(none, split.first, last)
       }
       written()
     }
@@ -115,6 +137,7 @@ export class PartitionReplies implements Asker {
     this.isClosed = false
     this.#node.clientBytes -= this.#bytes
     this.#bytes = 0
+    if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
     if (this.#silent.size > 0) this.#silent.clear()
   }

@@ -146,6 +146,35 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
     expect(stringsIn(await other.call('MGET', ...keys))).toEqual(keys.map((_, i) => String(i)))
   })
 
+  test('MGET and EXISTS see all of an MSET or a DEL, or nothing', async () => {
+    const { client } = await start()
+    let isDone = false
+    const seen = new Set<string>()
+    const looking = [...ports(), ...ports()].map(async (port) => {
+      const reader = await connect(port)
+      while (!isDone) for (const reply of await replies(reader, 'MGET a b', 'EXISTS a b')) seen.add(reply)
+    })
+    for (let i = 0; i < 40; i++) await replies(client, 'MSET a 1 b 1', 'MSET a 2 b 2', 'DEL a b')
+    isDone = true
+    await Promise.all(looking)
+    expect([...seen].filter((reply) => !/^(:[02]\r\n|\*2\r\n(.+)\2)$/s.test(reply))).toEqual([])
+  })
+
+  test('MGET and DEL keep their order with commands for the same keys', async () => {
+    const { client } = await start()
+    const all = await replies(client, 'SET a 1', 'MGET a b', 'SET a 2', 'MGET a b', 'DEL a b', 'EXISTS a b')
+    const found = (a: number) => `*2\r\n$1\r\n${a}\r\n$-1\r\n`
+    expect(all).toEqual(['+OK\r\n', found(1), '+OK\r\n', found(2), ':1\r\n', ':0\r\n'])
+  })
+
+  test('MGET and DEL take more keys and longer values than a transaction', async () => {
+    const { client } = await start()
+    await replies(client, 'SETRANGE a 7000000 a', 'SETRANGE b 7000000 b', 'MSET c 3 d 4')
+    const [long, short] = await replies(client, 'MGET a b', 'MGET c d')
+    expect([...stringsIn(long!), ...stringsIn(short!)].map((value) => value?.at(-1))).toEqual(['a', 'b', '3', '4'])
+    expect(await client.call('DEL', 'a', 'b', ...Array.from({ length: 200 }, (_, i) => `${i}`))).toBe(':2\r\n')
+  })
+
   test('money moves between accounts, and nobody sees a part of that', async () => {
     const { client } = await start()
     await client.call('MSET', ...accounts.flatMap((account) => [account, '100']))
