@@ -244,6 +244,7 @@ describe('in a cluster', () => {
     let answer = () => {}
     const partitions = {
       areShared: true,
+      topics: new Map(),
       of: () => 0,
       transact: () =>
         new Promise((resolve) => {
@@ -273,6 +274,7 @@ describe('in a cluster', () => {
     async (outcome, reply) => {
       const partitions = {
         areShared: true,
+        topics: new Map(),
         of: () => 0,
         ask: () => Promise.resolve({ reply: Buffer.from([0, 7]), version: 1 }),
         transact: () => Promise.reject(new PartitionError(outcome)),
