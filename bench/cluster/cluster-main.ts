@@ -197,10 +197,14 @@ async function measureCaskade(): Promise<void> {
     ['cluster-two-puts', puts],
     ['cluster-transaction', { ...puts, isTogether: true }],
   ] as const
-  for (const [bench, way] of pairs) {
-    await load(cluster, way, warmUpSeconds)
-    const measured = await measure('caskade', cluster, bench, way)
-    own.set(bench, measured)
+  for (const [, way] of pairs) await load(cluster, way, warmUpSeconds)
+  // They take turns, because the speed of the machine changes. The round with the median ratio counts.
+  const rounds: [Measurement, Measurement][] = []
+  const measureOne = ([bench, way]: readonly [string, Way]) => measure('caskade', cluster, bench, way)
+  while (rounds.length < 5) rounds.push([await measureOne(pairs[0]), await measureOne(pairs[1])])
+  rounds.sort((a, b) => a[1].cpuUsPerOp / a[0].cpuUsPerOp - b[1].cpuUsPerOp / b[0].cpuUsPerOp)
+  for (const measured of rounds[2]!) {
+    own.set(measured.bench, measured)
     report(measured)
   }
   reportRatio('cluster-transaction', 'cluster-two-puts', own.get('cluster-two-puts')!)
