@@ -22,12 +22,12 @@ const c = '\u0002c'
 type Run = (store: PartitionStore) => string | undefined
 
 /** Member 1 leads all partitions but those of `elsewhere`, which member 2 leads. Nobody hears from that one. */
-function node(elsewhere: readonly number[] = [], isDead = false) {
+function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
   const now = { monotonicMs: 1000, wallMs: 1_800_000_000_000 }
   const ids = ['node1', 'node2']
   const created = createTopology({
     nodes: ids.map((id) => ({ id, host: id, zone: 'zone', address: id })),
-    partitions: 4,
+    partitions: count,
     strong: true,
   })
   const leaderOf = (partition: number) => (elsewhere.includes(partition) ? 2 : 1)
@@ -296,4 +296,15 @@ test('a transaction over two partitions takes three entries, if another one foll
   }
   turn(2000)
   expect([entries() - before, store.openRecords()]).toEqual([31, []])
+})
+
+test('transactions that need the same 100 partitions do not ask them one after another', () => {
+  const { transact, turn } = node([], false, 128)
+  const keys = Array.from({ length: 100 }, (_, i) => `${String.fromCharCode(i)}key`)
+  const append = (store: PartitionStore) => void write(store, keys[50]!, `${read(store, keys[50]!)}x`)
+  const answers = Array.from({ length: 9 }, (_, i) => transact(keys.slice(i % 3), append))
+  turn(150)
+  const last = transact(keys, (store) => read(store, keys[50]!))
+  turn(20)
+  expect([...answers, last].flat()).toEqual([...answers.map(() => 'ok'), 'ok -xxxxxxxxx'])
 })

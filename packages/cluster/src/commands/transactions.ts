@@ -45,6 +45,8 @@ interface Open {
   /** The others, in ascending order, and what it needs of them. */
   readonly others: readonly Part[]
   attempts: number
+  /** The lowest partition that has refused the last attempt. */
+  refusedAt?: Part | undefined
   /** The next attempt takes no locks, and does not count as one of `attempts`. */
   isOptimistic: boolean
 }
@@ -56,6 +58,8 @@ interface Attempt {
   readonly id: AttemptId
   /** By the clock of the home: from then on the attempt cannot run any more. */
   readonly limitMs: number
+  /** It waits only there, before it has any lock. Then it asks all other partitions at once. */
+  readonly gate: Part | undefined
   readonly lent: LentKeys[]
   /** Of their records. */
   lentBytes: number
@@ -87,6 +91,9 @@ const lookEveryMs = 100
 const looks = 5
 /** Between two attempts. */
 const pauseMaxMs = 20
+/** With more other partitions, asking one after another takes long. So `gatedMax` attempts wait at one of them only. */
+const fewPartitions = 8
+const gatedMax = 8
 const nothing = new Uint8Array()
 
 /**
@@ -194,10 +201,12 @@ export class Transactions implements Asker {
       this.#pause(open)
       return
     }
+    const isGated = !isOptimistic && others.length > fewPartitions && open.attempts <= gatedMax
     const attempt: Attempt = {
       open,
       id: attemptId(this.#self, ++this.#number),
       limitMs: Math.floor(Math.max(this.#now.wallMs, this.#latestMs)) + attemptMs,
+      gate: isGated ? (open.refusedAt ?? others[0]) : undefined,
       lent: [],
       lentBytes: 0,
       found: isOptimistic ? new Map() : undefined,
@@ -205,16 +214,18 @@ export class Transactions implements Asker {
       failure: undefined,
       version: 0,
     }
+    open.refusedAt = undefined
     if (others.length === 0) this.#run(attempt)
+    else if (attempt.gate) this.#lock(attempt, attempt.gate)
     else for (const part of open.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, part)
   }
 
   #lock(attempt: Attempt, part: Part): void {
-    const { open, id, limitMs, lent, found } = attempt
+    const { open, id, limitMs, lent, found, gate } = attempt
     const { home, others, transaction } = open
     const [partition, keys] = part
     attempt.missing++
-    const waits = open.attempts > 1 || others.length === 1
+    const waits = gate ? part === gate : open.attempts > 1 || others.length === 1
     const step: Step = found ? { kind: 'read', keys } : { kind: 'lock', id, home, limitMs, waits, keys }
     this.#step(partition, step, transaction.deadlineMs, (outcome, reply, version) => {
       attempt.missing--
@@ -223,10 +234,12 @@ export class Transactions implements Asker {
       if (result === 'done') this.#lend(attempt, part, rest)
       else if (result === 'too long') attempt.failure = result
       else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
+      if (result === 'busy' && (open.refusedAt === undefined || partition < open.refusedAt[0])) open.refusedAt = part
       if (attempt.missing > 0) return
       // From here on the router counts them, in the step at the home.
       if (attempt.failure !== undefined || lent.length === others.length) this.#bytes -= attempt.lentBytes
       if (attempt.failure !== undefined) this.#giveUp(attempt, attempt.failure)
+      else if (part === gate) for (const next of others.filter((each) => each !== gate)) this.#lock(attempt, next)
       else if (lent.length < others.length) this.#lock(attempt, others[lent.length]!)
       else this.#run(attempt)
     })
