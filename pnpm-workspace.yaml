@@ -13,6 +13,7 @@ catalog:
   "@fastify/rate-limit": ^11.3.0
   "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
+  "@socket.io/redis-adapter": ^8.3.0
   "@types/node": ^20.19.0
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0
@@ -33,6 +34,8 @@ catalog:
   express-session: ^1.19.0
   fast-check: ^4.10.2
   fastify: ^5.12.8
+  graphql: ^16.11.0
+  graphql-redis-subscriptions: ^2.7.0
   hdr-histogram-js: ^3.0.1
   ioredis: ^6.0.0
   keyv: ^5.6.0
@@ -52,6 +55,8 @@ catalog:
   redis-semaphore: ^5.8.0
   redlock: ^4.2.0
   rolldown: ^1.2.19
+  socket.io: ^4.8.4
+  socket.io-client: ^4.8.4
   tape: ^5.10.2
   turbo: ^2.11.11
   typebox: ^1.0.0

@@ -9,6 +9,7 @@ const units: [unit: string, passed: number][] = [
   ['type/incr', 22],
   ['bitops', 43],
   ['scripting', 81],
+  ['pubsub', 23],
 ]
 
 describe.skipIf(!canRunUnits)("Redis's own tests", () => {

@@ -7,6 +7,7 @@ import type { Config } from './config/resolve-config.js'
 import { settingNamed } from './config/settings.js'
 import { isLoopback } from './http/authorization.js'
 import type { HttpLimits } from './http/http-server.js'
+import { invalidClasses, readEventClasses } from './pubsub/keyspace/event-classes.js'
 
 export interface NodeConfig {
   dataDir: string
@@ -40,6 +41,8 @@ export interface NodeConfig {
   maxClients: number
   password: string | undefined
   insecure: boolean
+  /** The letters of Redis's `notify-keyspace-events`. */
+  keyspaceEvents: string
   drainMs: number
   logLevel: string
   logFile: string | undefined
@@ -83,6 +86,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     maxClients: number('max-clients'),
     password: undefined,
     insecure: false,
+    keyspaceEvents: '',
     drainMs: number('drain-ms'),
     logLevel: 'silent',
     logFile: undefined,
@@ -120,6 +124,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     maxClients: config.number('max-clients'),
     password: await passwordFrom(config),
     insecure: config.boolean('insecure'),
+    keyspaceEvents: keyspaceEventsFrom(config),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),
@@ -157,4 +162,11 @@ export function bindRefusal(config: {
         'everyone in the network'
       )
   return undefined
+}
+
+function keyspaceEventsFrom(config: Config): string {
+  const text = config.optionalText('notify-keyspace-events') ?? ''
+  if (readEventClasses(text) === undefined)
+    throw new ConfigError(`notify-keyspace-events is "${text}". ${invalidClasses}`)
+  return text
 }

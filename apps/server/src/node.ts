@@ -111,6 +111,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       valueBytesMax: config.valueBytesMax,
       storeClock,
       limits: { clientsMax: config.maxClients, scriptTimeoutMs: config.scriptTimeoutMs },
+      keyspaceEvents: config.keyspaceEvents,
       onEvent: (level, message, fields) => respLog(level, fields, message),
       info: () => ({
         caskade_version: version,
@@ -127,6 +128,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       killDemoNode: config.killDemoNode,
       store,
       partitions,
+      observe: resp.observe,
       partitionCount: config.partitions,
       backups,
       clock: config.clock,

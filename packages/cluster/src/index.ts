@@ -9,7 +9,7 @@ export { WriteCursor, WriteListBuilder } from './journal/write-list.js'
 export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
-export { isReservedKey, tokenKeys } from './runtime/engine-strong-store.js'
+export { isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
 export type { Address } from './runtime/peer-transport.js'
 export {
   addressFrom,

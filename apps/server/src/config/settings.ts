@@ -165,6 +165,12 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'notify-keyspace-events',
+    type: 'text',
+    help: 'keyspace notifications for Redis clients, in the letters of Redis, such as Ex; give all nodes the same',
+    commands: server,
+  },
+  {
     name: 'max-clients',
     type: 'integer',
     min: 1,

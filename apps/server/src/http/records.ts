@@ -1,4 +1,4 @@
-import { type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
+import { type CommandStore, type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
 import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
 import type { FastifyReply } from 'fastify'
 import type { Traffic } from '../live/traffic.js'
@@ -7,12 +7,14 @@ import { indexesByPartition, type Partitions, transactionKeysMax } from '../part
 import { decodeEntries, decodeOutcome, encodeOperations, encodeReads } from '../partitions/passed-command-format.js'
 import {
   isWrite,
+  type Observe,
   type Outcome,
   ownRecords,
   type RecordOperation,
   readRecords,
   runEncoded,
   runOperations,
+  unobserved,
   withoutValue,
 } from '../partitions/record-operations.js'
 import { checkConditions } from './condition.js'
@@ -37,6 +39,8 @@ export interface RecordsOptions {
   readonly traffic: Traffic
   /** Absent: this node can have no others. */
   readonly partitions?: Partitions | undefined
+  /** For writes while the node is alone. */
+  readonly observe?: Observe
   /** How many there are, or would be. */
   readonly partitionCount: number
   /** Milliseconds since the epoch. */
@@ -210,22 +214,25 @@ export class Records {
   }
 
   async #runAlone(operations: readonly RecordOperation[], token?: Buffer): Promise<Done> {
-    const { store, clock } = this.#options
-    const outcome =
-      token === undefined ? runOperations(store, operations, clock()) : this.#runOnce(operations, this.#tokenKey(token))
+    const { store, clock, observe = unobserved } = this.#options
+    const outcome = observe(store, (view) =>
+      token === undefined
+        ? runOperations(view, operations, clock())
+        : this.#runOnce(view, operations, this.#tokenKey(token)),
+    )
     if (outcome.version !== 0) await acknowledged(store)
     return outcome
   }
 
   /** As the home of a transaction does it in a cluster. */
-  #runOnce(operations: readonly RecordOperation[], tokenKey: Uint8Array): Outcome {
+  #runOnce(view: CommandStore, operations: readonly RecordOperation[], tokenKey: Uint8Array): Outcome {
     const { store, clock } = this.#options
     const command = encodeOperations(operations, true)
     const known = store.getSync(tokenKey)
     if (known !== undefined) return decodeOutcome(known, command)
     return store.atomic(() => {
       const now = clock()
-      const reply = runEncoded(store, command, now)
+      const reply = runEncoded(view, command, now)
       const outcome = decodeOutcome(reply, command)
       if (outcome.version !== 0) store.putSync(tokenKey, reply, { tag: valueTag.hidden, expiresAt: now + tokenMs })
       return outcome

@@ -70,7 +70,7 @@ async function openPartitions(
     zone: config.zone,
     isDurable: config.durability === 'sync',
     run: partitions.runHere,
-    tell: (question) => partitions.tell(question),
+    tell: partitions.answer,
     sink: {
       event: (name, details) => peerLog('info', details, name),
       failed(error) {

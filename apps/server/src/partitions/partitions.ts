@@ -11,10 +11,12 @@ import {
   WriteCursor,
 } from '@caskade/cluster'
 import { databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
+import { batchVersion } from '../pubsub/published-message-format.js'
 import { continuation, isInDatabase } from './database-listing.js'
+import { Effects } from './effects.js'
 import { PartitionError } from './partition-error.js'
 import { commandKind, entryAt } from './passed-command-format.js'
-import { runRecordCommand } from './record-operations.js'
+import { type Observe, runRecordCommand, unobserved } from './record-operations.js'
 
 export interface Answer {
   readonly reply: Uint8Array
@@ -71,13 +73,20 @@ export class Partitions {
   tell: (question: Uint8Array) => Uint8Array = () => new Uint8Array()
   /** More that other nodes may ask, by the field `about` of the question: what gives the answer. */
   readonly topics = new Map<string, (question: never) => unknown>()
+  /** Takes a batch of messages that were published at another node, and answers it. */
+  deliver: (batch: Uint8Array) => Uint8Array = () => new Uint8Array()
+  observe: Observe = unobserved
+  /** Transactions also fetch the records that they only overwrite. */
+  fetchesAllKeys = false
+  /** Those of a command wait until its writes are committed. */
+  readonly effects = new Effects()
   readonly count: number
-  readonly #timeoutMs: number
+  readonly timeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
   constructor(count: number, timeoutMs: number) {
     this.count = count
-    this.#timeoutMs = timeoutMs
+    this.timeoutMs = timeoutMs
   }
 
   /** False while this node is alone: then its store has all records, and commands use it directly. */
@@ -90,7 +99,7 @@ export class Partitions {
   }
 
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    this.node.submit(asker, place, partition, command, writes, this.#timeoutMs)
+    this.node.submit(asker, place, partition, command, writes, this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `PartitionError`. */
@@ -100,7 +109,8 @@ export class Partitions {
 
   /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
-    this.node.transact(transaction, this.#timeoutMs)
+    const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys
+    this.node.transact({ ...transaction, keys }, this.timeoutMs)
   }
 
   /** The same with a promise, as `ask`. */
@@ -109,15 +119,23 @@ export class Partitions {
   }
 
   /** Question and answer are sent as JSON. `undefined`: there is no answer. */
-  async askNode<Facts>(node: number, question: { readonly about: string }): Promise<Facts | undefined> {
-    const answer = await this.node.ask(node, Buffer.from(JSON.stringify(question)), askMs)
+  async askNode<Facts>(
+    node: number,
+    question: { readonly about: string },
+    timeoutMs = askMs,
+  ): Promise<Facts | undefined> {
+    const answer = await this.node.ask(node, Buffer.from(JSON.stringify(question)), timeoutMs)
     return answer === undefined || answer.length === 0 ? undefined : JSON.parse(Buffer.from(answer).toString())
   }
 
+  /** The other nodes that are not considered dead. */
+  get livingOthers(): number[] {
+    return this.node.strong?.livingOthers ?? []
+  }
+
   /** The answers of all other living nodes that give one. */
-  async askOthers<Facts>(question: { readonly about: string }): Promise<Facts[]> {
-    const others = this.node.strong?.livingOthers({ monotonicMs: performance.now(), wallMs: Date.now() }) ?? []
-    const answers = await Promise.all(others.map((node) => this.askNode<Facts>(node, question)))
+  async askOthers<Facts>(question: { readonly about: string }, timeoutMs = askMs): Promise<Facts[]> {
+    const answers = await Promise.all(this.livingOthers.map((node) => this.askNode<Facts>(node, question, timeoutMs)))
     return answers.filter((answer) => answer !== undefined)
   }
 
@@ -144,7 +162,7 @@ export class Partitions {
   async list({ database, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
       { ...everything, prefix: databasePrefixes[database ?? 0]!, ...range },
-      this.#timeoutMs,
+      this.timeoutMs,
     )
     if (page === undefined) throw new PartitionError('unavailable')
     return database === undefined ? page : { ...page, last: page.last && continuation(database, page.last) }
@@ -177,6 +195,19 @@ export class Partitions {
   }
 
   /** For the node: runs a command that this or another node has submitted. */
-  readonly runHere = (store: PartitionStore, command: Uint8Array, partition: number): Uint8Array =>
-    command[0]! < commandKind.reads ? this.run(store, command, partition) : runRecordCommand(store, command)
+  readonly runHere = (store: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
+    this.effects.hold()
+    try {
+      return command[0]! < commandKind.reads
+        ? this.run(store, command, partition)
+        : runRecordCommand(store, command, this.observe)
+    } finally {
+      const effect = this.effects.release()
+      if (effect !== undefined) store.afterCommit(effect)
+    }
+  }
+
+  /** For the node: answers a question of another one. */
+  readonly answer = (question: Uint8Array): Uint8Array =>
+    question[0] === batchVersion ? this.deliver(question) : this.tell(question)
 }

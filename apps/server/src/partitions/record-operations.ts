@@ -2,6 +2,7 @@ import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
 import { CaskadeError, type Entry, type ScanOptions, type Store, valueTag, versionOf } from '@caskade/engine'
 import { type Condition, holds } from '../http/condition.js'
 import { HttpError } from '../http/http-error.js'
+import { TooManyEffectsError } from './effects.js'
 import {
   commandKind,
   decodeOperations,
@@ -125,12 +126,17 @@ export function* ownRecords(store: Store, options: ScanOptions = {}): Generator<
   for (const entry of store.scan(options)) if (entry.tag !== valueTag.hidden) yield entry
 }
 
+/** Calls `run` with the store, or with a view of it that notes the writes for keyspace notifications. */
+export type Observe = <T>(store: CommandStore, run: (store: CommandStore) => T) => T
+export const unobserved: Observe = (store, run) => run(store)
+
 /** Runs what a node has encoded, at the leader. */
-export function runRecordCommand(store: PartitionStore, command: Uint8Array): Uint8Array {
+export function runRecordCommand(store: PartitionStore, command: Uint8Array, observe = unobserved): Uint8Array {
   try {
-    return runEncoded(store, command, store.nowMs)
+    return observe(store, (view) => runEncoded(view, command, store.nowMs))
   } catch (error) {
     if (error instanceof CaskadeError || error instanceof HttpError) return encodeFailure(error)
+    if (error instanceof TooManyEffectsError) return encodeFailure(new HttpError('CASKADE_TOO_LARGE', error.message))
     throw error
   }
 }

@@ -2,7 +2,8 @@ import type { Session } from './session.js'
 
 function flagsOf(session: Session): string {
   return (
-    (session.transaction === undefined ? '' : 'x') +
+    (session.isSubscribed ? 'P' : '') +
+      (session.transaction === undefined ? '' : 'x') +
       (session.closeAfterReply ? 'c' : '') +
       (session.noEvict ? 'e' : '') || 'N'
   )
@@ -10,10 +11,10 @@ function flagsOf(session: Session): string {
 
 /**
  * One line of CLIENT LIST, with the fields of Redis 7. Always 0 here: `argv-mem` (arguments stay in the query buffer),
- * `rbs`, `rbp` and `obl` (connections have no reply buffer of their own), and the counts of subscriptions.
+ * `rbs`, `rbp` and `obl` (connections have no reply buffer of their own).
  */
 export function clientLine(session: Session): string {
-  const { link, node } = session
+  const { link, node, subscriber } = session
   const now = node.clock()
   const seconds = (since: number) => Math.max(0, Math.floor((now - since) / 1000))
   const { descriptor, queryBytes, queryBytesFree, unsentBytes, isReading } = link.figures()
@@ -27,9 +28,9 @@ export function clientLine(session: Session): string {
     idle: Math.floor((node.monotonic() - session.lastSeenAt) / 1000),
     flags: flagsOf(session),
     db: session.database,
-    sub: 0,
-    psub: 0,
-    ssub: 0,
+    sub: subscriber?.names.channel.size ?? 0,
+    psub: subscriber?.names.pattern.size ?? 0,
+    ssub: subscriber?.names.shard.size ?? 0,
     multi: session.transaction?.queue.length ?? -1,
     qbuf: queryBytes,
     'qbuf-free': queryBytesFree,

@@ -35,6 +35,11 @@ export class CommandArguments {
     return this.bytes.toString('latin1', this.start(index), this.end(index))
   }
 
+  /** All from this one on. */
+  texts(from: number): string[] {
+    return Array.from({ length: this.count - from }, (_, i) => this.text(from + i))
+  }
+
   /** For error messages: as in Redis, it ends at the first NUL byte and is shortened. */
   shown(index: number, lengthMax = 1024): string {
     const start = this.start(index)

@@ -2,6 +2,7 @@ import type { PartitionStore } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { BackupError } from '../backups.js'
 import { PartitionError } from '../partitions/partition-error.js'
+import { refusedToSubscriber } from '../pubsub/subscribe-commands.js'
 import {
   type Command,
   type CommandContext,
@@ -34,6 +35,8 @@ const noAuth = 'NOAUTH Authentication required.'
 export function dispatch(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const { node } = session
   node.counters.commands++
+  // The command may end their subscription, or change the protocol.
+  if (session.subscriber !== undefined) out.raw(session.subscriber.take())
   const start = out.length
   let command = node.commands.find(args.bytes, args.start(0), args.end(0))
   let refusal: string | undefined
@@ -64,7 +67,7 @@ export function dispatch(session: Session, args: CommandArguments, out: ReplyWri
     return pending ?? finish(session, out, start)
   }
   runCommand(session, command, args, out)
-  return session.replies === 'on' ? undefined : finish(session, out, start)
+  return session.replies === 'on' ? undefined : finish(session, out, command.confirms ? out.length : start)
 }
 
 /** Drops the reply if CLIENT REPLY says so. */
@@ -90,6 +93,8 @@ export function findCommand({ commands }: RespNode, args: CommandArguments): Com
 export function refused(session: Session, command: Command, args: CommandArguments): string | undefined {
   if (!hasArity(command, args.count)) return wrongArity(command.fullName)
   if (command.needsAuth && !session.authenticated) return noAuth
+  const notNow = session.isSubscribed ? refusedToSubscriber(session, command) : undefined
+  if (notNow !== undefined) return notNow
   const { firstKey } = command
   if (firstKey !== 0 || command.script !== undefined) {
     const database = session.transaction?.database ?? session.database
@@ -176,15 +181,31 @@ function runInDatabase(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
-  if (database === 0) {
-    if (node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
-    command.runOnKeys!(context, args, out)
-    return
-  }
-  node.mayHaveDatabases = true
+    if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
+  if (database === 0 && !node.notifications.isOn) command.runOnKeys!(context, args, out)
+  else runInView(node, command, context, database, args, out)
+}
+
+/** A function of its own, so that other commands allocate nothing for its closure. */
+function runInView(
+  node: RespNode,
+  command: Command,
+  context: CommandContext,
+  database: number,
+  args: CommandArguments,
+  out: ReplyWriter,
+): void {
+  node.mayHaveDatabases ||= database !== 0
   const { clock, now, valueBytesMax, counters, scripts, partition } = context
-  const store = inDatabase(context.store, database)
-  command.runOnKeys!({ store, clock, now, valueBytesMax, counters, scripts, partition }, args, out)
+  const run = (whole: CommandContext['store']) =>
+    command.runOnKeys!(
+      { store: inDatabase(whole, database), clock, now, valueBytesMax, counters, scripts, partition },
+      args,
+      out,
+    )
+  // Each command of a script has its own notifications.
+  if (command.script !== undefined) run(context.store)
+  else node.notifications.observe(context.store, run, { command, args })
 }
 
 /** Runs the command in a partition and counts it. If it fails, it has written nothing. */

@@ -1,3 +1,6 @@
+import { channelCommands } from '../pubsub/channel-commands.js'
+import { publishCommands } from '../pubsub/publish-commands.js'
+import { subscribeCommands } from '../pubsub/subscribe-commands.js'
 import { scriptCommands } from '../scripts/script-commands.js'
 import { backupCommands } from './backup-commands.js'
 import { bitsCommands } from './bits-commands.js'
@@ -10,9 +13,10 @@ import { keyspaceCommands } from './keyspace-commands.js'
 import { serverCommands } from './server-commands.js'
 import { stringsCommands } from './strings-commands.js'
 import { transactionCommands } from './transaction-commands.js'
+import { waitCommands } from './wait-commands.js'
 
 /** In Redis's order. */
-const categoryOrder = ['keyspace', 'read', 'write', 'string', 'bitmap', 'admin', 'fast', 'slow', 'dangerous']
+const categoryOrder = ['keyspace', 'read', 'write', 'string', 'bitmap', 'pubsub', 'admin', 'fast', 'slow', 'dangerous']
   .concat(['connection', 'transaction', 'scripting'])
   .map((name) => `@${name}`)
 
@@ -30,6 +34,8 @@ export class CommandTable extends CommandIndex {
       ['generic', '@keyspace', keyspaceCommands],
       ['generic', '@keyspace', flushCommands],
       ['connection', '@connection', connectionCommands],
+      ['connection', '@connection', waitCommands],
+      ['pubsub', '@pubsub', [...publishCommands, ...subscribeCommands, ...channelCommands]],
       ['server', '', serverCommands],
       ['server', '', backupCommands],
       ['transactions', '@transaction', transactionCommands],

@@ -47,6 +47,10 @@ interface CommandDescription {
   summary: string
   /** Arguments from this index are secret: the slow log hides them. */
   secretFrom?: number
+  /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
+  confirms?: boolean
+  /** PUBLISH and SPUBLISH. */
+  publishes?: boolean
 }
 
 /** Which arguments are keys: the first, the last (-1: the last argument) and the step. */

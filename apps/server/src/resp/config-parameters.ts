@@ -1,4 +1,6 @@
 import { databaseCount } from '@caskade/engine'
+import { invalidClasses, readEventClasses, shownEventClasses } from '../pubsub/keyspace/event-classes.js'
+import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifications.js'
 import type { LatencyEvents } from './latency-events.js'
 import type { RespLimits } from './resp-limits.js'
 import type { SlowLog } from './slow-log.js'
@@ -9,7 +11,22 @@ interface Parameter {
   get: () => string
   /** CONFIG SET to the present value is no error. */
   keepable?: boolean
-  set?: { min: number; max: number | bigint; apply: (value: number) => void }
+  set?: NumberSetter | Setter
+}
+
+/** Returns what makes the change, or why the value is refused. */
+type Setter = (text: string) => (() => void) | string
+
+interface NumberSetter {
+  min: number
+  max: number | bigint
+  apply: (value: number) => void
+}
+
+function setNumber({ min, max, apply }: NumberSetter, text: string): ReturnType<Setter> {
+  const value = /^-?[0-9]+$/.test(text) ? Number(text) : readBytes(text)
+  if (Number.isNaN(value)) return "argument couldn't be parsed into an integer"
+  return value < min || value > max ? `argument must be between ${min} and ${max} inclusive` : () => apply(value)
 }
 
 const int64Max = 2n ** 63n - 1n
@@ -33,6 +50,7 @@ export class ConfigParameters {
     valueBytesMax: number,
     address: () => { host: string; port: number },
     directory: string,
+    notifications: KeyspaceNotifications,
   ) {
     const fixed = (name: string, value: string): Parameter => ({ name, get: () => value })
     const kept = (name: string, value: string): Parameter => ({ ...fixed(name, value), keepable: true })
@@ -71,7 +89,16 @@ export class ConfigParameters {
       {
         name: 'client-output-buffer-limit',
         get: () =>
-          `normal ${limits.outputBytesMax} ${limits.outputBytesSoft} ${Math.round(limits.slowReaderMs / 1000)}`,
+          `normal ${limits.outputBytesMax} ${limits.outputBytesSoft} ${Math.round(limits.slowReaderMs / 1000)} ` +
+          `pubsub ${limits.subscriberBytesMax} 0 0`,
+      },
+      {
+        name: 'notify-keyspace-events',
+        get: () => shownEventClasses(notifications.setting.classes),
+        set: (text) => {
+          const classes = readEventClasses(text)
+          return classes === undefined ? invalidClasses : () => notifications.set(classes)
+        },
       },
       {
         name: 'slowlog-log-slower-than',
@@ -128,11 +155,9 @@ export class ConfigParameters {
       if (set === undefined) return refusal("can't set immutable config")
       if (seen.has(parameter.name)) return refusal('duplicate parameter')
       seen.add(parameter.name)
-      const value = /^-?[0-9]+$/.test(text) ? Number(text) : readBytes(text)
-      if (Number.isNaN(value)) return refusal("argument couldn't be parsed into an integer")
-      if (value < set.min || value > set.max)
-        return refusal(`argument must be between ${set.min} and ${set.max} inclusive`)
-      changes.push(() => set.apply(value))
+      const change = typeof set === 'function' ? set(text) : setNumber(set, text)
+      if (typeof change === 'string') return refusal(change)
+      changes.push(change)
     }
     for (const apply of changes) apply()
     return undefined

@@ -1,7 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { clientLine } from './client-line.js'
-import type { CommandSpec, Reply } from './command.js'
+import type { CommandSpec } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { helpReply, integerArgument, syntaxError, wrongArity } from './command-replies.js'
 import { databaseArgument } from './databases/database-argument.js'
@@ -11,13 +10,15 @@ import type { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
 
 const wrongPassword = 'WRONGPASS invalid username-password pair or user is disabled.'
-/** Longer timers do not exist. */
-const waitMsMax = 2 ** 31 - 1
 const badName = 'Client names cannot contain spaces, newlines or special characters.'
 
-function ping(_: Session, args: CommandArguments, out: ReplyWriter): void {
+function ping(session: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 2) out.error(wrongArity('ping'))
-  else if (args.count === 2) out.bulk(args.bytes, args.start(1), args.end(1))
+  else if (session.isSubscribed && session.protocol === 2) {
+    out.array(2)
+    out.bulkText('pong')
+    out.bulkText(args.count === 2 ? args.text(1) : '')
+  } else if (args.count === 2) out.bulk(args.bytes, args.start(1), args.end(1))
   else out.simple('PONG')
 }
 
@@ -148,6 +149,7 @@ function clientSetinfo(session: Session, args: CommandArguments, out: ReplyWrite
 }
 
 const clientTypes = ['normal', 'master', 'replica', 'slave', 'pubsub']
+const typeOf = ({ isSubscribed }: Session) => (isSubscribed ? 'pubsub' : 'normal')
 
 /** `undefined` after an error reply. */
 function clientType(args: CommandArguments, index: number, out: ReplyWriter): string | undefined {
@@ -163,7 +165,7 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter):
   if (args.count === 4 && args.is(2, 'type')) {
     const type = clientType(args, 3, out)
     if (type === undefined) return
-    if (type !== 'normal') listed = []
+    listed = listed.filter((each) => typeOf(each) === type)
   } else if (args.count > 3 && args.is(2, 'id')) {
     listed = []
     for (let i = 3; i < args.count; i++) {
@@ -183,12 +185,18 @@ interface KillFilter {
   id: number | undefined
   address: string | undefined
   localAddress: string | undefined
-  normal: boolean
+  type: string | undefined
   skipMe: boolean
 }
 
 function killFilter(args: CommandArguments, out: ReplyWriter): KillFilter | undefined {
-  const filter: KillFilter = { id: undefined, address: undefined, localAddress: undefined, normal: true, skipMe: true }
+  const filter: KillFilter = {
+    id: undefined,
+    address: undefined,
+    localAddress: undefined,
+    type: undefined,
+    skipMe: true,
+  }
   if (args.count === 3) return { ...filter, address: args.text(2), skipMe: false }
   for (let i = 2; i < args.count; i += 2) {
     if (i + 1 >= args.count) {
@@ -205,7 +213,7 @@ function killFilter(args: CommandArguments, out: ReplyWriter): KillFilter | unde
     } else if (args.is(i, 'type')) {
       const type = clientType(args, i + 1, out)
       if (type === undefined) return undefined
-      filter.normal = type === 'normal'
+      filter.type = type
     } else if (args.is(i, 'addr')) {
       filter.address = value
     } else if (args.is(i, 'laddr')) {
@@ -230,7 +238,8 @@ function clientKill(session: Session, args: CommandArguments, out: ReplyWriter):
   if (filter === undefined) return
   let killed = 0
   for (const other of [...session.node.sessions.values()]) {
-    if (!filter.normal || (filter.id !== undefined && other.id !== filter.id)) continue
+    if (filter.type !== undefined && typeOf(other) !== filter.type) continue
+    if (filter.id !== undefined && other.id !== filter.id) continue
     if (filter.address !== undefined && other.link.address !== filter.address) continue
     if (filter.localAddress !== undefined && other.link.localAddress !== filter.localAddress) continue
     if (other === session && filter.skipMe) continue
@@ -403,26 +412,6 @@ const clientSubcommands: readonly CommandSpec[] = [
   },
 ]
 
-/**
- * A write is answered when a majority of its owners has it, so the number of other nodes that have it is known at once. A
- * client that wants more waits until its timeout, as in Redis.
- */
-function wait({ node }: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const wanted = integerArgument(args, 1, out)
-  if (Number.isNaN(wanted)) return undefined
-  const timeout = integerArgument(args, 2, out, 'ERR timeout is not an integer or out of range')
-  if (Number.isNaN(timeout)) return undefined
-  const { partitions } = node
-  const copies = partitions?.otherCopies ?? 0
-  if (timeout < 0) out.error('ERR timeout is negative')
-  else if (partitions?.areShared !== true || copies >= wanted || timeout === 0) out.integer(copies)
-  else
-    return sleep(Math.min(timeout, waitMsMax), undefined, { ref: false }).then(
-      () => (later) => later.integer(partitions.otherCopies),
-    )
-  return undefined
-}
-
 export const connectionCommands: readonly CommandSpec[] = [
   {
     name: 'ping',
@@ -505,16 +494,5 @@ export const connectionCommands: readonly CommandSpec[] = [
     complexity: 'Depends on subcommand.',
     summary: 'Show and control connections',
     subcommands: clientSubcommands,
-  },
-  {
-    name: 'wait',
-    arity: 3,
-    flags: 'noscript',
-    tips: 'request_policy:all_shards response_policy:agg_min',
-    since: '3.0.0',
-    complexity: 'O(1)',
-    summary: 'Count the other nodes that surely have the writes of this connection',
-    run: wait,
-    runSliced: wait,
   },
 ]

@@ -81,7 +81,7 @@ const sections: Record<string, (node: RespNode, isNamed: boolean) => Fields> = {
       aof_current_size: diskBytes,
     }
   },
-  stats: ({ counters }) => ({
+  stats: ({ counters, pubsub }) => ({
     total_connections_received: counters.connectionsAccepted,
     total_commands_processed: counters.commands,
     total_net_input_bytes: counters.bytesReceived,
@@ -90,6 +90,10 @@ const sections: Record<string, (node: RespNode, isNamed: boolean) => Fields> = {
     evicted_clients: counters.clientsEvicted,
     keyspace_hits: counters.keyspaceHits,
     keyspace_misses: counters.keyspaceMisses,
+    pubsub_channels: pubsub.channels.subscribers.channel.size,
+    pubsub_patterns: pubsub.channels.subscribers.pattern.size,
+    pubsubshard_channels: pubsub.channels.subscribers.shard.size,
+    pubsub_unconfirmed_messages: pubsub.unconfirmed,
     total_error_replies: counters.errorReplies,
     total_reads_processed: counters.reads,
     total_writes_processed: counters.writes,

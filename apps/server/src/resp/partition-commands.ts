@@ -11,6 +11,7 @@ import {
   encodeVersions,
   readRedisCommand,
 } from '../partitions/passed-command-format.js'
+import { submitMessage } from '../pubsub/publish-commands.js'
 import { lacksScript, withSource } from '../scripts/cluster-scripts.js'
 import { type CommandContext, firstScriptKey } from './command.js'
 import { CommandArguments } from './command-arguments.js'
@@ -20,16 +21,21 @@ import { submitParts, submitWhole } from './divisible-commands.js'
 import { lockedKeys, merges, partsOf } from './key-partitions.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { ReplyWriter } from './reply-writer.js'
-import type { RespNode, Session } from './session.js'
+import { type RespNode, type Session, writeState } from './session.js'
 
 /**
- * Submits a command over keys to the leaders of its partitions. Its reply will be the next one in `replies`. False: it is no
- * such command, or it is refused, or is to be queued, or must wait for the replies to earlier ones.
+ * Submits a command over keys to the leaders of its partitions, or a message to all nodes. Its reply will be the next one
+ * in `replies`. False: it is no such command, or it is refused, or is to be queued, or must wait for earlier replies.
  */
 export function submitCommand(session: Session, args: CommandArguments, replies: PartitionReplies): boolean {
   const { node } = session
   const command = findCommand(node, args)
-  if (command?.runOnKeys === undefined || session.transaction !== undefined) return false
+  if (command === undefined || session.transaction !== undefined) return false
+  const isMessage = command.runOnKeys === undefined
+  if (isMessage && command.publishes !== true) return false
+  // Who gets a message must see the writes before it.
+  if (replies.count > 0 && replies.areOfMessages !== isMessage) return false
+  replies.areOfMessages = isMessage
   if (refused(session, command, args) !== undefined) return false
   const partitions = node.partitions!
   const isScript = command.script !== undefined
@@ -50,8 +56,15 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   session.lastCommand = command
   const isSilent = session.replies !== 'on'
   if (session.replies === 'skip') session.replies = 'on'
+  if (isMessage) {
+    node.statistics.add(command.number, 0)
+    submitMessage(node, args, replies, isSilent)
+    return true
+  }
   const { protocol, database } = session
   const passed = isScript ? withSource(node, command, args) : args
+  if (command.isWrite && parts !== undefined)
+    for (const partition of parts.keys()) session.writeStates[partition] = writeState.answered
   if (isTransaction) {
     const bytes = encodeRedisCommand(protocol, database, passed)
     const place = replies.add(bytes.length, isSilent)
@@ -63,6 +76,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   if (merge === undefined || parts === undefined || parts.size === 1) {
     const partition = partitions.of(args.bytes, args.start(at), args.end(at))
     const bytes = encodeRedisCommand(protocol, database, passed)
+    if (command.isWrite) session.writeStates[partition] = writeState.answered
     partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
     return true
   }

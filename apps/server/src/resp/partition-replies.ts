@@ -41,6 +41,8 @@ export class PartitionReplies implements Asker {
   #missing = 0
   /** Later commands must wait until these replies have come. */
   isClosed = false
+  /** They are replies to PUBLISH. */
+  areOfMessages = false
 
   /** `client`: the number of the connection. `complete` is called when no reply is missing any more. */
   constructor(

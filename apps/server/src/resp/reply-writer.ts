@@ -158,6 +158,11 @@ export class ReplyWriter {
     this.#header(42, count)
   }
 
+  /** An array that a client of RESP3 can tell from replies. */
+  push(count: number): void {
+    this.#header(this.protocol === 3 ? 62 : 42, count)
+  }
+
   /** `count` pairs follow. */
   map(count: number): void {
     if (this.protocol === 3) this.#header(37, count)

@@ -93,7 +93,7 @@ export class RespConnection implements SessionLink, Replier {
       descriptor: descriptorOf(this.#socket),
       queryBytes: end,
       queryBytesFree: capacity === 0 ? 0 : capacity - end,
-      unsentBytes: this.#waitingReplies + this.#socket.writableLength,
+      unsentBytes: this.#waitingReplies + this.#socket.writableLength + (this.session.subscriber?.inboxBytes ?? 0),
       isReading: !this.#waiting,
     }
   }
@@ -113,7 +113,9 @@ export class RespConnection implements SessionLink, Replier {
       this.#receivedCounted +
       this.#unsentCounted +
       (this.session.transaction?.bytes ?? 0) +
-      this.session.watchedBytes
+      this.session.watchedBytes +
+      (this.session.subscriber?.namesBytes ?? 0) +
+      (this.session.subscriber?.inboxBytes ?? 0)
     )
   }
 
@@ -137,7 +139,7 @@ export class RespConnection implements SessionLink, Replier {
         counters.unfinishedFramesCut++
         this.kill()
       }
-    } else if (limits.idleTimeoutMs > 0 && silence > limits.idleTimeoutMs) {
+    } else if (limits.idleTimeoutMs > 0 && silence > limits.idleTimeoutMs && !this.session.isSubscribed) {
       counters.idleClosed++
       this.kill()
     }
@@ -341,6 +343,7 @@ export class RespConnection implements SessionLink, Replier {
     if (this.#ended) return
     this.#out.protocol = this.session.protocol
     this.#node.mark = this.#node.monotonic()
+    if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     reply(this.#out)
     await this.#emit()
   }
@@ -412,6 +415,7 @@ export class RespConnection implements SessionLink, Replier {
       this.#socket.write(replies)
       this.#countUnsent()
     }
+    this.sendMessages()
     await pressure
     if (this.#socket.writableLength > this.#node.limits.outputBytesSoft) await this.#untilDrained()
   }
@@ -443,6 +447,22 @@ export class RespConnection implements SessionLink, Replier {
     // The socket still needs the bytes.
     out.release()
     this.#countUnsent()
+  }
+
+  /** Messages never overtake replies, such as the confirmation of their subscription. */
+  sendMessages(): void {
+    const { subscriber } = this.session
+    if (subscriber === undefined || subscriber.inboxBytes === 0 || this.#waitingReplies > 0) return
+    turn.flush()
+    if (this.#ended || this.#socket.destroyed) return
+    // Messages stay in the inbox, which is bounded, until the socket has sent what it has.
+    if (this.#socket.writableLength > 0) this.#socket.write('', () => this.sendMessages())
+    else {
+      const messages = subscriber.take()
+      this.#node.counters.writes++
+      this.#node.counters.bytesSent += messages.length
+      this.send(messages, 0, messages.length)
+    }
   }
 
   send(bytes: Buffer, start: number, end: number): void {
@@ -545,6 +565,7 @@ export class RespConnection implements SessionLink, Replier {
     this.#node.clientBytes -= this.#unsentCounted
     this.#unsentCounted = 0
     session.endTransaction()
+    session.subscriber?.clear()
   }
 
   #closed(): void {

@@ -233,8 +233,9 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       const [theirs, ours] = [await RespClient.connect(redis.port), await RespClient.connect(port)]
       const names = (await ours.call('COMMAND', 'LIST')).split('\r\n').filter((line) => /^[a-z]/.test(line))
       expect(names.length).toBeGreaterThan(100)
-      // The first two are of Redis 7.2; the others have notes in their key specs.
-      const others = ['client|setinfo', 'client|no-touch', 'set', 'getex', 'eval', 'eval_ro']
+      const ofLaterRedis = ['client|setinfo', 'client|no-touch', 'waitaof']
+      // In Redis, their key specs have notes, or are about shard channels.
+      const others = [...ofLaterRedis, 'set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
       const differences: string[] = []
       for (const name of names.filter((one) => !others.includes(one))) {
         const [expected, actual] = await Promise.all(

@@ -10,6 +10,12 @@ export interface RespLimits {
   transactionBytesMax: number
   /** With more unsent bytes than this, a connection's commands wait until it reads; default 1 MiB, at least 128 KiB. */
   outputBytesSoft: number
+  /** A subscriber is closed when so many bytes of messages wait for it; default 32 MiB. */
+  subscriberBytesMax: number
+  /** Memory for the subscriptions of one connection; default 64 MiB. */
+  subscriptionsBytesMax: number
+  /** Memory for the times at which keys expire, while keyspace notifications tell of that; default 64 MiB. */
+  expiriesBytesMax: number
   /** Longest reply; default 256 MiB. */
   outputBytesMax: number
   /** A waiting connection that reads nothing for so long is closed; default 60,000 ms. */
@@ -38,6 +44,9 @@ export const defaultLimits: RespLimits = {
   queryBytesMax: 64 * 1024 * 1024,
   transactionBytesMax: 64 * 1024 * 1024,
   outputBytesSoft: 1024 * 1024,
+  subscriberBytesMax: 32 * 1024 * 1024,
+  subscriptionsBytesMax: 64 * 1024 * 1024,
+  expiriesBytesMax: 64 * 1024 * 1024,
   outputBytesMax: 256 * 1024 * 1024,
   slowReaderMs: 60_000,
   clientsBytesMax: 512 * 1024 * 1024,

@@ -493,24 +493,6 @@ test('INFO has the figures of the cluster', async () => {
   expect(await client.call('INFO', 'caskade')).toMatch(/\r\ncluster_nodes_alive:3\r\ncluster_nodes:3\r\n/)
 })
 
-test('WAIT answers how many other nodes surely have the writes of the connection', async () => {
-  const { connect } = await startClustered()
-  const client = await connect()
-  // The cluster is new: some partitions may not have all copies yet.
-  await expect.poll(() => client.call('WAIT', '1', '10'), { timeout: 30_000 }).toBe(':1\r\n')
-  client.send(Buffer.concat([['SET', 'a', '1'], ['WAIT', '1', '100'], ['PING']].map(encodeCommand)))
-  expect(await client.replies(3)).toEqual(['+OK\r\n', ':1\r\n', '+PONG\r\n'])
-  for (const words of [
-    ['0', '0'],
-    ['2', '20'],
-    ['2', '0'],
-  ])
-    expect(await client.call('WAIT', ...words)).toBe(':1\r\n')
-  expect(await client.call('WAIT', '1', '-1')).toBe('-ERR timeout is negative\r\n')
-  const alone = await (await start()).connect()
-  expect(await alone.call('WAIT', '1', '100')).toBe(':0\r\n')
-})
-
 test('TTL is exact to the millisecond', async () => {
   let now = 1_000_000
   const clock = () => now

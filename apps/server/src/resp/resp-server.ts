@@ -6,7 +6,14 @@ import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@c
 import { Backups } from '../backups.js'
 import { Traffic } from '../live/traffic.js'
 import { kind } from '../live/update.js'
+import { Effects } from '../partitions/effects.js'
 import type { Partitions } from '../partitions/partitions.js'
+import type { Observe } from '../partitions/record-operations.js'
+import { answerAboutCopies, type CopiesQuestion, type SyncQuestion } from '../partitions/write-copies.js'
+import { type ChannelQuestion, countSubscribers } from '../pubsub/channel-commands.js'
+import { invalidClasses, readEventClasses } from '../pubsub/keyspace/event-classes.js'
+import { KeyspaceNotifications, type NotificationSetting } from '../pubsub/keyspace/keyspace-notifications.js'
+import { PubSub } from '../pubsub/pubsub.js'
 import { answerAboutScripts, type ScriptQuestion } from '../scripts/cluster-scripts.js'
 import { Scripts } from '../scripts/scripts.js'
 import { StoreClock } from '../scripts/store-clock.js'
@@ -42,6 +49,8 @@ export interface RespServerOptions {
   /** Longest value and longest argument, 64 KiB to 256 MiB; default 8 MiB. */
   valueBytesMax?: number
   limits?: Partial<RespLimits>
+  /** The letters of Redis's `notify-keyspace-events`; default none. */
+  keyspaceEvents?: string
   onEvent?: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
   /** Fields of the section `Caskade` in INFO. */
   info?: () => Record<string, string | number>
@@ -88,10 +97,16 @@ export class RespServer {
     const slowLog = new SlowLog()
     const latency = new LatencyEvents()
     const address = () => this.#node
+    const classes = readEventClasses(options.keyspaceEvents ?? '')
+    if (classes === undefined) throw new RangeError(invalidClasses)
+    const notifications = new KeyspaceNotifications(() => this.#node)
     this.#node = {
       store,
       partitions: options.partitions,
       backups: options.backups ?? new Backups({ store, clock }),
+      pubsub: new PubSub(options.partitions),
+      notifications,
+      effects: options.partitions?.effects ?? new Effects(),
       clock,
       monotonic: () => performance.now(),
       random,
@@ -104,7 +119,7 @@ export class RespServer {
       slowLog,
       latency,
       cursors: new ScanCursors(limits.cursorBytesMax, random),
-      config: new ConfigParameters(limits, slowLog, latency, valueBytesMax, address, store.directory),
+      config: new ConfigParameters(limits, slowLog, latency, valueBytesMax, address, store.directory, notifications),
       counters: new RespCounters(),
       scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(clock)),
       errorCounts: new Map(),
@@ -123,15 +138,30 @@ export class RespServer {
       counted: new Map(),
       mayHaveDatabases: true,
     }
-    if (options.partitions !== undefined) options.partitions.run = commandRunner(this.#node)
-    options.partitions?.topics.set('scripts', (question: ScriptQuestion) =>
-      answerAboutScripts(this.#node.scripts, question),
-    )
+    if (options.partitions !== undefined) this.#serveOtherNodes(options.partitions)
+    notifications.adopt({ classes, setAt: 0 })
     this.#out = new ReplyWriter(limits.outputBytesMax)
     this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#connected(socket))
     this.#server.on('error', (error) => {
       this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message })
     })
+  }
+
+  #serveOtherNodes(partitions: Partitions): void {
+    const { pubsub, notifications, scripts } = this.#node
+    partitions.run = commandRunner(this.#node)
+    partitions.observe = notifications.observe
+    partitions.topics
+      .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
+      .set('channels', (question: ChannelQuestion) => countSubscribers(pubsub.channels, question))
+      .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
+      .set('copies', (question: CopiesQuestion) => answerAboutCopies(partitions, question))
+      .set('sync', ({ ticket }: SyncQuestion) => partitions.node.strong?.syncJournals(ticket))
+  }
+
+  /** For others who write to the store: their writes cause keyspace notifications too. */
+  get observe(): Observe {
+    return this.#node.notifications.observe
   }
 
   get counters(): Readonly<RespCounters> {
@@ -202,6 +232,7 @@ export class RespServer {
    */
   async close(drainMs: number = defaultDrainMs): Promise<void> {
     clearInterval(this.#sweeper)
+    this.#node.notifications.stopExpiries()
     if (!this.#server.listening) {
       if (drainMs === 0) for (const connection of [...this.#connections.values()]) connection.kill()
       return
@@ -264,5 +295,6 @@ export class RespServer {
   #sweep(): void {
     const now = this.#node.monotonic()
     for (const connection of this.#connections.values()) connection.sweep(now)
+    void this.#node.notifications.spread()
   }
 }

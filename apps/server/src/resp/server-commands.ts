@@ -1,4 +1,4 @@
-import { type Command, type CommandSpec, hasArity, keyIndexes } from './command.js'
+import { type Command, type CommandSpec, hasArity, keyIndexes, type Reply } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { writeCommandDocs, writeCommandInfo } from './command-description.js'
 import { helpReply, syntaxError } from './command-replies.js'
@@ -117,16 +117,20 @@ function configGet({ node }: Session, args: CommandArguments, out: ReplyWriter):
   }
 }
 
-function configSet({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
-  if (args.count % 2 === 1) {
-    out.error(syntaxError)
-    return
-  }
+function configSet({ node }: Session, args: CommandArguments): Reply {
+  if (args.count % 2 === 1) return (out) => out.error(syntaxError)
   const pairs: [string, string][] = []
   for (let i = 2; i < args.count; i += 2) pairs.push([args.text(i), args.text(i + 1)])
   const refusal = node.config.change(pairs)
-  if (refusal === undefined) out.ok()
-  else out.error(`ERR ${refusal}`)
+  return (out) => (refusal === undefined ? out.ok() : out.error(`ERR ${refusal}`))
+}
+
+/** Leaders make the keyspace notifications, so the reply waits until all nodes know which are wanted. */
+function configSetInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+  const { notifications } = session.node
+  const { setting } = notifications
+  const reply = configSet(session, args)
+  return notifications.setting === setting ? void reply(out) : notifications.spread().then(() => reply)
 }
 
 function configResetstat({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
@@ -356,7 +360,8 @@ const configSubcommands: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) where N is the number of parameters.',
     summary: 'Change parameters until the next start',
-    run: configSet,
+    run: (session, args, out) => configSet(session, args)(out),
+    runInCluster: configSetInCluster,
   },
   {
     name: 'resetstat',

@@ -1,7 +1,11 @@
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../backups.js'
 import type { Traffic } from '../live/traffic.js'
+import type { Effects } from '../partitions/effects.js'
 import type { Partitions } from '../partitions/partitions.js'
+import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifications.js'
+import type { PubSub } from '../pubsub/pubsub.js'
+import type { Subscriber } from '../pubsub/subscriber.js'
 import type { Command, CommandContext } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import type { CommandStatistics } from './command-statistics.js'
@@ -20,6 +24,9 @@ export interface RespNode extends CommandContext {
   /** Absent: this node can have no others. */
   readonly partitions: Partitions | undefined
   readonly backups: Backups
+  readonly pubsub: PubSub
+  readonly notifications: KeyspaceNotifications
+  readonly effects: Effects
   /** Monotonic milliseconds. */
   readonly monotonic: () => number
   readonly random: () => number
@@ -76,6 +83,8 @@ export interface SessionLink {
   readonly address: string
   readonly localAddress: string
   kill(): void
+  /** Messages wait for its subscriber. Not while a command runs. */
+  sendMessages(): void
   figures(): ConnectionFigures
   /** This connection's part of `clientBytes`. */
   bytes(): number
@@ -96,6 +105,9 @@ export interface Transaction {
   /** A command was refused, so EXEC will be refused too. */
   broken: boolean
 }
+
+/** What WAIT and WAITAOF have found out about the writes of a connection: all owners have them, or have synced them. */
+export const writeState = { synced: 0, copied: 1, answered: 2 } as const
 
 /** State of one client. */
 export class Session {
@@ -129,14 +141,36 @@ export class Session {
   gatheredBytes = 0
   closed = false
   lastCommand: Command | undefined
+  /** Since its first subscription. */
+  subscriber: Subscriber | undefined
+  readonly #beganAlone: boolean
+  #writeStates: Uint8Array | undefined
 
   constructor(id: number, node: RespNode, link: SessionLink) {
     this.id = id
     this.node = node
     this.link = link
+    this.#beganAlone = node.partitions?.areShared !== true
     this.authenticated = node.password === undefined
     this.createdAt = node.clock()
     this.lastSeenAt = node.monotonic()
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscriber !== undefined && this.subscriber.namesBytes > 0
+  }
+
+  /** In a cluster: the `writeState` of each partition. Writes of a node alone may be in any. */
+  get writeStates(): Uint8Array {
+    this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(
+      this.#beganAlone ? writeState.answered : writeState.synced,
+    )
+    return this.#writeStates
+  }
+
+  /** A transaction may write these keys. */
+  noteWritten(keys: readonly { readonly key: Uint8Array }[]): void {
+    for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.answered
   }
 
   /** Ends MULTI and WATCH. */
@@ -168,6 +202,7 @@ export class Session {
     this.endTransaction()
     this.protocol = out.protocol = 2
     this.database = 0
+    this.subscriber?.clear()
     this.name = ''
     this.replies = 'on'
     this.noEvict = false

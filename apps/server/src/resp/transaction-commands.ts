@@ -138,7 +138,7 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   }
   const runAll = () => runQueue(session, queue, out)
   // One atomic batch: after a crash, all of it is there or nothing.
-  if (queue.some(({ command }) => command.isWrite)) session.node.store.atomic(runAll)
+  if (queue.some(({ command }) => command.isWrite)) session.node.effects.atomic(() => session.node.store.atomic(runAll))
   else runAll()
 }
 
@@ -182,8 +182,10 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
   let replies: Uint8Array[] | undefined
   try {
     if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)
+    const keys = lockedKeys(passed, watched.keys())
+    session.noteWritten(keys)
     const { reply } = await node.partitions!.transact({
-      keys: lockedKeys(passed, watched.keys()),
+      keys,
       command: encodeTransaction(
         watched,
         passed.map(({ command, args, database }) =>

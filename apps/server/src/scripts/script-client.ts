@@ -20,6 +20,7 @@ const noConnection: SessionLink = {
   address: 'lua',
   localAddress: '',
   kill() {},
+  sendMessages() {},
   figures: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
   bytes: () => 0,
 }
@@ -71,7 +72,8 @@ export class ScriptClient {
   #refused(command: Command, args: CommandArguments): string | undefined {
     if (!hasArity(command, args.count)) return 'ERR Wrong number of args calling Redis command from script'
     if (command.flagNames.includes('noscript')) return 'ERR This Redis command is not allowed from script'
-    if (command.isWrite && !this.#request.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.'
+    if ((command.isWrite || command.publishes) && !this.#request.mayWrite)
+      return 'ERR Write commands are not allowed from read-only scripts.'
     const refusal = refused(this.#session, command, args)
     if (refusal !== undefined || this.#context.partition === undefined) return refusal
     if (command.usesStore === true)

@@ -61,7 +61,7 @@ export class Scripts {
     if (this.usedBytes > keptBytesMax) this.#interpreter = undefined
   }
 
-  /** Its writes are one atomic batch. If this throws, there are none. */
+  /** Its writes are one atomic batch. If this throws, there are none, and it has published nothing. */
   run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
     const { context, args, mayWrite } = request
     const now = context.clock()
@@ -69,7 +69,8 @@ export class Scripts {
     try {
       this.#use((interpreter) => {
         const run = () => interpreter.run(script, request, now, out)
-        this.time.run(script, args, mayWrite ? () => context.store.atomic(run) : run)
+        const attempt = mayWrite ? () => context.store.atomic(run) : run
+        this.time.run(script, args, () => this.#node().effects.atomic(attempt))
       })
     } catch (error) {
       // DBSIZE may have counted writes that were taken back.

@@ -132,6 +132,7 @@ interface Guest {
   bytes: Uint8Array
   /** Since then. It must wait until the entry is committed. */
   reply: Uint8Array
+  effect: (() => void) | undefined
   /** The lock that it has met last. */
   lock: OpenRecord | undefined
   /** So long it waits for locks: half of the time, so that its client hears before the deadline that nothing has happened. */
@@ -275,7 +276,21 @@ export class CommandRouter {
   ): Guest {
     const heldUntilMs = (this.#now.monotonicMs + deadlineMs) / 2
     const lock = undefined
-    return { from, id, partition, isStep, client, deadlineMs, heldUntilMs, command, bytes, reply: nothing, lock }
+    const effect = undefined
+    return {
+      from,
+      id,
+      partition,
+      isStep,
+      client,
+      deadlineMs,
+      heldUntilMs,
+      command,
+      bytes,
+      reply: nothing,
+      effect,
+      lock,
+    }
   }
 
   #runHere(store: CommandView, guest: Guest): void {
@@ -300,6 +315,7 @@ export class CommandRouter {
     }
     guest.bytes = nothing
     guest.reply = reply
+    guest.effect = store.effect
     if (!this.#end(guest)) this.#tell(guest, 'refused')
   }
 
@@ -411,11 +427,12 @@ export class CommandRouter {
 
   /** An answer of the `StrongNode`. */
   answered(place: number, status: StrongAnswer): void {
-    const { from, id, partition, reply, command } = this.#guests[place]!
+    const { from, id, partition, reply, command, effect } = this.#guests[place]!
     this.#guests[place] = undefined
     this.#freePlaces.push(place)
     this.#guestBytes -= overheadBytes + reply.length
     const isOk = status === 'ok'
+    if (isOk) effect?.()
     // What the command has read or written has been applied.
     const version = isOk ? this.#strong.appliedTime(partition) : 0
     if (command !== undefined) this.#finish(command, status, isOk ? reply : nothing, version)

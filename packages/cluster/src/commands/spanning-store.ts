@@ -122,6 +122,10 @@ export class SpanningStore implements PartitionStore {
     return this.deleteFrom(key, 0, key.length)
   }
 
+  afterCommit(effect: () => void): void {
+    this.#home.afterCommit(effect)
+  }
+
   atomic<T>(apply: () => T): T {
     const { length } = this.#replaced
     try {

@@ -398,6 +398,27 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.status(partition)
   }
 
+  /** See `StrongNode.copies`. */
+  copies(partition: number, number: number): ReturnType<StrongNode['copies']> {
+    return this.#node.copies(partition, number)
+  }
+
+  /** Begins to sync the journals of this node. Ask again with the same ticket until they are. */
+  syncJournals(ticket: number = this.#options.storage.ticket): { ticket: number; isSynced: boolean } {
+    const { storage } = this.#options
+    const isSynced = storage.syncedTicket >= ticket
+    try {
+      if (!isSynced) storage.sync()
+    } catch (error) {
+      if (storeErrorCode(error) === undefined) throw error
+    }
+    return { ticket, isSynced }
+  }
+
+  get self(): MemberNumber {
+    return this.#options.self
+  }
+
   // For people who look after the cluster
 
   /** What this node knows of all partitions and members. */
@@ -406,11 +427,14 @@ export class StrongPartitions implements ColdReceiver {
     return clusterOverview(this.#topology, self, this.#view(now), (partition) => this.status(partition)?.leads === true)
   }
 
-  /** The other members that are not considered dead. */
-  livingOthers(now: Now): MemberNumber[] {
-    const alive = this.#view(now)
-    const numbers = this.#topology.members.filter(({ state }) => state !== 'removed').map(({ number }) => number)
-    return numbers.filter((number) => number !== this.#options.self && alive.deadForMs(number) === undefined)
+  /** The other members. */
+  get others(): MemberNumber[] {
+    return [...this.#ids.keys()].filter((member) => member !== this.#options.self)
+  }
+
+  /** Those that are not considered dead. */
+  get livingOthers(): MemberNumber[] {
+    return this.others.filter((member) => !this.#deadSinceMs.has(member))
   }
 
   /** Asks another member for what only it can tell: see `StrongOptions.tell` and `StrongOptions.told`. */

@@ -28,6 +28,11 @@ export interface PartitionStore extends CommandStore {
   readonly nowMs: number
   /** The command has no effect, and runs again in a later turn. Later commands of its client wait for it. */
   postpone(): void
+  /**
+   * The leader calls `effect` when the writes of this run of the command are committed, just before it answers. Not if
+   * their outcome is uncertain. A command has at most one effect, which must not submit commands.
+   */
+  afterCommit(effect: () => void): void
 }
 
 /** A postponed command waits as if it had met this lock, which is never open. */
@@ -75,6 +80,8 @@ export class CommandView implements PartitionStore {
   #openTransactions: Locks | undefined
   /** It has written hidden records. */
   wroteHidden = false
+  /** See `afterCommit`. */
+  effect: (() => void) | undefined
 
   /** `hiddenPrefix`: see `StrongStore`. Only commands of transactions need it. */
   constructor(records: RecordReader, hiddenPrefix: (partition: number) => Uint8Array = () => new Uint8Array()) {
@@ -92,6 +99,7 @@ export class CommandView implements PartitionStore {
     this.version = Math.max(owner.time + 1, hybridTimeOf(wallMs))
     this.nowMs = wallMsOf(this.version)
     this.seen = 0
+    this.effect = undefined
     if (this.#writes.count > 0) this.clear()
   }
 
@@ -108,10 +116,15 @@ export class CommandView implements PartitionStore {
     return this.#writes.copy()
   }
 
-  /** Forgets the writes. */
+  /** Forgets the writes and the effect. */
   clear(): void {
+    this.effect = undefined
     this.#writes.clear()
     this.#forgetOwn()
+  }
+
+  afterCommit(effect: () => void): void {
+    this.effect = effect
   }
 
   #forgetOwn(): void {

@@ -301,6 +301,20 @@ export class StrongNode {
     return owner !== undefined && owner.promised >= term && owner.office?.term !== term
   }
 
+  /**
+   * The other owners that have the entries up to `number`, or with 0 all that are committed. `undefined`: this node does
+   * not lead the partition.
+   */
+  copies(partition: number, number: number): { number: number; followers: MemberNumber[] } | undefined {
+    if (this.leadsSince(partition) === 0 || !this.holds(partition)) return undefined
+    const { office, commit } = this.#owners[partition]!
+    const last = number || commit
+    return {
+      number: last,
+      followers: office!.row.owners.filter((member) => (office!.progress.get(member)?.has ?? 0) >= last),
+    }
+  }
+
   /** Whether the disk of the member refuses writes, as far as this node knows. */
   refuses(member: MemberNumber): boolean {
     if (this.#refusedAtMs.size === 0) return false

@@ -1,4 +1,4 @@
-import { type Store, slotOfKey } from '@caskade/engine'
+import { type Store, slotOfKey, valueTag, wallMsOf } from '@caskade/engine'
 import type { Entry } from '../journal/entry.js'
 import type { StrongStore } from '../journal/journal-storage.js'
 import { hiddenKey, hiddenKind } from '../journal/locks.js'
@@ -11,6 +11,18 @@ export const hiddenKeys = Buffer.from('\0caskade\0{')
 /** Whether clients must not use this key, because hidden records have such ones. */
 export const isReservedKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   bytes[start] === 0 && hiddenKeys.compare(bytes, start, Math.min(end, start + hiddenKeys.length)) === 0
+
+/**
+ * Hears of a write to the key `source[start, end)`. `expiresAt` is 0 for a deletion. `writtenAt` is 0 if it is of no entry:
+ * the node copies a partition, or gives one up.
+ */
+export type RecordListener = (
+  source: Uint8Array,
+  start: number,
+  end: number,
+  expiresAt: number,
+  writtenAt: number,
+) => void
 
 export interface EngineStrongStoreOptions {
   readonly partitions: number
@@ -51,6 +63,7 @@ export class EngineStrongStore implements StrongStore {
   sequence: number
   ticket = 0
   durableTicket = 0
+  onRecord: RecordListener | undefined
   readonly #options: EngineStrongStoreOptions
   readonly #cursor = new WriteCursor()
   readonly hiddenPrefix: StrongStore['hiddenPrefix']
@@ -93,11 +106,14 @@ export class EngineStrongStore implements StrongStore {
     this.sequence = isDelete
       ? this.records.deleteFrom(bytes, keyStart, keyEnd)
       : this.records.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp || time)
+    if (this.onRecord !== undefined && (isDelete || tag !== valueTag.hidden))
+      this.onRecord(bytes, keyStart, keyEnd, isDelete ? 0 : expiresAt, time && wallMsOf(time))
   }
 
   remove(key: Uint8Array, start: number, end: number): void {
     this.ticket++
     this.sequence = this.records.deleteFrom(key, start, end)
+    this.onRecord?.(key, start, end, 0, 0)
   }
 
   sync(): void {

@@ -18,6 +18,7 @@ import { defaultNodeConfig } from '../node/node-config.js'
 import type { Now } from '../node/now.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
+import type { RecordListener } from './engine-strong-store.js'
 import { HandshakeError } from './handshake.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
 import { type Address, PeerTransport } from './peer-transport.js'
@@ -88,6 +89,7 @@ export class RunningNode {
   #state: EngineReplicaStore | undefined
   #disk: StrongDisk | undefined
   #node: CoordinatedNode | undefined
+  #onRecord: RecordListener | undefined
   #isAlone = false
   #leavingAlone: Promise<void> | undefined
   /** From before this node takes part in the partitions. */
@@ -98,7 +100,7 @@ export class RunningNode {
   /** Where the node looks for members before it is one. */
   #seeds: ReadonlyMap<NodeId, Address> = new Map()
   /** By id: questions to other nodes. */
-  readonly #questions = new Map<number, (answer: Uint8Array | undefined) => void>()
+  readonly #questions = new Map<number, { to: MemberNumber; end: (answer: Uint8Array | undefined) => void }>()
   /** A late answer to an earlier process must answer no other question. */
   #questionId = Math.floor(Math.random() * 2 ** 48)
   #isTurnDue = false
@@ -134,6 +136,12 @@ export class RunningNode {
   /** The records of the strong partitions that this node has. */
   get records(): Store {
     return this.#records!
+  }
+
+  /** Hears of each write to `records` while this node is not alone. */
+  set onRecord(listener: RecordListener | undefined) {
+    this.#onRecord = listener
+    if (this.#disk !== undefined) this.#disk.store.onRecord = listener
   }
 
   get topology(): Topology | undefined {
@@ -274,6 +282,7 @@ export class RunningNode {
     )
     this.#disk = this.#add(disk)
     this.#records = disk.store.records
+    disk.store.onRecord = this.#onRecord
   }
 
   async #takePart(): Promise<void> {
@@ -311,7 +320,7 @@ export class RunningNode {
         store,
         run,
         ...(tell !== undefined && { tell }),
-        told: (id, answer) => this.#questions.get(id)?.(Uint8Array.from(answer)),
+        told: (id, answer) => this.#questions.get(id)?.end(Uint8Array.from(answer)),
       },
     })
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
@@ -364,8 +373,9 @@ export class RunningNode {
     this.#wake()
   }
 
-  /** What the member `to` answers; `undefined` if it does not answer in time. */
+  /** What the member `to` answers; `undefined` if it does not answer in time, or is considered dead before. */
   ask(to: MemberNumber, question: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
+    if (this.#isClosed) return Promise.resolve(undefined)
     const id = ++this.#questionId
     return new Promise((resolve) => {
       const end = (answer: Uint8Array | undefined) => {
@@ -374,10 +384,15 @@ export class RunningNode {
         resolve(answer)
       }
       const timer = setTimeout(end, timeoutMs, undefined)
-      this.#questions.set(id, end)
+      this.#questions.set(id, { to, end })
       this.strong?.ask(id, to, question)
       this.#wake()
     })
+  }
+
+  /** Only these members may still answer. */
+  #endQuestions(living: readonly MemberNumber[]): void {
+    for (const { to, end } of this.#questions.values()) if (!living.includes(to)) end(undefined)
   }
 
   /** See `StrongPartitions.list`. */
@@ -463,6 +478,7 @@ export class RunningNode {
       this.#options.sink.failed(new Error(`${reason}: ${startAnew}`))
       return
     }
+    if (this.#questions.size > 0) this.#endQuestions(this.strong?.livingOthers ?? [])
     if (this.#earlyCommands.length > 0) this.#submitEarly(now)
     const earlyAtMs = this.#earlyCommands.length > 0 ? now.monotonicMs + earlyMs : Number.POSITIVE_INFINITY
     const wakeAtMs = Math.min(node?.wakeAtMs ?? Number.POSITIVE_INFINITY, earlyAtMs)
@@ -488,6 +504,7 @@ export class RunningNode {
     this.#node?.announceStop(this.now)
     this.#node?.tick(this.now)
     this.#isClosed = true
+    this.#endQuestions([])
     clearTimeout(this.#timer)
     await this.#closeAfter(0)
   }

@@ -7,7 +7,7 @@ import type { CommandSpec, Reply } from '../command.js'
 import { CommandArguments } from '../command-arguments.js'
 import { syntaxError } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import type { RespNode, Session } from '../session.js'
+import { type RespNode, type Session, writeState } from '../session.js'
 import { scanKeys } from '../sliced-scan.js'
 
 /** In a cluster, at most so many keys are deleted at a time. */
@@ -25,16 +25,22 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
 }
 
 /** Inside MULTI. */
-function flushNow({ store }: RespNode, database: Flushed): void {
+function flushNow({ store, notifications }: RespNode, database: Flushed): void {
+  notifications.flushed(database)
   const options = { keysOnly: true }
   const records = database === undefined ? store.scan(options) : databaseRecords(store, database, options)
   for (const { key } of [...records]) store.deleteSync(key)
 }
 
-async function flush(node: RespNode, database: Flushed): Promise<Reply> {
+async function flush(session: Session, database: Flushed): Promise<Reply> {
+  const { node } = session
   const { store, partitions } = node
   node.counted.clear()
-  if (partitions?.areShared === true) return deleteAtLeaders(partitions, database)
+  if (partitions?.areShared === true) {
+    session.writeStates.fill(writeState.answered)
+    return deleteAtLeaders(partitions, database)
+  }
+  node.notifications.flushed(database)
   if (database === undefined) await store.clear()
   else if (store.capabilities.ordered) await deleteRanges(store, database)
   else
@@ -95,7 +101,7 @@ const flushing = (name: string, summary: string, flushedBy: (session: Session) =
     out.ok()
   },
   usesStore: true,
-  runSliced: (session, args, out) => (areValid(args, out) ? flush(session.node, flushedBy(session)) : undefined),
+  runSliced: (session, args, out) => (areValid(args, out) ? flush(session, flushedBy(session)) : undefined),
 })
 
 export const flushCommands: readonly CommandSpec[] = [

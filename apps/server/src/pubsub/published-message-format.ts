@@ -1,0 +1,45 @@
+import { ByteReader, ByteWriter } from '@caskade/cluster'
+
+/* docs/server/published-message-format.md */
+
+export interface Message {
+  /** Of SPUBLISH. Its channels have nothing to do with others of the same name. */
+  readonly isSharded: boolean
+  readonly channel: Uint8Array
+  readonly payload: Uint8Array
+}
+
+/** The first byte of a batch. Other questions between nodes are JSON objects. */
+export const batchVersion = 1
+
+export const messageBytes = ({ channel, payload }: Message): number => 9 + channel.length + payload.length
+
+export function beginBatch(): ByteWriter {
+  const batch = new ByteWriter()
+  batch.u8(batchVersion)
+  return batch
+}
+
+export function writeMessage(batch: ByteWriter, { isSharded, channel, payload }: Message): void {
+  batch.u8(Number(isSharded))
+  batch.longBytes(channel)
+  batch.longBytes(payload)
+}
+
+/** `deliver` gets each message of the batch, and returns the number of its receivers. */
+export function answerBatch(batch: Uint8Array, deliver: (message: Message) => number): Uint8Array {
+  const reader = new ByteReader()
+  const answer = new ByteWriter(64)
+  reader.reset(batch, 1)
+  while (reader.remaining > 0)
+    answer.varint(deliver({ isSharded: reader.u8() === 1, channel: reader.longBytes(), payload: reader.longBytes() }))
+  return answer.copy()
+}
+
+export function readReceivers(answer: Uint8Array): number[] {
+  const reader = new ByteReader()
+  const receivers: number[] = []
+  reader.reset(answer)
+  while (reader.remaining > 0) receivers.push(reader.varint())
+  return receivers
+}
