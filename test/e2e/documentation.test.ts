@@ -167,7 +167,7 @@ test.for(pages.filter((page) => blocksOf(page).length > 0))('%s', async (page, {
     if (name !== undefined) {
       mkdirSync(dirname(inside(name)), { recursive: true })
       writeFileSync(inside(name), here(text))
-    } else if (language === 'js') await runProgram(text, inside(`program-${i}`))
+    } else if (language === 'js') await runProgram(text.replace(/:7379\b/g, here), inside(`program-${i}`))
     else if (language === 'sh') expect(text).toMatch(/^(npm install .*\n)+$/)
     else if (language === 'console')
       for (const { command, output } of stepsOf(here(text))) {

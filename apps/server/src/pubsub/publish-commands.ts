@@ -51,7 +51,15 @@ export function submitMessage(
   else node.pubsub.publish(message, (receivers) => answer(`:${receivers}`))
 }
 
-const shared = { arity: 3, flags: 'pubsub loading stale fast', publishes: true, run: publish }
+const shared = {
+  arity: 3,
+  flags: 'pubsub loading stale fast',
+  publishes: true,
+  differs:
+    'a client gets its own message after the reply, not before it. [In a cluster](publish-subscribe.md), it ' +
+    'counts the receivers at all nodes',
+  run: publish,
+}
 
 export const publishCommands: readonly CommandSpec[] = [
   {

@@ -36,6 +36,9 @@ export const backupCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Start a backup in the directory for backups',
+    differs:
+      'makes a [backup](../operations/backup.md) named after the date in `backup-dir`, and removes no earlier ' +
+      'one: `caskade backup --keep N` does. It is not needed for durability',
     run: bgsave,
   },
   {
@@ -45,6 +48,7 @@ export const backupCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) where N is the number of files.',
     summary: 'Make a backup in the directory for backups, and wait for it',
+    differs: 'makes the same backup as `BGSAVE`, and does not block other clients',
     runSliced: save,
   },
   {
@@ -56,6 +60,7 @@ export const backupCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Get the Unix time of the latest complete backup; before the first one, of the start',
+    differs: 'counts the backups made in any way',
     run: ({ node }, _args, out) => out.integer(Math.floor(node.backups.completedAt / 1000)),
   },
 ]

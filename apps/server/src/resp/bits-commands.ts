@@ -1,5 +1,5 @@
 import { valueTag } from '@caskade/engine'
-import type { CommandContext, KeyCommandSpec } from './command.js'
+import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { integerArgument, lookupString, syntaxError } from './command-replies.js'
 import { readInteger } from './integer-text.js'
@@ -228,6 +228,7 @@ export const bitsCommands: readonly KeyCommandSpec[] = [
     since: '2.2.0',
     complexity: 'O(N) where N is the length of the value: the whole value is written again.',
     summary: 'Set one bit of a value',
+    differs: writesWholeValue,
     runOnKeys: setbit,
   },
   {

@@ -181,7 +181,7 @@ function runInDatabase(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
-    if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
+  if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
   if (database === 0 && !node.notifications.isOn) command.runOnKeys!(context, args, out)
   else runInView(node, command, context, database, args, out)
 }

@@ -45,6 +45,8 @@ interface CommandDescription {
   since: string
   complexity: string
   summary: string
+  /** How it differs from Redis, as Markdown for docs/server/resp.md. */
+  differs?: string
   /** Arguments from this index are secret: the slow log hides them. */
   secretFrom?: number
   /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
@@ -100,6 +102,9 @@ export interface SessionCommandSpec extends CommandDescription {
   neverQueued?: boolean
   subcommands?: readonly CommandSpec[]
 }
+
+/** For `differs`. */
+export const writesWholeValue = 'writes the whole value again: O(N) in its length'
 
 export type CommandSpec = KeyCommandSpec | SessionCommandSpec
 

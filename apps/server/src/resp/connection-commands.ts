@@ -341,6 +341,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Set the name or version of the client library',
+    differs: 'accepted, as in Redis 7.2',
     run: clientSetinfo,
   },
   {
@@ -361,6 +362,10 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '2.4.0',
     complexity: 'O(N) where N is the number of connections.',
     summary: 'List the connections',
+    differs:
+      'has the fields of Redis 7.2, as has `CLIENT INFO`. `qbuf`, `multi-mem`, `omem` and `tot-mem` are the ' +
+      'memory used for the connection; `argv-mem`, `rbs`, `rbp` and `obl` are 0, because there is no such ' +
+      'memory per connection',
     run: clientList,
   },
   {
@@ -399,6 +404,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Accepted without effect: access times are not stored',
+    differs: 'accepted, as in Redis 7.2',
     run: clientSwitch(() => {}),
   },
   {

@@ -1,4 +1,4 @@
-import type { CommandContext, KeyCommandSpec } from './command.js'
+import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { lookup, ownValue } from './command-replies.js'
 import { type ExpireUnit, expireTime } from './expire-time.js'
@@ -105,6 +105,7 @@ const setter = (name: string, since: string, summary: string, unit: ExpireUnit, 
   since,
   complexity: rewriting,
   summary,
+  differs: writesWholeValue,
   runOnKeys: expire(name, unit, relative),
 })
 
@@ -139,6 +140,7 @@ export const expiryCommands: readonly KeyCommandSpec[] = [
     since: '2.2.0',
     complexity: rewriting,
     summary: 'Remove the expiry of a key',
+    differs: writesWholeValue,
     runOnKeys: persist,
   },
 ]

@@ -495,6 +495,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity:
       'O(N) where N is the number of keys, O(1) when nothing was written since; other clients are served meanwhile.',
     summary: 'Count the keys of the selected database',
+    differs: 'counts all keys, O(N), unless nothing was written since the last count',
     run: countNow,
     usesStore: true,
     runSliced: dbsize,
@@ -507,6 +508,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(log N) where N is the number of keys.',
     summary: 'Get a random key',
+    differs: 'numbered keys are about equally likely; a key with a rare prefix is returned more often',
     run: randomkey,
     usesStore: true,
     runInCluster: randomkeyInCluster,
@@ -561,6 +563,9 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '2.2.3',
     complexity: 'Depends on subcommand.',
     summary: 'Show how a value is stored',
+    differs:
+      '`ENCODING` and `REFCOUNT` answer what Redis would for a value that was just `SET`; `IDLETIME` is 0, ' +
+      'because access times are not stored',
     subcommands: [
       objectOf('encoding', '2.2.3', 'How Redis would store the value', ({ length, integer }, out) => {
         out.bulkText(Number.isNaN(integer) ? (length <= embeddedBytesMax ? 'embstr' : 'raw') : 'int')
@@ -604,6 +609,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
         since: '4.0.0',
         complexity: 'O(1)',
         summary: 'Estimate the bytes that a key and its value take',
+        differs: 'length of key and value, and 48 bytes',
         runOnKeys: memoryUsage,
       },
       {

@@ -295,6 +295,7 @@ const commandSubcommands: readonly CommandSpec[] = [
     since: '2.8.13',
     complexity: 'O(N) where N is the number of commands.',
     summary: 'Show arity, flags and keys of commands',
+    differs: 'does not describe shard channels as keys: every node serves all of them',
     run: commandInfo,
   },
   {
@@ -305,6 +306,7 @@ const commandSubcommands: readonly CommandSpec[] = [
     since: '7.0.0',
     complexity: 'O(N) where N is the number of commands.',
     summary: 'Describe commands',
+    differs: 'without `arguments`',
     run: commandDocs,
   },
   {
@@ -360,6 +362,10 @@ const configSubcommands: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) where N is the number of parameters.',
     summary: 'Change parameters until the next start',
+    differs:
+      'changes limits, slow log, latency and script parameters of this node until its next start, and ' +
+      '`notify-keyspace-events` of all nodes. Setting `save`, `appendonly`, `maxmemory` or `maxmemory-policy` ' +
+      'to their present values is no error',
     run: (session, args, out) => configSet(session, args)(out),
     runInCluster: configSetInCluster,
   },
@@ -518,6 +524,9 @@ export const serverCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Show figures of the server',
+    differs:
+      '`keyspace` estimates numbers above 1,000, and has 0 for `expires` and `avg_ttl`. `persistence` counts ' +
+      'the backups made in any way',
     run: info,
   },
   {
@@ -536,6 +545,7 @@ export const serverCommands: readonly CommandSpec[] = [
     since: '2.2.12',
     complexity: 'Depends on subcommand.',
     summary: 'Show slow commands',
+    differs: 'the time of `KEYS`, `DBSIZE`, `FLUSHALL` and `WAIT` includes the time in which other clients were served',
     subcommands: slowlogSubcommands,
   },
   {
@@ -562,6 +572,7 @@ export const serverCommands: readonly CommandSpec[] = [
         since: '7.0.0',
         complexity: 'O(1)',
         summary: 'Accepted for clients: there are no functions',
+        differs: 'does nothing: there are no functions',
         run: functionFlush,
       },
       help('function', '7.0.0', ['FLUSH [ASYNC|SYNC]', '    Delete all functions: there are none.']),

@@ -1,5 +1,5 @@
 import { valueTag } from '@caskade/engine'
-import type { CommandContext, KeyCommandSpec } from './command.js'
+import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import {
   integerArgument,
@@ -532,6 +532,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '6.2.0',
     complexity: rewriting,
     summary: 'Get the value of a key and set or remove its expiry',
+    differs: writesWholeValue,
     runOnKeys: getex,
   },
   {
@@ -590,6 +591,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '2.0.0',
     complexity: rewriting,
     summary: 'Append to a value, or create it',
+    differs: writesWholeValue,
     runOnKeys: append,
   },
   {
@@ -623,6 +625,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '2.2.0',
     complexity: rewriting,
     summary: 'Overwrite a part of a value from an offset on',
+    differs: writesWholeValue,
     runOnKeys: setrange,
   },
   {
@@ -678,6 +681,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(1)',
     summary: 'Add to a decimal value',
+    differs: 'the same 80-bit arithmetic, but no hexadecimal numbers',
     runOnKeys: incrbyfloat,
   },
   {

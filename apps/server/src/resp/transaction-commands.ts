@@ -249,6 +249,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     since: '2.2.0',
     complexity: 'O(1) for every key.',
     summary: 'Run the next EXEC only if these keys do not change before',
+    differs: 'a missing key that is written and deleted again before `EXEC` counts as unchanged',
     neverQueued: true,
     run: watch,
     runInCluster: watchInCluster,

@@ -105,6 +105,7 @@ export const waitCommands: readonly CommandSpec[] = [
     arity: 3,
     since: '3.0.0',
     summary: 'Wait until so many nodes besides the leader have the writes of this connection',
+    differs: 'does not wait for more nodes than there are copies: see [below](#waiting-for-copies)',
   },
   {
     ...shared,
@@ -112,5 +113,6 @@ export const waitCommands: readonly CommandSpec[] = [
     arity: 4,
     since: '7.2.0',
     summary: 'Wait until the leader and so many other nodes have the writes of this connection on disk',
+    differs: 'as in Redis 7.2, but it causes the sync: see [below](#waiting-for-copies)',
   },
 ]

@@ -1,0 +1,49 @@
+import type { Command } from '../resp/command.js'
+import type { CommandTable } from '../resp/command-table.js'
+
+/** The reply of Redis to COMMAND DOCS, by full name. */
+export type CommandDocs = Record<string, { group: string; subcommands?: CommandDocs }>
+
+const code = (name: string) => `\`${name.replace('|', ' ').toUpperCase()}\``
+
+const withSubcommands = (name: string, subcommands: readonly string[]) =>
+  subcommands.length === 0
+    ? code(name)
+    : `${code(name)} (${subcommands.map((full) => code(full.split('|')[1]!)).join(' ')})`
+
+/** For each key, its texts with blanks between them. */
+function joined(pairs: readonly (readonly [key: string, text: string])[]): [string, string][] {
+  const texts = new Map<string, string>()
+  for (const [key, text] of pairs) texts.set(key, texts.has(key) ? `${texts.get(key)} ${text}` : text)
+  return [...texts]
+}
+
+const table = (head: string, rows: readonly string[][]) =>
+  [head, '|---|---|', ...rows.map((row) => `| ${row.join(' | ')} |`)].join('\n')
+
+/** The generated part of docs/server/resp.md. */
+export function commandPage({ all, numbered }: CommandTable, ofRedis: CommandDocs): string {
+  const namesOf = (commands: readonly Command[] = []) => commands.map(({ fullName }) => fullName)
+  const known = new Set(namesOf(numbered))
+  const working = joined(all.map(({ group, name, children }) => [group, withSubcommands(name, namesOf(children?.all))]))
+  const differing = joined(
+    numbered.flatMap(({ differs, fullName }) => (differs ? [[differs, code(fullName)] as const] : [])),
+  )
+  const missing = Object.entries(ofRedis).flatMap(([name, { group, subcommands = {} }]): [string, string][] => {
+    if (!known.has(name)) return [[group, code(name)]]
+    const unknown = Object.keys(subcommands).filter((full) => !known.has(full))
+    return unknown.length === 0 ? [] : [[group, withSubcommands(name, unknown.sort())]]
+  })
+  return [
+    '### What works',
+    table('| group | commands |', working),
+    '### What differs',
+    table(
+      '| command | here |',
+      differing.map(([text, names]) => [names, text]),
+    ),
+    '### What does not work',
+    'These commands of Redis 7.0 get `-ERR unknown command …` or `-ERR unknown subcommand …`.',
+    table('| group | commands |', joined(missing.sort())),
+  ].join('\n\n')
+}
