@@ -36,7 +36,7 @@ class Client {
     const client = new Client()
     client.node = await RunningNode.open({
       directory: join(directory, 'cluster'),
-      openRecords: (limits) => openStore(directory, limits),
+      openRecords: (limits) => openStore(directory, { ...limits, onEvent: ({ name }) => client.events.push(name) }),
       secret: 'secret',
       listen: { host: '127.0.0.1', port },
       join: members.map(({ node }) => ({ host: '127.0.0.1', port: node.port })),
@@ -102,6 +102,7 @@ test('a node alone writes no journals, and its records become those of a cluster
   expect(bulk.mock.calls.some(([, frame]) => Buffer.from(frame).includes('key7'))).toBe(true)
   bulk.mockRestore()
   await first.node.close()
+  expect(first.events).not.toContain('before-flush-failed')
   const again = await Client.start(data, [])
   expect(again.node.isAlone).toBe(false)
   expect(await again.increment('key7')).toBe('9')

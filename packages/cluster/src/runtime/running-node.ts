@@ -348,6 +348,8 @@ export class RunningNode {
     await rm(join(this.#options.directory, 'journal'), { recursive: true, force: true })
     await this.#openDisk(() => Promise.resolve(this.records), true)
     await this.#takePart()
+    // The store must now be closed before the journals, which its last flush needs.
+    this.#opened.push(...this.#opened.splice(this.#opened.indexOf(this.records), 1))
   }
 
   // Inputs
