@@ -13,7 +13,7 @@ Measures single operations of the hot paths: runs the *.bench.ts files that lie 
 
   --only TEXT   cases whose name contains it
   --json        one JSON object per line instead of the table
-  --save        writes bench/results/micro.json
+  --save        writes bench/results/micro.json, or with --only micro-TEXT.json
 `
 
 /** What a bench file exports. Each case prepares its data and returns the function that is measured. */
@@ -92,5 +92,6 @@ else {
 }
 if (values.save) {
   const command = `npm run -s bench:micro -- ${process.argv.slice(2).join(' ')}`.trim()
-  console.error(`saved ${saveResults('micro', { command, settings: { harness: 'benny 3' }, lines })}`)
+  const name = values.only === '' ? 'micro' : `micro-${values.only.replace(/\W+/g, '-')}`
+  console.error(`saved ${saveResults(name, { command, settings: { harness: 'benny 3' }, lines })}`)
 }
