@@ -15,7 +15,7 @@ const usage = `npm run -s bench:page -- [options]
 Measures how much throughput a node under full load loses to an open admin page, whose events this command reads.
 
 Two runs of a benchmark differ by more than that. So two nodes run at the same time on one core, where both meet the same
-noise, and the page is open at each in turn. Their commands per second of processor time are compared. Since each has half
+noise, and the page is open at each in turn. Their commands per second of the main thread are compared. Since each has half
 of the core, the work that a page causes each second counts twice: the result is an upper limit.
 Needs two cores, taskset and redis-benchmark (GET of 100,000 keys, 50 clients, pipeline 16).
 
@@ -76,9 +76,9 @@ async function startLoadedNode() {
       return { [Symbol.dispose]: () => close.abort() }
     },
     async commandsPerCpuSecond(): Promise<number> {
-      const [before, cpuUs] = [await commands(), server.exactCpuUs()]
+      const [before, cpuUs] = [await commands(), server.mainCpuUs()]
       await delay(1000 * seconds)
-      return (1e6 * ((await commands()) - before)) / (server.exactCpuUs() - cpuUs)
+      return (1e6 * ((await commands()) - before)) / (server.mainCpuUs() - cpuUs)
     },
     async [Symbol.asyncDispose]() {
       load.kill()

@@ -97,6 +97,11 @@ export class MeasuredServer {
     return Math.round(ns / 1000)
   }
 
+  /** Of the main thread alone. */
+  mainCpuUs(): number {
+    return Number.parseInt(readFileSync(`/proc/${this.#child.pid}/schedstat`, 'utf8'), 10) / 1000
+  }
+
   rssBytes(): number {
     const match = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.#child.pid}/status`, 'utf8'))
     return Number(match?.[1]) * 1024

@@ -15,12 +15,13 @@ export const highest = (keys: Iterable<[key: string, amount: number]>): RankedKe
     .sort((a, b) => b.amount - a.amount)
     .slice(0, rankedKeysMax)
 
+/** With the hash function of the library, a sample would take 150 µs. */
+const hash = (key: unknown, seed = 0) => Math.imul(crc32(key as string) ^ seed, 0x9e3779b1 + 2 * seed) >>> 8
+
 function createSketch() {
   // 3 rows of 1,360 counters.
   const sketch = new topK.default(rankedKeysMax, 0.002, 0.05)
-  // With its own hash function, a sample would take 150 µs.
-  sketch._sketch._hashing.serialize = (key, seed = 0) =>
-    Math.imul(crc32(key as string) ^ seed, 0x9e3779b1 + 2 * seed) >>> 8
+  sketch._sketch._hashing.serialize = hash
   return sketch
 }
 

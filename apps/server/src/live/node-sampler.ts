@@ -19,6 +19,8 @@ export interface NodeSample {
 
 /** Several nodes may ask. Within this time they get the same sample. */
 const sampleMs = 800
+/** A walk through the store begins by sorting the latest writes, which would delay the clients. */
+const walkPerSecondMax = 1000
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
 /** CONFIG RESETSTAT sets counters back. */
@@ -60,7 +62,10 @@ export class NodeSampler {
       errorsPerSecond: Math.max(0, now.errors - before.errors) / seconds,
       storage: storageOf(this.#sources),
       hotKeys: this.#hotKeys.add(keys, seconds),
-      bigKeys: this.#bigKeys.step(keys, this.isBusy),
+      bigKeys: this.#bigKeys.step(
+        keys,
+        this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > walkPerSecondMax,
+      ),
       warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
       applied: (topology?.rows ?? []).map((_, partition) => {
         const status = strong?.status(partition)
