@@ -23,6 +23,10 @@ export default defineConfig({
     assetsInlineLimit: 0,
     modulePreload: false,
     license: { fileName: 'licenses.md' },
-    rolldownOptions: { output: { entryFileNames: 'page/[name].js', assetFileNames: 'page/[name][extname]' } },
+    rolldownOptions: {
+      // It would warn on a busy machine.
+      checks: { bundlerTimings: false },
+      output: { entryFileNames: 'page/[name].js', assetFileNames: 'page/[name][extname]' },
+    },
   },
 })
