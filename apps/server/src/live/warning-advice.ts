@@ -57,8 +57,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /CASKADE_UNAVAILABLE/,
-    'A request found no leader for its key, and was not run.',
-    'Start the nodes that are dead. The client can send the request again.',
+    'A request was not run: its key had no leader or was locked for too long, or a node was too busy.',
+    'If nodes are dead, start them. The client can send the request again.',
   ],
   [
     /CASKADE_UNCERTAIN/,

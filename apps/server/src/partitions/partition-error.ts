@@ -3,7 +3,7 @@ import type { CommandOutcome } from '@caskade/cluster'
 const answers = {
   unavailable: [
     'CASKADE_UNAVAILABLE',
-    'a partition of the cluster had no leader, and nothing was done there: try again',
+    'nothing was done in a partition, because it had no leader, a key was locked for too long, or a node was too busy: try again',
   ],
   uncertain: [
     'CASKADE_UNCERTAIN',

@@ -15,7 +15,8 @@ interface Split {
 }
 
 const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
-  unavailable: '-TRYAGAIN The partition of this key had no leader. The command has not run.\r\n',
+  unavailable:
+    '-TRYAGAIN The command has not run: a partition had no leader, a key was locked for too long, or a node was too busy.\r\n',
   uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
   'too long': '-ERR In a cluster, a command, its reply and what it writes have at most 12 MiB each. Split it.\r\n',
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
