@@ -183,6 +183,18 @@ const bitOperations: Record<string, (result: number, byte: number) => number> = 
   not: (_, byte) => ~byte,
 }
 
+/** The source keys of BITOP, each once. Otherwise a short command could read one long value a million times. */
+function distinctSources(args: CommandArguments): Iterable<{ index: number; times: number }> {
+  const sources = new Map<string, { index: number; times: number }>()
+  for (let index = 3; index < args.count; index++) {
+    const key = args.text(index)
+    const known = sources.get(key)
+    if (known === undefined) sources.set(key, { index, times: 1 })
+    else known.times++
+  }
+  return sources.values()
+}
+
 /** Shorter values count as filled up with zeros. */
 function bitop(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const name = Object.keys(bitOperations).find((word) => args.is(1, word))
@@ -191,14 +203,17 @@ function bitop(context: CommandContext, args: CommandArguments, out: ReplyWriter
     return
   }
   let result = Buffer.alloc(0)
-  for (let i = 3; i < args.count; i++) {
-    const record = lookupString(context, args, i)
+  let shortest = Number.POSITIVE_INFINITY
+  for (const { index, times } of distinctSources(args)) {
+    const record = lookupString(context, args, index)
     const value = record?.bytes.subarray(record.valueStart, record.valueEnd) ?? new Uint8Array()
     if (value.length > result.length) result = Buffer.concat([result], value.length)
-    const combine = bitOperations[i === 3 && name === 'and' ? 'or' : name]!
+    shortest = Math.min(shortest, value.length)
+    if (name === 'xor' && times % 2 === 0) continue
+    const combine = bitOperations[index === 3 && name === 'and' ? 'or' : name]!
     for (let at = 0; at < value.length; at++) result[at] = combine(result[at]!, value[at]!)
-    if (name === 'and') result.fill(0, value.length)
   }
+  if (name === 'and') result.fill(0, shortest)
   const { store, now } = context
   if (result.length > 0) store.putSync(args.view(2), result, { tag: valueTag.raw, writtenAt: now })
   else if (store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined) store.deleteSync(args.view(2))
