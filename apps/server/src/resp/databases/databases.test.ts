@@ -1,5 +1,5 @@
 import { databaseOfKey, databasePrefixes, slotOfKey, valueTag } from '@caskade/engine'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
@@ -14,6 +14,21 @@ test('a key has the same slot in every database', () => {
       expect(slotOfKey(stored, 0, stored.length)).toBe(slotOfKey(key, 0, key.length))
       expect(databaseOfKey(stored)).toBe(database)
     }
+})
+
+test('FLUSHDB that runs in slices answers when its last deletion is durable', async () => {
+  const { node } = await testNode({ store: 'bitcask' })
+  const { all, last } = await redisClient(node)
+  await all(...Array.from({ length: 200 }, (_, i) => `SET key${i} 1`))
+  let now = performance.now()
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => (now += 10))
+  onTestFinished(() => clock.mockRestore())
+  let durableSequence = 0
+  vi.spyOn(node.store, 'durable').mockImplementation(async () => {
+    durableSequence = node.store.stats().sequence
+  })
+  expect(await last('FLUSHDB')).toBe('+OK')
+  expect(durableSequence).toBe(node.store.stats().sequence)
 })
 
 describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {

@@ -46,6 +46,8 @@ async function flush(session: Session, database: Flushed): Promise<Reply> {
   else
     await scanKeys(node, database, ({ key }) => {
       store.deleteSync(key)
+      // The reply must also wait until the deletions of later slices are durable.
+      session.wrote = true
       return true
     })
   return (out) => out.ok()
@@ -53,7 +55,7 @@ async function flush(session: Session, database: Flushed): Promise<Reply> {
 
 async function deleteRanges(store: Store, database: number): Promise<void> {
   if (database !== 0) store.deleteRangeSync({ prefix: databasePrefixes[database]! })
-  // It also frees the disk space at once.
+  // The other databases are empty. `clear` also frees the disk space at once.
   else if ([...store.scan({ ...databaseKeys, limit: 1, keysOnly: true })].length === 0) await store.clear()
   else
     store.atomic(() => {
