@@ -5,6 +5,7 @@ import { Glob } from '../resp/glob.js'
 import type { ReplyWriter } from '../resp/reply-writer.js'
 import type { RespNode } from '../resp/session.js'
 import type { Channels } from './channels.js'
+import { relayedBytesMax } from './message-relay.js'
 import type { SubscriptionKind } from './subscriber.js'
 
 /** Asks a node for its subscriptions with these names, or with names that match the pattern, or for all. */
@@ -18,7 +19,7 @@ type Counts = [name: string, subscribers: number][]
 type WriteCounts = (out: ReplyWriter, counts: Map<string, number>, question: ChannelQuestion) => void
 
 /** Throws a RangeError if the pattern is too long. */
-export function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelQuestion): Counts {
+function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelQuestion): Counts {
   const glob = pattern === undefined ? undefined : Glob.compile(Buffer.from(pattern, 'latin1'))
   if (glob !== undefined && !(glob instanceof Glob)) throw new RangeError(glob.reason)
   return [...new Set(names ?? subscribers[kind].keys())]
@@ -26,16 +27,32 @@ export function countSubscribers({ subscribers }: Channels, { kind, names, patte
     .map((name) => [name, subscribers[kind].get(name)?.size ?? 0])
 }
 
+/** The lengths are added first: `JSON.stringify` throws if its result is too long for a string. */
+const canBeSent = (names: readonly string[]) =>
+  names.reduce((bytes, { length }) => bytes + length, 0) <= relayedBytesMax &&
+  Buffer.byteLength(JSON.stringify(names)) <= relayedBytesMax
+
+const namesTooLong = `in a cluster, the names that PUBSUB sends between two nodes have at most ${relayedBytesMax} bytes`
+
+/** For another node. `null`: the answer would be too long. */
+export function answerAboutChannels(channels: Channels, question: ChannelQuestion): Counts | null {
+  const counts = countSubscribers(channels, question)
+  return canBeSent(counts.map(([name]) => name)) ? counts : null
+}
+
 async function countInCluster(node: RespNode, question: ChannelQuestion, write: WriteCounts): Promise<Reply> {
+  if (!canBeSent(question.names ?? [])) throw new RangeError(namesTooLong)
   const partitions = node.partitions!
   const counts = new Map(countSubscribers(node.pubsub.channels, question))
   const others = partitions.livingOthers
   const asked = { about: 'channels', ...question }
   const answers = await Promise.all(
-    others.map((other) => partitions.askNode<Counts>(other, asked, partitions.timeoutMs)),
+    others.map((other) => partitions.askNode<Counts | null>(other, asked, partitions.timeoutMs)),
   )
+  if (answers.includes(null)) throw new RangeError(namesTooLong)
   const silent = others.find((other, i) => answers[i] === undefined && partitions.livingOthers.includes(other))
-  if (silent !== undefined) return (out) => out.error(`TRYAGAIN Node ${silent} has not told its subscriptions.`)
+  if (silent !== undefined)
+    return (out) => out.error(`TRYAGAIN Node ${silent} did not report its subscriptions in time.`)
   for (const answer of answers)
     for (const [name, count] of answer ?? []) counts.set(name, (counts.get(name) ?? 0) + count)
   return (out) => write(out, counts, question)

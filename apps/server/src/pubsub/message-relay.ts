@@ -1,6 +1,8 @@
 import type { ByteWriter } from '@caskade/cluster'
 import { beginBatch, type Message, messageBytes, readReceivers, writeMessage } from './published-message-format.js'
 
+/** The longest message, or list of names, that is sent to another node. It must fit into one frame. */
+export const relayedBytesMax = 12 * 1024 * 1024
 /** A batch ends when it has so many bytes. */
 const batchBytes = 256 * 1024
 /** So many bytes of messages may wait for one node. */

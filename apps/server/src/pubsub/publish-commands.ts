@@ -3,12 +3,11 @@ import type { CommandArguments } from '../resp/command-arguments.js'
 import type { PartitionReplies } from '../resp/partition-replies.js'
 import type { ReplyWriter } from '../resp/reply-writer.js'
 import type { RespNode, Session } from '../resp/session.js'
+import { relayedBytesMax } from './message-relay.js'
 import { type Message, messageBytes } from './published-message-format.js'
 
 /** It bounds the time of matching a pattern. */
 const channelBytesMax = 65_535
-/** A longer one fits into no frame between nodes. */
-const relayedBytesMax = 12 * 1024 * 1024
 
 const messageOf = (args: CommandArguments): Message => ({
   isSharded: args.is(0, 'spublish'),
@@ -16,17 +15,19 @@ const messageOf = (args: CommandArguments): Message => ({
   payload: args.view(2),
 })
 
-function refusal({ partitions, pubsub }: RespNode, args: CommandArguments): string | undefined {
+/** `fullCode`: the code of the error if there is no room for the message. */
+function refusal({ partitions, pubsub }: RespNode, args: CommandArguments, fullCode: string): string | undefined {
   if (args.length(1) > channelBytesMax) return `ERR the name of a channel has at most ${channelBytesMax} bytes`
   if (partitions?.areShared !== true) return undefined
   if (args.length(2) > relayedBytesMax) return `ERR in a cluster, a message has at most ${relayedBytesMax} bytes`
-  return pubsub.isFull ? 'TRYAGAIN Too many messages wait for another node. This one was not published.' : undefined
+  return pubsub.isFull ? `${fullCode} Too many messages wait for another node. This one was not published.` : undefined
 }
 
 /** At a node alone, inside MULTI and in a script. It cannot wait for other nodes, and counts the receivers at this one. */
 function publish({ node, executing }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
-  const problem = refusal(node, args)
+  // After TRYAGAIN, a client would send the whole script or transaction again, and repeat its writes.
+  const problem = refusal(node, args, 'ERR')
   if (problem !== undefined) out.error(problem)
   else if (!executing) out.integer(pubsub.publish(messageOf(args)))
   else {
@@ -46,7 +47,7 @@ export function submitMessage(
   const message = messageOf(args)
   const place = replies.add(messageBytes(message), isSilent)
   const answer = (reply: string) => replies.answered(place, 'ok', Buffer.from(`${reply}\r\n`))
-  const problem = refusal(node, args)
+  const problem = refusal(node, args, 'TRYAGAIN')
   if (problem !== undefined) answer(`-${problem}`)
   else node.pubsub.publish(message, (receivers) => answer(`:${receivers}`))
 }

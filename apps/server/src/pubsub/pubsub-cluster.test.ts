@@ -31,6 +31,15 @@ test('subscribers at all nodes get the messages of a pipeline in their order', a
     expect(await read(2001)).toEqual([...payloads, 'last'].map((payload) => `*3 message c ${payload}`))
 })
 
+test('PUBSUB refuses names that are too long for a message between nodes', async () => {
+  const [subscriber, client] = [await clientAt(0), await clientAt(1)]
+  const name = '\0'.repeat(2_200_000)
+  await subscriber.last(`SSUBSCRIBE ${name}`)
+  for (const command of ['PUBSUB SHARDCHANNELS', `PUBSUB NUMSUB ${name}`])
+    expect((await client.last(command)).slice(0, 50)).toMatch(/^-ERR in a cluster, the names/)
+  expect(await client.last('PUBSUB SHARDCHANNELS a*')).toBe('*0')
+})
+
 test('a message leaves after the writes before it in the pipeline', async () => {
   const { partitions, store } = cluster.nodes[0]!
   const stores = [store, cluster.nodes[1]!.store]

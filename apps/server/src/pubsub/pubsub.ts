@@ -6,7 +6,7 @@ import { answerBatch, type Message } from './published-message-format.js'
 /** Brings messages to the subscribers of all nodes. A node knows only its own subscribers, and gets every message. */
 export class PubSub {
   readonly channels = new Channels()
-  /** So often a message was for a node that has not confirmed it. */
+  /** How often another node has not confirmed a message. */
   unconfirmed = 0
   readonly #partitions: Partitions | undefined
   /** By node. */

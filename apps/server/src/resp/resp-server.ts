@@ -10,7 +10,7 @@ import { Effects } from '../partitions/effects.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { Observe } from '../partitions/record-operations.js'
 import { answerAboutCopies, type CopiesQuestion, type SyncQuestion } from '../partitions/write-copies.js'
-import { type ChannelQuestion, countSubscribers } from '../pubsub/channel-commands.js'
+import { answerAboutChannels, type ChannelQuestion } from '../pubsub/channel-commands.js'
 import { invalidClasses, readEventClasses } from '../pubsub/keyspace/event-classes.js'
 import { KeyspaceNotifications, type NotificationSetting } from '../pubsub/keyspace/keyspace-notifications.js'
 import { PubSub } from '../pubsub/pubsub.js'
@@ -153,7 +153,7 @@ export class RespServer {
     partitions.observe = notifications.observe
     partitions.topics
       .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
-      .set('channels', (question: ChannelQuestion) => countSubscribers(pubsub.channels, question))
+      .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
       .set('copies', (question: CopiesQuestion) => answerAboutCopies(partitions, question))
       .set('sync', ({ ticket }: SyncQuestion) => partitions.node.strong?.syncJournals(ticket))
