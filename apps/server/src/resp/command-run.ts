@@ -35,7 +35,7 @@ const noAuth = 'NOAUTH Authentication required.'
 export function dispatch(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const { node } = session
   node.counters.commands++
-  // The command may end their subscription, or change the protocol.
+  // Waiting messages go first: the command may end their subscription, or change the protocol.
   if (session.subscriber !== undefined) out.raw(session.subscriber.take())
   const start = out.length
   let command = node.commands.find(args.bytes, args.start(0), args.end(0))

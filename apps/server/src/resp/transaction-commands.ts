@@ -1,4 +1,5 @@
 import { versionOf } from '@caskade/engine'
+import { PartitionError } from '../partitions/partition-error.js'
 import { indexesByPartition } from '../partitions/partitions.js'
 import {
   decodeReplies,
@@ -176,8 +177,19 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
+/** Each EVALSHA gets the source of its script, so the commands may become much longer than they were in the queue. */
+function encodeCommands({ node, protocol }: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
+  let bytes = 0
+  return commands.map(({ command, args, database }) => {
+    const encoded = encodeRedisCommand(protocol, database, withSource(node, command, args))
+    bytes += encoded.length
+    if (bytes > node.limits.transactionBytesMax) throw new PartitionError('too long')
+    return encoded
+  })
+}
+
 async function execAtLeader(session: Session, { queue, bytes }: Transaction): Promise<Reply> {
-  const { protocol, watched, node } = session
+  const { watched, node } = session
   const passed = queue.filter(({ command }) => command.runOnKeys !== undefined)
   let replies: Uint8Array[] | undefined
   try {
@@ -186,12 +198,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     session.noteWritten(keys)
     const { reply } = await node.partitions!.transact({
       keys,
-      command: encodeTransaction(
-        watched,
-        passed.map(({ command, args, database }) =>
-          encodeRedisCommand(protocol, database, withSource(node, command, args)),
-        ),
-      ),
+      command: encodeTransaction(watched, encodeCommands(session, passed)),
       writes: passed.some(({ command }) => command.isWrite),
     })
     replies = decodeReplies(reply)

@@ -64,7 +64,7 @@ function remember(node: RespNode, source: string): void {
   try {
     void shareScript(node, node.scripts.add(source, false), false)
   } catch (error) {
-    // The command will answer with it.
+    // The script is not valid. The command reports that when it runs.
     if (!(error instanceof RangeError)) throw error
   }
 }

@@ -37,7 +37,7 @@ export class Interpreter {
     openSandbox(this.#lua, redisLibrary(this.#client), () => (this.#json ??= new JsonSettings()), node.random)
   }
 
-  /** Otherwise a new one must replace it. That is also the only way to give its memory back. */
+  /** False: a new interpreter must replace this one. That is also the only way to give its memory back. */
   get isReusable(): boolean {
     return !this.#isRunning && !this.#lua.isChanged && this.#lua.memory.length <= luaBytesMax / 4
   }

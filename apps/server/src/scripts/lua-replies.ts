@@ -190,5 +190,5 @@ export class ResultWriter {
   }
 }
 
-/** Removes them at the beginning and at the end. */
+/** Removes CR and LF at the beginning and at the end. */
 export const withoutLineEnds = (text: string): string => /[^\r\n](?:.*[^\r\n])?/s.exec(text)?.[0] ?? ''

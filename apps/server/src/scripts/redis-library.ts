@@ -46,7 +46,7 @@ export function redisLibrary(client: ScriptClient): Library {
       pushNamed(lua, 'err', `ERR ${problem}`)
       return false
     }
-    // Nobody knows how long a command takes.
+    // A command may take long, so each one counts as enough work for a check of the time.
     lua.work(workPerCheck)
     client.call(args)
     lua.top = 0

@@ -25,6 +25,19 @@ const noConnection: SessionLink = {
   bytes: () => 0,
 }
 
+/** The limits of a client's command. That of Lua's memory is not enough: a script can pass one string thousands of times. */
+function tooLarge({ valueBytesMax, limits }: RespNode, args: CommandArguments): string | undefined {
+  let bytes = 0
+  for (let i = 0; i < args.count; i++) {
+    if (args.length(i) > valueBytesMax)
+      return `ERR an argument has at most ${valueBytesMax} bytes, not ${args.length(i)}`
+    bytes += args.length(i)
+  }
+  return bytes > limits.queryBytesMax
+    ? `ERR a command has at most ${limits.queryBytesMax} bytes, not ${bytes}`
+    : undefined
+}
+
 /** Runs the commands that scripts call. */
 export class ScriptClient {
   readonly node: RespNode
@@ -74,7 +87,7 @@ export class ScriptClient {
     if (command.flagNames.includes('noscript')) return 'ERR This Redis command is not allowed from script'
     if ((command.isWrite || command.publishes) && !this.#request.mayWrite)
       return 'ERR Write commands are not allowed from read-only scripts.'
-    const refusal = refused(this.#session, command, args)
+    const refusal = tooLarge(this.node, args) ?? refused(this.#session, command, args)
     if (refusal !== undefined || this.#context.partition === undefined) return refusal
     if (command.usesStore === true)
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes`

@@ -30,14 +30,14 @@ function evaluate({ bySha, writes }: ScriptKind, context: CommandContext, args: 
 }
 
 /** EVALSHA of a script that this node of a cluster does not know. */
-async function fetchAndEvaluate(
-  { node, protocol, database, lastCommand }: Session,
-  args: CommandArguments,
-): Promise<Reply> {
+async function fetchAndEvaluate(session: Session, args: CommandArguments): Promise<Reply> {
+  const { node, protocol, database, lastCommand } = session
   const command = lastCommand!
   await fetchScripts(node, [{ command, args, database }])
+  const keys = lockedKeys([{ command, args, database }])
+  if (command.isWrite) session.noteWritten(keys)
   const { reply } = await node.partitions!.transact({
-    keys: lockedKeys([{ command, args, database }]),
+    keys,
     command: encodeRedisCommand(protocol, database, withSource(node, command, args)),
     writes: command.isWrite,
   })

@@ -63,3 +63,23 @@ test.each([
 test('a short script runs in its first turn, also behind many endless ones', () => {
   expect(simulate([...Array(15).fill([endless]), [1]]).firstTurn).toEqual([15])
 })
+
+test('the scripts that are compiled in one turn share the time limit', () => {
+  let now = 0
+  let endTurn = () => {}
+  const time = new ScriptTime({
+    monotonic: () => now,
+    afterTurn: (callback) => (endTurn = callback),
+    firstAttemptMs: () => 50,
+    limitMs: () => 200,
+  })
+  const compile = () =>
+    time.runOnce(() => {
+      for (const end = now + 150; now++ < end; ) time.check()
+    })
+  compile()
+  for (let i = 0; i < 20; i++) expect(compile).toThrow(RangeError)
+  expect(now).toBeLessThan(300)
+  endTurn()
+  expect(compile).not.toThrow()
+})

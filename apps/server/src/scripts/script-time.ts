@@ -40,6 +40,7 @@ export class ScriptTime {
   readonly #unfinished = new Map<string, Unfinished>()
   #turnMs = 0
   #usedReserveMs = 0
+  #compilingMs = 0
   /** Scripts that were stopped, and have not been short since. */
   readonly #long = new WeakSet<object>()
   /** How long the latest attempt was. */
@@ -83,9 +84,13 @@ export class ScriptTime {
     throw postponed
   }
 
-  /** Runs it now, with all the time that a script may have. */
+  /** For compiling, which cannot be postponed. All calls of a turn share the time limit of one script. */
   runOnce(attempt: () => void): void {
-    if (!this.#endsWithin(this.#options.limitMs(), attempt)) throw this.#tooLong()
+    try {
+      if (!this.#endsWithin(this.#options.limitMs() - this.#compilingMs, attempt)) throw this.#tooLong()
+    } finally {
+      this.#compilingMs += this.#latestMs
+    }
   }
 
   /** Returns how long the last attempt of the command was, or 0. */
@@ -104,7 +109,7 @@ export class ScriptTime {
     return hadMs
   }
 
-  /** Their clients have gone, or another node leads now. */
+  /** Forgets commands that no longer try to run: their clients have gone, or another node leads now. */
   #forgetAbandoned(now: number): void {
     const before = now - this.#options.limitMs() - 2000
     for (const [hash, { seenAt }] of this.#unfinished) if (seenAt < before) this.#unfinished.delete(hash)
@@ -139,6 +144,7 @@ export class ScriptTime {
   readonly #endTurn = () => {
     this.#turnMs = 0
     this.#usedReserveMs = 0
+    this.#compilingMs = 0
   }
 
   #tooLong(): LimitError {

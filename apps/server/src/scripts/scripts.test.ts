@@ -1,7 +1,8 @@
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
 import type { NodeConfig } from '../node-config.js'
+import { PubSub } from '../pubsub/pubsub.js'
 import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
 import { testNode } from '../testing/test-node.js'
 import { ScriptCache, scriptOf, sha1Of } from './script-cache.js'
@@ -52,6 +53,23 @@ describe('limits', () => {
     await client.call('CONFIG', 'SET', 'busy-reply-threshold', '100000')
     expect(await client.call('EVAL', `redis.call('set', 'a', 1) ${source}`, '0')).toMatch(error)
     expect(await client.call('EVAL', "return redis.call('get', 'a')", '0')).toBe(none)
+  })
+
+  test('a command of a script is no larger than one of a client', async () => {
+    const client = await alone()
+    await client.call('CONFIG', 'SET', 'busy-reply-threshold', '100000')
+    const call = (words: string) =>
+      client.call('EVAL', `local s = 'x' for i = 1, 23 do s = s .. s end return redis.call(${words})`, '0')
+    expect(await call("'set', 'a', s .. 'x'")).toMatch(/^-ERR an argument has at most 8388608 bytes/)
+    expect(await call(`'mset'${", 'a', s".repeat(9)}`)).toMatch(/^-ERR a command has at most 67108864 bytes/)
+    expect(await call("'setnx', 'a', s")).toBe(':1\r\n')
+  })
+
+  test('unpack refuses a range whose length overflows', async () => {
+    const client = await alone()
+    for (const range of ['0, 2^31 - 1', '-2^31', 'nil, 2^31 - 1', '2^40, 1'])
+      expect(await client.call('EVAL', `unpack({1}, ${range})`, '0'), range).toContain('too many results to unpack')
+    expect(await client.call('EVAL', 'return {unpack({1, 2}, 2)}', '0')).toBe('*1\r\n:2\r\n')
   })
 
   test('a script that needs several attempts writes once, in the order of its connection', async () => {
@@ -157,6 +175,40 @@ describe('in a cluster', () => {
     expect(await first.call('EVALSHA', sha, '0')).toBe(':7\r\n')
     await forgetAtLeaders()
     expect((await pipeline(first, ['MULTI'], ['EVALSHA', sha, '1', 'a'], ['EXEC']))[2]).toBe('*1\r\n:7\r\n')
+  })
+
+  test('WAITAOF waits for the writes of a script that its node had to get from the others', async () => {
+    const [client, , other] = await clients()
+    const source = "return redis.call('incr', KEYS[1])"
+    const { partitions } = cluster.nodes[0]!
+    const asked = cluster.nodes.map((node) => vi.spyOn(node.partitions!.node.strong!, 'copies'))
+    const partitionOf = (key: string) => partitions!.of(Buffer.from(key), 0, key.length)
+    // Without writes, WAITAOF asks about partition 0.
+    const key = ['{a}waited', '{b}waited'].find((each) => partitionOf(each) !== 0)!
+    await other.call('SCRIPT', 'LOAD', source)
+    await cluster.nodes[2]!.partitions!.askOthers({ about: 'scripts', ...{ to: 'flush' } })
+    expect(await client.call('EVALSHA', sha1Of(source), '1', key)).toBe(':1\r\n')
+    await client.call('WAITAOF', '1', '1', '0')
+    expect(asked.flatMap(({ mock }) => mock.calls)).toContainEqual([partitionOf(key), 0])
+  })
+
+  test('a script that has written does not end with TRYAGAIN when its message has no room', async () => {
+    const [client] = await clients()
+    const isFull = vi.spyOn(PubSub.prototype, 'isFull', 'get').mockReturnValue(true)
+    onTestFinished(() => isFull.mockRestore())
+    const source = "redis.call('incr', KEYS[1]) redis.call('publish', 'c', 'm')"
+    expect(await client.call('EVAL', source, '1', 'published')).toMatch(/^-ERR Too many messages/)
+    expect(await client.call('PUBLISH', 'c', 'm')).toMatch(/^-TRYAGAIN Too many messages/)
+  })
+
+  test('the sources of the scripts of an EXEC count for the size of the transaction', async () => {
+    const [client] = await clients()
+    const source = `return 1 --${'x'.repeat(30_000)}`
+    await client.call('SCRIPT', 'LOAD', source)
+    const transact = vi.spyOn(cluster.nodes[0]!.partitions!, 'transact')
+    const replies = await pipeline(client, ['MULTI'], ...Array(2300).fill(['EVALSHA', sha1Of(source), '0']), ['EXEC'])
+    expect(transact.mock.calls.length).toBe(0)
+    expect(replies.at(-1)).toMatch(/^-ERR in a cluster, a command/)
   })
 
   test('a key that is not declared must be in the partition of the declared ones', async () => {

@@ -14,10 +14,10 @@ type CFunction = (...numbers: number[]) => number
 // biome-ignore format: a list of names
 type CName =
   | `lua_${'call' | 'checkstack' | 'concat' | 'createtable' | 'error' | 'gc' | 'getinfo' | 'getstack' | 'gettop' | 'insert'}`
-  | `lua_${'isnumber' | 'next' | 'pcall' | 'rawget' | 'rawgeti' | 'rawset' | 'rawseti' | 'replace'}`
+  | `lua_${'isnumber' | 'next' | 'objlen' | 'pcall' | 'rawget' | 'rawgeti' | 'rawset' | 'rawseti' | 'replace'}`
   | `lua_${'setmetatable' | 'settop' | 'setupvalue' | 'type'}`
   | `lua_push${'boolean' | 'cclosure' | 'lightuserdata' | 'lstring' | 'nil' | 'number' | 'value'}`
-  | `lua_to${'boolean' | 'cfunction' | 'lstring' | 'number' | 'pointer'}`
+  | `lua_to${'boolean' | 'cfunction' | 'integer' | 'lstring' | 'number' | 'pointer'}`
   | `luaL_${'argerror' | 'checklstring' | 'checknumber' | 'checktype' | 'loadbuffer' | 'newstate' | 'ref' | 'where'}`
   | `luaopen_${'base' | 'math' | 'string' | 'table'}`
   | 'malloc' | 'free' | 'setThrew' | 'stackSave' | 'stackRestore' | 'emscripten_stack_init' | '__wasm_call_ctors'

@@ -31,6 +31,7 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
     lua.isChanged ||= /^(stop|set)/.test(lua.text(1) ?? '')
     return original()
   })
+  lua.wrap('unpack', (original) => (unpacksTooMany(lua) ? lua.fail('too many results to unpack') : original()))
   useLongIntegers(lua)
   lua.pushField('math', luaType.table)
   lua.setFields(randomFunctions(random()))
@@ -43,6 +44,15 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
     lua.setField(name)
   }
   protectGlobals(lua)
+}
+
+/** The count would overflow in `unpack`, which would then overwrite the memory of Lua (CVE-2025-46817). */
+function unpacksTooMany(lua: Lua): boolean {
+  if (lua.type(1) !== luaType.table) return false
+  const { c, state } = lua
+  const first = lua.isAbsent(2) ? 1 : c.lua_tointeger(state, 2)
+  const last = lua.isAbsent(3) ? c.lua_objlen(state, 1) : c.lua_tointeger(state, 3)
+  return last - first + 1 >= 2 ** 31
 }
 
 /** As in Redis, it gives the text of an error `{err = text}`. */
