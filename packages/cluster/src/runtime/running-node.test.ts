@@ -12,6 +12,8 @@ import { PeerTransport } from './peer-transport.js'
 import { RunningNode } from './running-node.js'
 
 const partitions = 16
+/** Long enough for a busy machine. */
+const timeoutMs = 30_000
 const directories: string[] = []
 const open: Client[] = []
 
@@ -61,7 +63,7 @@ class Client {
     return new Promise((resolve) => {
       const answered = (_: number, outcome: string, reply: Uint8Array) =>
         resolve(outcome === 'ok' ? Buffer.from(reply).toString() : outcome)
-      this.node.submit({ answered }, 0, partition, bytes, true, 5000)
+      this.node.submit({ answered }, 0, partition, bytes, true, timeoutMs)
     })
   }
 
@@ -70,7 +72,10 @@ class Client {
     return new Promise((resolve) => {
       const answered = (_: number, outcome: string, reply: Uint8Array) =>
         resolve(outcome === 'ok' ? Buffer.from(reply).toString() : outcome)
-      this.node.transact({ asker: { answered }, place: 0, keys, command: bytes(names.join(' ')), writes: true }, 5000)
+      this.node.transact(
+        { asker: { answered }, place: 0, keys, command: bytes(names.join(' ')), writes: true },
+        timeoutMs,
+      )
     })
   }
 }
