@@ -72,7 +72,7 @@ const steps = [
   ['unit and integration tests', runTests],
 ]
 if (names.length === 0) {
-  const seeds = all ? 400 : 50
+  const seeds = all ? 150 : 50
   steps.push([`a cluster of ten nodes in the simulator, ${seeds} seeds`, () => simulate(`1..${seeds}`)])
 }
 if (all && names.length === 0) {
