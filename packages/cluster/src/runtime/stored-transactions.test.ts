@@ -39,6 +39,7 @@ test('a node alone ends the transactions of a cluster from whose node it has the
 
   endStoredTransactions(store)
   const content = Array.from(store.scan(), ({ key, value }) => `${Buffer.from(key)}=${Buffer.from(value)}`)
-  expect(content).toEqual([`${like}=old`, 'a=new', 'c=old', 'd=old', 'e=old'])
+  const token = expect.stringMatching(/token=reply$/)
+  expect(content).toEqual([token, `${like}=old`, 'a=new', 'c=old', 'd=old', 'e=old'])
   expect(store.getEntry(bytes('a'))).toMatchObject({ tag: valueTag.text, version: versionMin + 7 })
 })
