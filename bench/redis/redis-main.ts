@@ -55,11 +55,11 @@ const rateLimiter = [
   'return {used, left}',
 ].join(' ')
 /** `share`: of the number of requests. */
-const tests = [
+const plainTests = [
   { name: 'set', args: ['-t', 'set'], share: 1 },
   { name: 'get', args: ['-t', 'get'], share: 1 },
-  { name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__rand_int__', '1', '60'], share: 0.25 },
 ]
+const scriptTests = [{ name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__rand_int__', '1', '60'], share: 0.25 }]
 // About as many as Redis answers in a second on a small machine.
 const requestsPerSecond = (depth: number) => (depth === 1 ? 70_000 : depth < 32 ? 500_000 : 800_000)
 
@@ -121,22 +121,25 @@ async function measure(subject: Subject): Promise<Measurement[]> {
     const start = { p50Us: server.readyAfterUs, cpuUsPerOp: server.exactCpuUs() }
     await delay(10_000)
     starts[subject].push({ ...start, rssBytes: server.rssBytes() })
-    for (const { args, share } of tests) await benchmark(server, args, 16, share * 1_000_000)
-    for (const depth of pipelines)
-      for (const { name, args, share } of tests) {
-        const n = Math.round(requestsPerSecond(depth) * seconds * share)
-        const cpuBefore = server.cpuUs()
-        const result = await benchmark(server, args, depth, n)
-        const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
-        measurements.push({
-          bench: `redis-${name}-p${depth}`,
-          subject,
-          n,
-          ...result,
-          cpuUsPerOp,
-          rssBytes: server.rssBytes(),
-        })
-      }
+    // Scripts come last, so that SET and GET do not meet their keys and their background work.
+    for (const tests of [plainTests, scriptTests]) {
+      for (const { args, share } of tests) await benchmark(server, args, 16, share * 1_000_000)
+      for (const depth of pipelines)
+        for (const { name, args, share } of tests) {
+          const n = Math.round(requestsPerSecond(depth) * seconds * share)
+          const cpuBefore = server.cpuUs()
+          const result = await benchmark(server, args, depth, n)
+          const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
+          measurements.push({
+            bench: `redis-${name}-p${depth}`,
+            subject,
+            n,
+            ...result,
+            cpuUsPerOp,
+            rssBytes: server.rssBytes(),
+          })
+        }
+    }
     await server.stop()
   } finally {
     rmSync(directory, { recursive: true, force: true })
