@@ -1,4 +1,5 @@
 import { partitionOfSlot } from '@caskade/cluster'
+import type { Bucket, ReplicaCopy, Rule } from '@caskade/cluster/checking'
 import {
   type Bucket as ClusterBucket,
   CoordinatedNode,
@@ -15,7 +16,6 @@ import {
 } from '@caskade/cluster/testing'
 import { slotOfKey } from '@caskade/engine'
 import type { MakeCluster } from './cluster-under-test.js'
-import type { Bucket, ReplicaCopy, Rule } from './history.js'
 import type { Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { wallClockBeginsMs } from './simulated-node.js'

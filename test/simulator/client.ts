@@ -1,3 +1,5 @@
+import type { Operation } from '@caskade/cluster/checking'
+import { answersNeeded } from '@caskade/cluster/checking'
 import {
   type ClientRequest,
   defaultNodeConfig,
@@ -7,8 +9,6 @@ import {
   type Result,
 } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
-import { answersNeeded } from './answers-needed.js'
-import type { Operation } from './history.js'
 import type { OperationLog } from './operation-log.js'
 import type { PlannedOperation } from './plan.js'
 import { randomStream } from './random-stream.js'

@@ -1,4 +1,4 @@
-import type { Bucket, ReplicaCopy } from './history.js'
+import type { Bucket, ReplicaCopy } from '@caskade/cluster/checking'
 import type { NodeFactory } from './node-process.js'
 import type { Plan } from './plan.js'
 import type { World } from './world.js'

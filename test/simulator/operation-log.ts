@@ -1,4 +1,4 @@
-import type { Operation } from './history.js'
+import type { Operation } from '@caskade/cluster/checking'
 
 /** The operations of all clients of a run, in the order of their beginnings. */
 export class OperationLog {

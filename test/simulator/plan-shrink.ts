@@ -1,4 +1,4 @@
-import type { Violation } from './history.js'
+import type { Violation } from '@caskade/cluster/checking'
 import type { Plan } from './plan.js'
 
 export interface ShrunkPlan {

@@ -1,6 +1,6 @@
+import type { Bucket } from '@caskade/cluster/checking'
 import type { DeliberateBug, Level, StrongConfig } from '@caskade/cluster/testing'
 import type { PlannedFault } from './fault.js'
-import type { Bucket } from './history.js'
 
 /** An operation of a client. It starts after the client has the answer to its previous one. */
 export interface PlannedOperation {

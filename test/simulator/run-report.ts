@@ -1,4 +1,4 @@
-import { describeOperation, type Operation } from './history.js'
+import { describeOperation, type Operation } from '@caskade/cluster/checking'
 import type { Plan } from './plan.js'
 import type { RunResult } from './simulation-run.js'
 

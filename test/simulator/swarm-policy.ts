@@ -1,8 +1,8 @@
+import type { Bucket } from '@caskade/cluster/checking'
 import type { DeliberateBug, Level } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
-import type { Bucket } from './history.js'
 import type { Plan, PlannedOperation, StrongPlan } from './plan.js'
 import { randomStream } from './random-stream.js'
 

@@ -1,4 +1,4 @@
-import type { Rule } from './history.js'
+import type { Rule } from '@caskade/cluster/checking'
 
 /**
  * A value contains its key, its client and the number of its operation in the plan: `key3/c2.57`. The value of a

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/checking'
 import {
   type DeliberateBug,
   encodeTopology,
@@ -8,7 +9,6 @@ import {
 } from '@caskade/cluster/testing'
 import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
-import type { Bucket, FinalTopology, SeenChange, TopologySighting } from './history.js'
 import { linkOf, Network } from './network.js'
 import type { NodeFactory } from './node-process.js'
 import { randomStream } from './random-stream.js'

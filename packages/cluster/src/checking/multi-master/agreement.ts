@@ -1,4 +1,4 @@
-import type { Checker, Violation } from '../history.js'
+import type { Checker, Violation } from './history.js'
 
 /**
  * The answers to topology changes are true: a created bucket exists, a refused one does not, and epochs rise with time.

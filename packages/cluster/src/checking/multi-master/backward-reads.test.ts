@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { HistoryBuilder } from '../history-builder.js'
+import { HistoryBuilder } from '../../testing/history-builder.js'
 import { backwardReads } from './backward-reads.js'
 
 const found = (builder: HistoryBuilder, rest = {}) =>

@@ -1,4 +1,4 @@
-import { type Checker, keysBeyondRepair, type ReplicaCopy, type Violation } from '../history.js'
+import { type Checker, keysBeyondRepair, type ReplicaCopy, type Violation } from './history.js'
 
 /** After the faults have ended and repair has run, all owners of a key have identical records. */
 export const convergence: Checker = (history) => {

@@ -1,4 +1,4 @@
-import { type Checker, describeOperation, type Violation } from '../history.js'
+import { type Checker, describeOperation, type Violation } from './history.js'
 
 /** A write is one sibling, however often it was sent. So no answer contains a value twice. */
 export const repeatedValues: Checker = ({ operations, finalReads }) => {

@@ -1,5 +1,5 @@
-import { byKey, type Checker, describeOperation, type Violation } from '../history.js'
-import { KeyHistory } from '../key-history.js'
+import { byKey, type Checker, describeOperation, type Violation } from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /**
  * A read returns only values that were written to this key, by a write that began before the read ended and was not

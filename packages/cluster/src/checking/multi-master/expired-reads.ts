@@ -1,5 +1,5 @@
-import { byKey, type Checker, describeOperation, type Violation } from '../history.js'
-import { KeyHistory } from '../key-history.js'
+import { byKey, type Checker, describeOperation, type Violation } from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /** A read does not return a value that had expired by the clock of every node when the read began. */
 export const expiredReads: Checker = (history) => {

@@ -1,5 +1,5 @@
-import { answersNeeded } from './answers-needed.js'
-import type { Bucket, History, Operation, Rule } from './history.js'
+import { answersNeeded } from '../checking/multi-master/answers-needed.js'
+import type { Bucket, History, Operation, Rule } from '../checking/multi-master/history.js'
 
 const bucketOf = (rule: Rule): Bucket => ({ name: rule, rule, n: 3, r: 2, w: 2 })
 

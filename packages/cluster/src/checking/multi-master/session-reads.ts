@@ -1,5 +1,5 @@
-import { byKey, type Checker, describeOperation, disksWithLoss, isWrite, type Violation } from '../history.js'
-import { KeyHistory } from '../key-history.js'
+import { byKey, type Checker, describeOperation, disksWithLoss, isWrite, type Violation } from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /** A `session` read knows all earlier writes of its session, whatever their level was. */
 export const sessionReads: Checker = (history) => {

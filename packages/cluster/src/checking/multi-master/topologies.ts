@@ -1,4 +1,4 @@
-import type { Checker, TopologySighting, Violation } from '../history.js'
+import type { Checker, TopologySighting, Violation } from './history.js'
 
 /** There is only one topology for each epoch. */
 export const topologies: Checker = (history) => {

@@ -1,4 +1,4 @@
-import { type Checker, describeOperation } from '../history.js'
+import { type Checker, describeOperation } from './history.js'
 
 /** A node that is up and not paused answers every request by its deadline. */
 export const unanswered: Checker = ({ operations, probes, finalReads }) => ({

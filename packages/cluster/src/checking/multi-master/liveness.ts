@@ -1,4 +1,4 @@
-import { type Checker, describeOperation, keysBeyondRepair } from '../history.js'
+import { type Checker, describeOperation, keysBeyondRepair } from './history.js'
 
 /** Every operation succeeds after the faults have ended and the time for recovery has passed. */
 export const liveness: Checker = (history) => {

@@ -1,5 +1,5 @@
-import { byKey, type Checker, describeOperation, disksWithLoss, type Operation, type Violation } from '../history.js'
-import { KeyHistory } from '../key-history.js'
+import { byKey, type Checker, describeOperation, disksWithLoss, type Operation, type Violation } from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /**
  * A later read knows everything that an earlier read has shown, if it asks at least as many owners: a read that finds

@@ -6,8 +6,8 @@ import {
   isWrite,
   quorumsMeet,
   type Violation,
-} from '../history.js'
-import { KeyHistory } from '../key-history.js'
+} from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /** A read knows every write that was acknowledged before the read began, if their quorums overlap. */
 export const staleReads: Checker = (history) => {

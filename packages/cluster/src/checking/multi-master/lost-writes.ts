@@ -6,8 +6,8 @@ import {
   isWrite,
   type Operation,
   type Violation,
-} from '../history.js'
-import { KeyHistory } from '../key-history.js'
+} from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /** Counts acknowledged lww writes that lost to a concurrent write. This is what the rule `lww` costs. */
 function discarded(operations: readonly Operation[]): number {

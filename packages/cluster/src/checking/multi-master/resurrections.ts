@@ -7,8 +7,8 @@ import {
   type Operation,
   quorumsMeet,
   type Violation,
-} from '../history.js'
-import { KeyHistory } from '../key-history.js'
+} from './history.js'
+import { KeyHistory } from './key-history.js'
 
 /** Whether the acknowledged write has replaced this value. */
 function replaced(write: Operation, value: string, key: KeyHistory): boolean {
