@@ -74,7 +74,7 @@ export const caskadeCluster: MakeCluster = (plan) => {
   }
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
-    factory: ({ index, identity, store, strongDisk, isFirstDisk, sink, random, deliberateBugs }) =>
+    factory: ({ index, identity, store, strongDisk, isFirstDisk, sink, random }) =>
       new CoordinatedNode({
         clusterId: identity.clusterId,
         id: identity.id,
@@ -89,7 +89,6 @@ export const caskadeCluster: MakeCluster = (plan) => {
         // Later nodes must join, and so must a node that has lost its disk.
         ...(index < plan.nodes && isFirstDisk ? { create: topology } : {}),
         merges: new Map([['union', mergeUnion]]),
-        deliberateBugs,
         ...(plan.strong === undefined
           ? {}
           : {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { planOf, runPlan, type SeedRunOptions } from './seed-run.js'
 
-const options: SeedRunOptions = { nodes: 5, cluster: 'caskade', bugs: [], faults: undefined, fidelity: 'engine' }
+const options: SeedRunOptions = { nodes: 5, cluster: 'caskade', faults: undefined, fidelity: 'engine' }
 const run = (seed: number) => runPlan(planOf(seed, options), options)
 
 // A short version of `npm run sim -- --fidelity engine`.
@@ -25,22 +25,5 @@ test('owners replace damaged tables from each other', { timeout: 600_000 }, asyn
     const { violations, counts } = await runPlan(planOf(seed, rotting), rotting)
     expect(violations).toEqual([])
     expect(counts['event.partition-healed'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)
-  }
-})
-
-test('finds writes that were acknowledged too early and lost by the engine', {
-  timeout: 600_000,
-}, async () => {
-  for (const fidelity of ['lsm', 'bitcask'] as const) {
-    const buggy: SeedRunOptions = {
-      ...options,
-      fidelity,
-      nodes: 3,
-      bugs: ['ack-before-write'],
-      faults: ['crash-on-ack'],
-    }
-    // Few seeds find it.
-    const seed = 99
-    expect((await runPlan(planOf(seed, buggy), buggy)).violations, `seed ${seed} over ${fidelity}`).not.toEqual([])
   }
 })

@@ -1,7 +1,6 @@
 import type {
   ClientRequest,
   CoordinatedNodeSink,
-  DeliberateBug,
   NodeId,
   NodeIdentity,
   Now,
@@ -41,7 +40,6 @@ export interface ProcessOptions {
   readonly sink: CoordinatedNodeSink
   /** In [0, 1). */
   readonly random: () => number
-  readonly deliberateBugs: ReadonlySet<DeliberateBug>
 }
 
 export type NodeFactory = (options: ProcessOptions) => NodeProcess

@@ -1,5 +1,5 @@
 import type { Bucket } from '@caskade/cluster/checking'
-import type { DeliberateBug, Level, StrongConfig } from '@caskade/cluster/testing'
+import type { Level, StrongConfig } from '@caskade/cluster/testing'
 import type { PlannedFault } from './fault.js'
 
 /** An operation of a client. It starts after the client has the answer to its previous one. */
@@ -56,7 +56,6 @@ export interface Plan {
   readonly faults: readonly PlannedFault[]
   /** When all faults end. */
   readonly healAtMs: number
-  readonly bugs: readonly DeliberateBug[]
   /** The features that the seed has selected, for reports. */
   readonly features: readonly string[]
 }

@@ -2,10 +2,9 @@ import { describeOperation, type Operation } from '@caskade/cluster/checking'
 import type { Plan } from './plan.js'
 import type { RunResult } from './simulation-run.js'
 
-export function describePlan({ seed, nodes, features, operations, faults, healAtMs, latencyMs, bugs }: Plan): string[] {
-  const bug = bugs.length === 0 ? '' : `, with the bugs ${bugs.join(', ')}`
+export function describePlan({ seed, nodes, features, operations, faults, healAtMs, latencyMs }: Plan): string[] {
   return [
-    `seed ${seed}: ${nodes} nodes, latency ${latencyMs.join('-')} ms, faults until ${healAtMs} ms${bug}`,
+    `seed ${seed}: ${nodes} nodes, latency ${latencyMs.join('-')} ms, faults until ${healAtMs} ms`,
     `features: ${features.join(', ')}`,
     `${operations.length} operations, ${faults.length} faults`,
   ]

@@ -1,5 +1,4 @@
 import type { Violation } from '@caskade/cluster/checking'
-import type { DeliberateBug } from '@caskade/cluster/testing'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { engineDisks } from './engine-disk.js'
@@ -15,7 +14,6 @@ export interface SeedRunOptions {
   /** Undefined: see `drawNodes`. */
   readonly nodes: number | undefined
   readonly cluster: 'caskade' | 'naive'
-  readonly bugs: readonly DeliberateBug[]
   /** The kinds of faults that may occur. Undefined: all. */
   readonly faults: readonly string[] | undefined
   /** The kind of disk that the nodes use. */
@@ -59,9 +57,9 @@ const makeDisks: Record<Fidelity, MakeDisk> = {
 
 export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(makeDisks, name)
 
-export function planOf(seed: number, { nodes, bugs, faults, fidelity }: SeedRunOptions): Plan {
+export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
-  return drawPlan({ seed, nodes: nodes ?? drawNodes(seed), bugs, faults: possible })
+  return drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible })
 }
 
 export function runPlan(

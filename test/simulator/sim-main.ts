@@ -1,6 +1,5 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { type DeliberateBug, deliberateBugs } from '@caskade/cluster/testing'
 import { faultKinds } from './faults/all-faults.js'
 import { shrinkPlan } from './plan-shrink.js'
 import { describeHistory, describePlan } from './run-report.js'
@@ -17,7 +16,6 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --seed S         one seed
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
-  --bug NAME       switch on a deliberate bug (again for more): ${Object.keys(deliberateBugs).join(', ')}
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
   --fidelity F     under the nodes: model (maps, the default), or stores of the engine on files that lose power:
                    lsm, bitcask, or engine (either, drawn for each node)
@@ -39,7 +37,6 @@ const { values } = (() => {
         seed: { type: 'string' },
         trace: { type: 'boolean', default: false },
         nodes: { type: 'string' },
-        bug: { type: 'string', multiple: true, default: [] },
         faults: { type: 'string' },
         fidelity: { type: 'string', default: 'model' },
         threads: { type: 'string', default: String(availableParallelism()) },
@@ -68,14 +65,13 @@ if (last < first) fail(`the range ${first}..${last} is empty`)
 if (nodes !== undefined && !(Number.isInteger(nodes) && nodes >= 1 && nodes <= 64))
   fail(`--nodes must be from 1 to 64, not ${values.nodes}`)
 if (!(Number.isInteger(threads) && threads >= 1)) fail(`--threads must be 1 or more, not ${values.threads}`)
-for (const bug of values.bug) if (!Object.hasOwn(deliberateBugs, bug)) fail(`there is no bug ${bug}`)
 const faults = values.faults?.split(',').filter((name) => name !== '')
 for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no fault ${fault}`)
 
 const { fidelity } = values
 if (!isFidelity(fidelity)) fail(`--fidelity must be model, engine, lsm or bitcask, not ${fidelity}`)
 
-const options: SeedRunOptions = { nodes, cluster: 'caskade', bugs: values.bug as DeliberateBug[], faults, fidelity }
+const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
 const print = (line: string) => values.json || console.log(line)
 
 let ended = 0

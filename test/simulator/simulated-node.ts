@@ -4,7 +4,6 @@ import {
   type ClientRequest,
   Command,
   type CoordinatedNodeSink,
-  type DeliberateBug,
   type NodeId,
   type NodeIdentity,
   type Now,
@@ -76,7 +75,6 @@ export class SimulatedNode {
   hasLostDisk = false
   readonly #factory: NodeFactory
   readonly #random: SeededRandom
-  readonly #bugs: ReadonlySet<DeliberateBug>
   readonly #around: Surroundings
   /** Counts starts and ends of processes. Tasks of an earlier process have no effect. */
   #starts = 0
@@ -98,7 +96,6 @@ export class SimulatedNode {
     makeStrongDisk: (onDurable: () => void) => StrongDisk,
     factory: NodeFactory,
     random: SeededRandom,
-    bugs: ReadonlySet<DeliberateBug>,
     around: Surroundings,
   ) {
     this.index = index
@@ -107,7 +104,6 @@ export class SimulatedNode {
     this.strongDisk = makeStrongDisk(() => this.#input(() => {}))
     this.#factory = factory
     this.#random = random
-    this.#bugs = bugs
     this.#around = around
   }
 
@@ -287,7 +283,6 @@ export class SimulatedNode {
         strongDisk: this.strongDisk,
         isFirstDisk: !this.hasLostDisk,
         random: () => this.#random.next(),
-        deliberateBugs: this.#bugs,
         sink: this.#sink(start),
       })
     } catch (error) {

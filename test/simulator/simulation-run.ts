@@ -1,6 +1,6 @@
 import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/checking'
 import { check } from '@caskade/cluster/checking'
-import { type DeliberateBug, defaultStrongConfig, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
+import { defaultStrongConfig, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
 import { partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
@@ -74,7 +74,6 @@ class SimulationRun {
       factory,
       owners,
       makeDisk: options.makeDisk ?? modelDisk,
-      bugs: new Set<DeliberateBug>(plan.bugs),
       clockDrift: plan.clockDrift,
       losesDisks: plan.faults.some(({ kind }) => kind === diskLost.name),
       trace: this.#trace,

@@ -1,5 +1,5 @@
 import type { Bucket } from '@caskade/cluster/checking'
-import type { DeliberateBug, Level } from '@caskade/cluster/testing'
+import type { Level } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
@@ -9,7 +9,6 @@ import { randomStream } from './random-stream.js'
 export interface SwarmOptions {
   readonly seed: number
   readonly nodes: number
-  readonly bugs?: readonly DeliberateBug[]
   /** The kinds of faults that may occur. Absent: all. */
   readonly faults?: readonly string[]
   /** The probability of each kind of fault in a run. Absent: 0.35, and one run in ten has no faults. */
@@ -57,7 +56,7 @@ function drawFaults(
  * example, there are never many siblings.
  */
 export function drawPlan(options: SwarmOptions): Plan {
-  const { seed, nodes, bugs = [], faults, faultChance } = options
+  const { seed, nodes, faults, faultChance } = options
   const random = randomStream(seed, 'swarm')
   const healAtMs = random.between(4000, 16_000)
   const drawnBuckets = drawBuckets(random)
@@ -100,7 +99,6 @@ export function drawPlan(options: SwarmOptions): Plan {
     strong,
     faults: plannedFaults,
     healAtMs,
-    bugs,
     features: [
       ...buckets.map(({ rule, r, w }) => `${rule} r=${r} w=${w}`),
       ...(strong === undefined ? [] : [`strong ${strong.config.durability}`, `owners ${strong.owners} to ${replicas}`]),

@@ -1,12 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/checking'
-import {
-  type DeliberateBug,
-  encodeTopology,
-  type NodeId,
-  type Topology,
-  type TopologyChange,
-} from '@caskade/cluster/testing'
+import { encodeTopology, type NodeId, type Topology, type TopologyChange } from '@caskade/cluster/testing'
 import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
 import { linkOf, Network } from './network.js'
@@ -34,7 +28,6 @@ export interface WorldOptions {
   /** Indexes of the nodes that own a key. */
   readonly owners: (world: World, bucket: Bucket, key: string) => readonly number[]
   readonly makeDisk: MakeDisk
-  readonly bugs: ReadonlySet<DeliberateBug>
   /** Each node's monotonic clock runs faster or slower by up to this part. Absent: 0. */
   readonly clockDrift?: number
   /** The plan contains the loss of a disk. */
@@ -101,7 +94,7 @@ export class World {
 
   /** Adds a node without starting it. Its index is its place in `nodes`. */
   addNode(): SimulatedNode {
-    const { seed, factory, makeDisk, bugs, syncMs, clockDrift = 0 } = this.options
+    const { seed, factory, makeDisk, syncMs, clockDrift = 0 } = this.options
     const index = this.nodes.length
     const id = nodeIdOf(seed, index)
     const identity = { clusterId: nodeIdOf(seed, -1), id, member: index + 1, incarnation: 1 }
@@ -119,7 +112,6 @@ export class World {
         ),
       factory,
       randomStream(seed, `node ${index}`),
-      bugs,
       this.#surroundings(this.trace),
     )
     node.clockSpeed = 1 + clockDrift * randomStream(seed, `clock speed ${index}`).pick([-1, 0, 1])

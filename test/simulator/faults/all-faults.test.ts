@@ -22,7 +22,6 @@ async function smallWorld(): Promise<World> {
     factory,
     owners: () => [1, 3],
     makeDisk: modelDisk,
-    bugs: new Set(),
     trace: new Trace(),
   })
   for (let i = 0; i < nodes; i++) world.addNode().start()

@@ -1,4 +1,4 @@
-import type { Actor, MemberNumber } from '../node/identity.js'
+import type { Actor, MemberNumber } from '../port/identity.js'
 
 const epochs = 2 ** 32
 

@@ -1,4 +1,4 @@
-import type { Actor } from '../node/identity.js'
+import type { Actor } from '../port/identity.js'
 
 /**
  * Which dots (writes) a record or a client has seen: of each actor, all dots up to a counter. Flat: actor, counter,

@@ -1,5 +1,5 @@
 import type { RowStep } from '../coordination/row-changes.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from '../wire/byte-reader.js'
 import type { ByteWriter } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'

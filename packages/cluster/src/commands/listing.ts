@@ -1,6 +1,6 @@
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import {
   addPartition,
   hasPartition,

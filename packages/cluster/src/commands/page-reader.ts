@@ -2,8 +2,8 @@ import { valueTag } from '@caskade/engine'
 import type { StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteListBuilder } from '../journal/write-list.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { addPartition, hasPartition, noPartitions, type PageAnswer, type PageRequest } from './page-format.js'
 
 interface Question {

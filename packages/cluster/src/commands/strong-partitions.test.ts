@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
-import type { Verdict } from '../node/liveness.js'
+import type { Verdict } from '../port/liveness.js'
 import { ModelJournalStorage, ModelStrongStore } from '../testing/model-journal.js'
 import { strongType } from './command-format.js'
 import { Command } from './command-router.js'

@@ -16,8 +16,8 @@ import {
   type Step,
   writeStep,
 } from '../journal/transaction-format.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { passedBytesMax } from './command-format.js'
 import { type Asker, Command, type CommandOutcome, type CommandRouter, waitingBytesMax } from './command-router.js'
 

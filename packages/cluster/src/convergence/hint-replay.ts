@@ -1,8 +1,8 @@
 import { counterOf } from '../causality/version-vector.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { MintingEpoch } from '../node/minting-epoch.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { decodeRecord } from '../record/record-format.js'
+import type { MintingEpoch } from '../replication/minting-epoch.js'
 import { replyStatus } from '../replication/reply-status.js'
 import type { Route } from '../replication/route.js'
 import type { SharedParts } from '../replication/shared-parts.js'
@@ -45,14 +45,12 @@ export class HintReplay {
   readonly #after = new Map<MemberNumber, string>()
   #sequence: number
   #bytesLeft = 0
-  readonly #forgetful: boolean
 
   constructor(parts: SharedParts, hints: HintStore, epoch: MintingEpoch) {
     this.#parts = parts
     this.#hints = hints
     this.#epoch = epoch
     this.#sequence = Math.floor(parts.random() * 2 ** 31)
-    this.#forgetful = parts.bugs.has('hint-forgotten-when-sent')
   }
 
   onTimer(now: Now): void {
@@ -124,7 +122,6 @@ export class HintReplay {
     this.#bytesLeft -= size
     this.#window.set(this.#sequence, { hint, to: peer.member, sentAtMs: now.monotonicMs })
     this.#names.add(hint.name)
-    if (this.#forgetful) this.#remove(hint)
   }
 
   /**

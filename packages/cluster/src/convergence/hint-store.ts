@@ -1,5 +1,5 @@
 import { readU48, writeU48 } from '../causality/vector-bytes.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 
 const prefix = 'hint/'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { defaultNodeConfig } from '../node/node-config.js'
+import { defaultNodeConfig } from '../port/node-config.js'
 import { ModelReplicaStore } from '../testing/model-replica-store.js'
 import { SmallCluster, text } from '../testing/small-cluster.js'
 import { HintStore } from './hint-store.js'
@@ -59,16 +59,6 @@ test('a hint waits until a crash can no longer make this node give its dot to an
   cluster.stores[1]!.becomeDurable()
   cluster.run(2000)
   expect(cluster.stored(3, 'k')).toBeDefined()
-})
-
-test('deliberate bug: a hint is removed when it is sent, and lost with the message', () => {
-  const cluster = away({ bugs: ['hint-forgotten-when-sent'] })
-  cluster.verdicts.clear()
-  cluster.run(500)
-  expect(cluster.nodes[1]!.hints.bytes).toBe(0)
-  back(cluster)
-  cluster.run(3000)
-  expect(missing(cluster)).toBe(20)
 })
 
 test('hints are sent with a limit on bytes per second', () => {

@@ -1,5 +1,5 @@
-import type { Bucket } from '../coordination/topology.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Bucket } from '../port/topology.js'
 import type { LocalReplica } from '../replication/local-replica.js'
 import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import { storeErrorCode } from '../store/store-error.js'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { NodeConfig } from '../node/node-config.js'
-import type { KeyResult } from '../node/result.js'
+import type { NodeConfig } from '../port/node-config.js'
+import type { KeyResult } from '../port/result.js'
 import {
   defaultBucket,
   idOf,

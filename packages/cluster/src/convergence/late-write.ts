@@ -1,4 +1,4 @@
-import type { Bucket } from '../coordination/topology.js'
+import type { Bucket } from '../port/topology.js'
 import type { LocalReplica } from '../replication/local-replica.js'
 import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import type { SharedParts } from '../replication/shared-parts.js'

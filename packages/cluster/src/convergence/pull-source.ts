@@ -1,5 +1,5 @@
-import type { SendCold } from '../node/cold-messages.js'
-import type { NodeId } from '../node/identity.js'
+import type { SendCold } from '../port/cold-messages.js'
+import type { NodeId } from '../port/identity.js'
 import { epochStatus } from '../replication/replica.js'
 import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import type { SharedParts } from '../replication/shared-parts.js'

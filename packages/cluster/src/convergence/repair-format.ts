@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { KeyedRecord } from '../store/replica-store.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'

@@ -1,5 +1,5 @@
 import { readU48, writeU48 } from '../causality/vector-bytes.js'
-import type { Bucket } from '../coordination/topology.js'
+import type { Bucket } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 
 const prefix = 'repair/'

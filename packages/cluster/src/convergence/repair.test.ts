@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { NodeConfig } from '../node/node-config.js'
-import type { KeyResult } from '../node/result.js'
+import type { NodeConfig } from '../port/node-config.js'
+import type { KeyResult } from '../port/result.js'
 import { joinContexts } from '../record/context-format.js'
 import { SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
@@ -183,12 +183,4 @@ test('a session read fails if no owner has what the session saw, and it was not 
   const sessionContext = contextOf(of.put(1, 'key', 'value', { level: 'all' }))
   for (const member of [1, 2, 3]) of.stores[member]!.remove(0, Uint8Array.of(0, 0, ...text('key')))
   expect(of.get(1, 'key', { level: 'session', sessionContext })).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
-})
-
-test('deliberate bug: if tombstones are collected by age alone, a deleted value comes back', () => {
-  const of = cluster({ bugs: ['tombstone-collected-by-age'] })
-  of.put(1, 'key', 'value', { level: 'all' })
-  without3(of, () => of.answer(of.ask(1, { type: 'delete', key: text('key') })))
-  of.run(3000)
-  expect(valuesOf(of.get(1, 'key', { level: 'all' }))).toEqual(['value'])
 })

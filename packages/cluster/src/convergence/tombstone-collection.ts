@@ -1,7 +1,7 @@
 import { counterOf } from '../causality/version-vector.js'
-import type { MintingEpoch } from '../node/minting-epoch.js'
-import type { Now } from '../node/now.js'
+import type { Now } from '../port/now.js'
 import { decodeRecord } from '../record/record-format.js'
+import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { isCollectable } from './collectable.js'
@@ -26,15 +26,12 @@ export class TombstoneCollection {
   readonly #cursors = new Map<number, Uint8Array | undefined>()
   /** Records removed since the last `tombstones-collected` event. */
   #unreported = 0
-  readonly #byAge: boolean
 
   constructor(parts: SharedParts, trees: PartitionTrees, stamps: RepairStamps, epoch: MintingEpoch) {
     this.#parts = parts
     this.#trees = trees
     this.#stamps = stamps
     this.#epoch = epoch
-    this.#byAge = parts.bugs.has('tombstone-collected-by-age')
-    if (this.#byAge) this.wakeAtMs = 0
   }
 
   /** Scans the partition, if it can contain anything to collect. */
@@ -47,21 +44,15 @@ export class TombstoneCollection {
 
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
-    if (this.#byAge) for (const partition of this.#parts.routes.topology.claim.keys()) this.look(partition)
     for (const partition of [...this.#cursors.keys()])
       try {
-        this.#page(partition, this.#throughMs(partition, now))
+        this.#page(partition, this.#stamps.repairedMs[partition]!)
       } catch (error) {
         if (storeErrorCode(error) === undefined) throw error
         // Tried again after the next repair round.
         this.#cursors.delete(partition)
       }
     this.wakeAtMs = this.#cursors.size > 0 ? now.monotonicMs + 1 : Number.POSITIVE_INFINITY
-    if (this.#byAge) this.wakeAtMs = now.monotonicMs + 200
-  }
-
-  #throughMs(partition: number, now: Now): number {
-    return this.#byAge ? now.wallMs - this.#parts.config.tombstoneGraceMs : this.#stamps.repairedMs[partition]!
   }
 
   #page(partition: number, throughMs: number): void {

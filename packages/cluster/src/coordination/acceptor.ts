@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { type Ballot, compareBallots } from './ballot.js'
 import {

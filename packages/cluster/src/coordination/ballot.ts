@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 
 /**
  * The number of one attempt to change or read the register. Higher ballots win. No two attempts ever have the same

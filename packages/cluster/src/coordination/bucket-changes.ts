@@ -1,6 +1,6 @@
+import type { Bucket, Topology } from '../port/topology.js'
 import type { Resolution } from '../record/resolution.js'
 import { ChangeRefusal } from './change-outcome.js'
-import type { Bucket, Topology } from './topology.js'
 import { topologyLimits } from './topology-limits.js'
 
 export interface BucketOptions {

@@ -1,4 +1,4 @@
-import type { Topology } from './topology.js'
+import type { Topology } from '../port/topology.js'
 
 /** Why a change was refused. A refused change has changed nothing. */
 export type ChangeRefusalCode =

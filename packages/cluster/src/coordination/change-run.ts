@@ -1,6 +1,6 @@
-import type { Now } from '../node/now.js'
+import type { Now } from '../port/now.js'
+import type { ChangeId, Topology } from '../port/topology.js'
 import type { Register, RegisterReply } from './register.js'
-import type { ChangeId, Topology } from './topology.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import type { ChangeResult } from './topology-change-request.js'
 

@@ -1,8 +1,8 @@
-import type { ColdReceiver, SendCold } from '../node/cold-messages.js'
-import type { DeliberateBug } from '../node/deliberate-bugs.js'
-import type { NodeId, NodeIdentity } from '../node/identity.js'
-import type { NodeSink } from '../node/node-sink.js'
-import type { Now } from '../node/now.js'
+import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
+import type { NodeId, NodeIdentity } from '../port/identity.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import type { ChangeId, Member, Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
@@ -24,7 +24,6 @@ import {
 import { newestIncarnation } from './member-changes.js'
 import { Proposer, type ProposerConfig, type ProposerSink } from './proposer.js'
 import type { RegisterReply } from './register.js'
-import type { ChangeId, Member, Topology } from './topology.js'
 import type { TopologyChange } from './topology-change.js'
 import type { ChangeResult } from './topology-change-request.js'
 import { TopologyExchange } from './topology-exchange.js'
@@ -45,7 +44,6 @@ export interface CoordinationParts {
   readonly sink: NodeSink
   readonly random: () => number
   readonly config: ProposerConfig
-  readonly bugs: ReadonlySet<DeliberateBug>
   /** Called with each newer topology, in order. */
   readonly adopt: (topology: Topology, now: Now) => void
 }
@@ -79,11 +77,10 @@ export class Coordination implements ColdReceiver {
 
   constructor(parts: CoordinationParts) {
     this.#parts = parts
-    const { identity, bugs } = parts
+    const { identity } = parts
     this.#acceptor = this.#openAcceptor()
     if (this.#acceptor !== undefined) this.#rememberEpoch(this.#acceptor.accepted)
-    const self = bugs.has('ballot-reused') ? { member: 0, boot: 0 } : { member: identity.member, boot: parts.boot }
-    const newVotersOnly = bugs.has('chosen-by-new-voters-only')
+    const self = { member: identity.member, boot: parts.boot }
     const toVoters: ProposerSink = {
       prepare: (voter, ballot) =>
         this.#toVoter(voter, coordinationType.prepare, encodePrepare({ voter: voter.number, ballot })),
@@ -91,7 +88,7 @@ export class Coordination implements ColdReceiver {
         this.#toVoter(voter, coordinationType.accept, encodeAccept({ voter: voter.number, ballot, value })),
       chosen: (topology, now) => this.#exchange.learn(topology, now),
     }
-    this.#proposer = new Proposer(self, parts.topology, parts.config, parts.random, toVoters, newVotersOnly)
+    this.#proposer = new Proposer(self, parts.topology, parts.config, parts.random, toVoters)
     this.#exchange = new TopologyExchange(parts.topology, parts, (topology, now) => {
       parts.adopt(topology, now)
       this.#proposer.learn(topology, now)
@@ -189,7 +186,7 @@ export class Coordination implements ColdReceiver {
   }
 
   #toAcceptor(from: NodeId, type: number, body: Uint8Array): void {
-    const { identity, store, send, bugs } = this.#parts
+    const { identity, store, send } = this.#parts
     const isPrepare = type === coordinationType.prepare
     const message = isPrepare ? decodePrepare(body) : decodeAccept(body)
     if (this.#acceptor === undefined || message.voter !== identity.member) return
@@ -204,9 +201,8 @@ export class Coordination implements ColdReceiver {
     }
     if (!isPrepare) this.#rememberEpoch(this.#acceptor.accepted)
     const answerType = isPrepare ? coordinationType.promise : coordinationType.accepted
-    const afterSync = !bugs.has('acceptor-answers-early')
-    if (from !== identity.id) send(from, answerType, answer, afterSync)
-    else this.#own.push({ ticket: afterSync ? store.ticket : 0, type: answerType, body: answer })
+    if (from !== identity.id) send(from, answerType, answer, true)
+    else this.#own.push({ ticket: store.ticket, type: answerType, body: answer })
   }
 
   #rememberEpoch(value: Uint8Array): void {

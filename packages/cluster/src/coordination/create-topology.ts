@@ -1,7 +1,7 @@
-import type { NodeId } from '../node/identity.js'
 import { claimPartitions } from '../placement/claim-policy.js'
+import type { NodeId } from '../port/identity.js'
+import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { firstRows } from './row-changes.js'
-import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from './topology.js'
 import { chooseVoters } from './voter-policy.js'
 
 /** What a node says about itself when it asks to join. */

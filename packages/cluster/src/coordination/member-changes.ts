@@ -1,8 +1,8 @@
-import type { MemberNumber, NodeId } from '../node/identity.js'
 import { claimPartitions } from '../placement/claim-policy.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
-import type { Member, MemberState, Topology } from './topology.js'
 import { topologyLimits } from './topology-limits.js'
 import { candidates, chooseVoters } from './voter-policy.js'
 

@@ -1,6 +1,6 @@
+import type { Move, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { same } from './member-changes.js'
-import type { Move, Topology } from './topology.js'
 
 /**
  * The steps of a move. Each takes one epoch:

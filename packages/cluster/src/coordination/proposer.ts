@@ -1,10 +1,10 @@
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import type { Member, Topology } from '../port/topology.js'
 import { majority } from '../replication/quorum.js'
 import { type Ballot, compareBallots, noBallot } from './ballot.js'
 import type { AcceptedMessage, PromiseMessage } from './coordination-format.js'
 import type { Register, RegisterReply } from './register.js'
-import type { Member, Topology } from './topology.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
 export interface ProposerConfig {
@@ -84,7 +84,6 @@ export class Proposer implements Register {
   readonly #config: ProposerConfig
   readonly #random: () => number
   readonly #sink: ProposerSink
-  readonly #newVotersOnly: boolean
   /** The newest topology that is known to be chosen. */
   #base: Topology
   #counter = 0
@@ -95,19 +94,14 @@ export class Proposer implements Register {
   #resendAtMs = 0
   #losses = 0
 
-  /**
-   * `boot` distinguishes this process from earlier ones of the same member: see `Ballot`. `newVotersOnly` is a
-   * deliberate bug.
-   */
+  /** `boot` distinguishes this process from earlier ones of the same member: see `Ballot`. */
   constructor(
     self: { readonly member: MemberNumber; readonly boot: number },
     base: Topology,
     config: ProposerConfig,
     random: () => number,
     sink: ProposerSink,
-    newVotersOnly = false,
   ) {
-    this.#newVotersOnly = newVotersOnly
     this.#self = self
     this.#base = base
     this.#config = config
@@ -252,7 +246,7 @@ export class Proposer implements Register {
       attempt.acceptSets = [newest.previousVoters, newest.voters]
     } else if (value !== undefined && value.epoch === base.epoch + 1) {
       attempt.proposal = value
-      attempt.acceptSets = this.#newVotersOnly ? [value.voters] : [base.voters, value.voters]
+      attempt.acceptSets = [base.voters, value.voters]
       this.#waiting[0]!.proposed = true
     } else {
       attempt.proposal = base

@@ -1,12 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { DeliberateBug } from '../node/deliberate-bugs.js'
+import type { Topology } from '../port/topology.js'
 import { lww } from '../record/resolution.js'
 import { type ChangeSeen, CoordinationWorld, type Faults } from '../testing/coordination-world.js'
 import { type Ballot, noBallot } from './ballot.js'
 import { createTopology } from './create-topology.js'
 import { defaultProposerConfig, Proposer } from './proposer.js'
-import type { Topology } from './topology.js'
 
 const noFaults: Faults = { loss: 0, duplicate: 0, delayMaxMs: 5, crash: 0, sync: 0.5 }
 const options = { n: 1, r: 1, w: 1, resolution: lww }
@@ -24,8 +23,8 @@ interface Scenario {
 /**
  * Nodes race to create buckets and to change the voters, with faults. Then the faults end and one more change is made.
  */
-function run(seed: number, { nodes, changes, gapMaxMs, wipes, faults }: Scenario, bugs: readonly DeliberateBug[] = []) {
-  const world = new CoordinationWorld(seed, nodes, faults, bugs)
+function run(seed: number, { nodes, changes, gapMaxMs, wipes, faults }: Scenario) {
+  const world = new CoordinationWorld(seed, nodes, faults)
   for (let i = 0; i < changes; i++) {
     world.run(world.random(gapMaxMs))
     const node = 1 + world.random(nodes)
@@ -142,7 +141,7 @@ test('a change that comes too late is answered without the voters', () => {
   expect(asked.length).toBe(1)
 })
 
-describe('deliberate bugs are found within 30 seeds', () => {
+describe('harsh faults', () => {
   const crashing: Scenario = {
     nodes: 3,
     changes: 100,
@@ -162,10 +161,8 @@ describe('deliberate bugs are found within 30 seeds', () => {
     ['ballot-reused', losing],
     ['chosen-by-new-voters-only', losing],
     ['life-not-new', { ...losing, nodes: 3, wipes: 10 }],
-  ] as const)('%s', (bug, each) => {
-    const seeds = Array.from({ length: 30 }, (_, i) => i + 1)
-    expect(seeds.some((seed) => violations(run(seed, each, [bug])).length > 0)).toBe(true)
-    for (const seed of seeds.slice(0, 5)) expect(violations(run(seed, each)), `seed ${seed}`).toEqual([])
+  ] as const)('no sign of %s', (_, each) => {
+    for (const seed of [1, 2, 3, 4, 5]) expect(violations(run(seed, each)), `seed ${seed}`).toEqual([])
   })
 })
 

@@ -1,5 +1,5 @@
-import type { Now } from '../node/now.js'
-import type { Topology } from './topology.js'
+import type { Now } from '../port/now.js'
+import type { Topology } from '../port/topology.js'
 
 /**
  * Holds the current topology. It is changed only by compare-and-set on the epoch, and is linearizable: at most one

@@ -1,10 +1,10 @@
 import { mayOwnNext, type Row, type Rows } from '../journal/row.js'
-import type { MemberNumber } from '../node/identity.js'
 import type { Claim } from '../placement/claim.js'
 import { evenLeaders } from '../placement/leader-policy.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { same } from './member-changes.js'
-import type { Topology } from './topology.js'
 
 interface OfRow {
   readonly partition: number

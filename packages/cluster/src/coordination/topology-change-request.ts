@@ -1,5 +1,5 @@
+import type { ChangeId } from '../port/topology.js'
 import type { ChangeRefusalCode } from './change-outcome.js'
-import type { ChangeId } from './topology.js'
 import type { TopologyChange } from './topology-change.js'
 
 /** A request of an administrator, or of the node itself, to change the topology. */

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import type { Topology } from '../port/topology.js'
 import { lww } from '../record/resolution.js'
 import { createTopology } from './create-topology.js'
 import { movesWanted } from './move-changes.js'
 import type { RowStep } from './row-changes.js'
-import type { Topology } from './topology.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 

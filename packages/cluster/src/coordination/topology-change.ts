@@ -1,11 +1,11 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { ChangeId, Settings, Topology } from '../port/topology.js'
 import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { dismiss, join, leave, memberOf, promote, readdress, renewVoters, replace, retarget } from './member-changes.js'
 import { type MoveStep, stepMoves } from './move-changes.js'
 import { type RowStep, stepRows } from './row-changes.js'
-import type { ChangeId, Settings, Topology } from './topology.js'
 import { topologyLimits } from './topology-limits.js'
 import { candidates } from './voter-policy.js'
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
+import type { Topology } from '../port/topology.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { createTopology } from './create-topology.js'
-import type { Topology } from './topology.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
 const small: Topology = {

@@ -1,5 +1,5 @@
-import type { MemberNumber } from '../node/identity.js'
-import type { Member, Topology } from './topology.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Member, Topology } from '../port/topology.js'
 
 /**
  * The number of voters for a cluster of this size. It is odd, because an even number tolerates no more failures than

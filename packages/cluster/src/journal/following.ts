@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'

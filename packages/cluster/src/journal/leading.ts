@@ -1,5 +1,5 @@
 import { hybridTimeOf } from '@caskade/engine'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import { CommandView } from './command-view.js'
 import { entryBytes } from './entry.js'
 import { locksOf } from './locks.js'

@@ -1,6 +1,6 @@
 import { hybridTimeOf } from '@caskade/engine'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import type { Office } from './office.js'
 import type { Owner } from './owner.js'
 import { reachedByMajority } from './row.js'

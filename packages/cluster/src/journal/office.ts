@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import { PendingWrites } from './pending-writes.js'
 import type { Row } from './row.js'
 import type { SnapshotSender } from './snapshot-sender.js'

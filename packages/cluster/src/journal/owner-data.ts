@@ -1,5 +1,5 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import { type Entry, type EntryId, noEntry } from './entry.js'
 import type { Owner } from './owner.js'
 import { ReservedTimes } from './reserved-times.js'

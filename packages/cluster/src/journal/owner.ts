@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import { type EntryId, noEntry } from './entry.js'
 import type { Receipt } from './following.js'
 import type { Locks } from './locks.js'

@@ -1,5 +1,5 @@
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { CommandView, type RecordView } from './command-view.js'
 import { Following } from './following.js'

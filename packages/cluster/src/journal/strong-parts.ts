@@ -1,5 +1,5 @@
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
 import type { Owner } from './owner.js'

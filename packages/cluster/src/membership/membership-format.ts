@@ -1,5 +1,5 @@
-import type { NodeId } from '../node/identity.js'
-import type { Verdict } from '../node/liveness.js'
+import type { NodeId } from '../port/identity.js'
+import type { Verdict } from '../port/liveness.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'

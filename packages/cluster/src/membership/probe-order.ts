@@ -1,4 +1,4 @@
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 
 /**
  * The order in which nodes are probed: all of them in a random order, then all in another one (SWIM, section 4.3). So

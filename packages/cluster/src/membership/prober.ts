@@ -1,4 +1,4 @@
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 import type { LocalHealth } from './local-health.js'
 import type { MembershipConfig } from './membership-config.js'
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 import { rumourBytes } from './membership-format.js'
 import type { Rumour } from './rumour.js'
 

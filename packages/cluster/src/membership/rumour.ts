@@ -1,5 +1,5 @@
-import type { NodeId } from '../node/identity.js'
-import type { Verdict } from '../node/liveness.js'
+import type { NodeId } from '../port/identity.js'
+import type { Verdict } from '../port/liveness.js'
 
 /**
  * Identifies the latest statement of a node that it is alive. SWIM calls it the incarnation number, which only the node

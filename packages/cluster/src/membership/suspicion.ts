@@ -1,4 +1,4 @@
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 import { type SuspicionBounds, suspicionTimeoutMs } from './suspicion-timeout.js'
 
 /** No notification in the last part of a suspicion: a refutation would come too late. */

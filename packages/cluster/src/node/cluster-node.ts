@@ -4,13 +4,21 @@ import { HintStore } from '../convergence/hint-store.js'
 import { Repair } from '../convergence/repair.js'
 import { repairType } from '../convergence/repair-format.js'
 import { RepairStamps } from '../convergence/repair-stamps.js'
-import type { Topology } from '../coordination/topology.js'
+import type { ClientRequest } from '../port/client-request.js'
+import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
+import type { NodeId, NodeIdentity } from '../port/identity.js'
+import type { Liveness } from '../port/liveness.js'
+import type { NodeConfig } from '../port/node-config.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import type { Topology } from '../port/topology.js'
 import { moveType } from '../rebalance/move-format.js'
 import { PartitionDrop } from '../rebalance/partition-drop.js'
 import { Rebalance } from '../rebalance/rebalance.js'
 import type { MergeFunction } from '../replication/answer.js'
 import { GetCoordinator } from '../replication/get-coordinator.js'
 import { LocalReplica } from '../replication/local-replica.js'
+import { MintingEpoch } from '../replication/minting-epoch.js'
 import { Peers } from '../replication/peers.js'
 import { PutCoordinator } from '../replication/put-coordinator.js'
 import { Replica } from '../replication/replica.js'
@@ -18,17 +26,8 @@ import { RoutingTable } from '../replication/route.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { FrameHeader } from '../wire/frame-format.js'
-import type { ClientRequest } from './client-request.js'
-import type { ColdReceiver, SendCold } from './cold-messages.js'
-import { type DeliberateBug, WallClock } from './deliberate-bugs.js'
+import { Outbox } from '../wire/outbox.js'
 import { FrameReceiver } from './frame-receiver.js'
-import type { NodeId, NodeIdentity } from './identity.js'
-import type { Liveness } from './liveness.js'
-import { MintingEpoch } from './minting-epoch.js'
-import type { NodeConfig } from './node-config.js'
-import type { NodeSink } from './node-sink.js'
-import type { Now } from './now.js'
-import { Outbox } from './outbox.js'
 import { RequestIntake } from './request-intake.js'
 
 export interface ClusterNodeOptions {
@@ -42,8 +41,6 @@ export interface ClusterNodeOptions {
   readonly liveness: Liveness
   /** Merge functions, by the names that buckets refer to. */
   readonly merges?: ReadonlyMap<string, MergeFunction>
-  /** For tests only. */
-  readonly deliberateBugs?: ReadonlySet<DeliberateBug>
 }
 
 /**
@@ -79,17 +76,10 @@ export class ClusterNode {
    */
   constructor(options: ClusterNodeOptions) {
     const { identity, config, random, store, sink, topology, liveness } = options
-    const bugs = options.deliberateBugs ?? new Set<DeliberateBug>()
     this.#store = store
-    this.epoch = new MintingEpoch(store, identity.member, bugs.has('epoch-not-bumped'))
-    const clock = bugs.has('wall-clock-stamps')
-      ? new WallClock(config.clockSkewMaxMs)
-      : new HybridClock(config.clockSkewMaxMs)
-    this.local = new LocalReplica(store, this.epoch, clock, {
-      early: bugs.has('ack-before-write'),
-      dropSiblings: bugs.has('sibling-dropped-on-merge'),
-      overwrite: bugs.has('replica-overwrites'),
-    })
+    this.epoch = new MintingEpoch(store, identity.member)
+    const clock = new HybridClock(config.clockSkewMaxMs)
+    this.local = new LocalReplica(store, this.epoch, clock)
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
@@ -101,7 +91,7 @@ export class ClusterNode {
     }
     this.outbox = new Outbox(this.#header, config.peerBytesMax)
     const peers = new Peers(liveness)
-    const routes = new RoutingTable(topology, bugs.has('quorum-in-new-set-only'))
+    const routes = new RoutingTable(topology)
     peers.adopt(routes)
     const self = identity.member
     this.#parts = {
@@ -114,7 +104,6 @@ export class ClusterNode {
       peers,
       sink,
       random,
-      bugs,
       routes,
     }
     this.hints = new HintStore(store, config.hintBytesMax)
@@ -145,7 +134,7 @@ export class ClusterNode {
    */
   adoptTopology(topology: Topology, now: Now): void {
     if (topology.epoch <= this.topology.epoch) return
-    this.#parts.routes = new RoutingTable(topology, this.#parts.bugs.has('quorum-in-new-set-only'))
+    this.#parts.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
     this.#parts.peers.adopt(this.#parts.routes)
     this.#frames.adopt(this.#parts.routes)

@@ -2,26 +2,24 @@ import { strongType } from '../commands/command-format.js'
 import { type StrongOptions, StrongPartitions } from '../commands/strong-partitions.js'
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
-import { firstLife } from '../coordination/create-topology.js'
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
-import type { Topology } from '../coordination/topology.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
 import { Membership } from '../membership/membership.js'
 import { defaultMembershipConfig, type MembershipConfig } from '../membership/membership-config.js'
 import { membershipType } from '../membership/membership-format.js'
+import type { ClientRequest } from '../port/client-request.js'
+import type { NodeId } from '../port/identity.js'
+import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import type { Topology } from '../port/topology.js'
 import type { MergeFunction } from '../replication/answer.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
-import type { ClientRequest } from './client-request.js'
 import { ClusterNode } from './cluster-node.js'
-import type { DeliberateBug } from './deliberate-bugs.js'
-import type { NodeId } from './identity.js'
 import { countBoot, forgetLife, type StoredIdentity, storedIdentity, storeIdentity } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
-import { defaultNodeConfig, type NodeConfig } from './node-config.js'
-import type { NodeSink } from './node-sink.js'
-import type { Now } from './now.js'
 
 export interface CoordinatedNodeConfig {
   readonly node: NodeConfig
@@ -65,7 +63,6 @@ export interface CoordinatedNodeOptions {
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Absent: the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
-  readonly deliberateBugs?: ReadonlySet<DeliberateBug>
 }
 
 /** Delay before the next try to store the number of this start, for example after the disk was full. */
@@ -80,7 +77,6 @@ const readMs = 2000
  */
 export class CoordinatedNode {
   readonly #options: CoordinatedNodeOptions
-  readonly #bugs: ReadonlySet<DeliberateBug>
   #identity: StoredIdentity
   #joining: JoiningNode | undefined
   #node: ClusterNode | undefined
@@ -103,7 +99,6 @@ export class CoordinatedNode {
    */
   constructor(options: CoordinatedNodeOptions) {
     this.#options = options
-    this.#bugs = options.deliberateBugs ?? new Set()
     const { store } = options
     this.#identity = storedIdentity(store) ?? this.#newIdentity()
     const { clusterId, id, member } = this.#identity
@@ -229,7 +224,7 @@ export class CoordinatedNode {
   #newIdentity(): StoredIdentity {
     const { clusterId, id, create, store } = this.#options
     const member = create?.members.find((each) => each.id === id)
-    const life = this.#bugs.has('life-not-new') ? firstLife : (member?.life ?? this.#draw())
+    const life = member?.life ?? this.#draw()
     const identity = { clusterId, id, life, member: member?.number ?? 0, incarnation: member?.incarnation ?? 0 }
     if (create !== undefined && member !== undefined) storeTopology(store, create)
     storeIdentity(store, identity)
@@ -279,7 +274,6 @@ export class CoordinatedNode {
       topology,
       liveness: { of: (id) => this.#membership?.of(id) ?? 'alive' },
       ...(merges === undefined ? {} : { merges }),
-      deliberateBugs: this.#bugs,
     })
     sink.adopted(topology)
     return node
@@ -352,7 +346,6 @@ export class CoordinatedNode {
       sink,
       random,
       config: config.proposer,
-      bugs: this.#bugs,
       adopt: (topology, now) => {
         node.adoptTopology(topology, now)
         sink.adopted(topology)

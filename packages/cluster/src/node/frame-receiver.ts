@@ -1,4 +1,7 @@
 import type { HintReplay } from '../convergence/hint-replay.js'
+import type { ColdReceiver } from '../port/cold-messages.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { RecordError } from '../record/record-error.js'
 import type { GetCoordinator } from '../replication/get-coordinator.js'
 import type { PutCoordinator } from '../replication/put-coordinator.js'
@@ -19,9 +22,6 @@ import {
   ReplicateMessage,
   ReplicateReplyMessage,
 } from '../wire/replication-messages.js'
-import type { ColdReceiver } from './cold-messages.js'
-import type { MemberNumber, NodeId } from './identity.js'
-import type { Now } from './now.js'
 
 /** The state machines that receive messages of client requests. */
 export interface Receivers {

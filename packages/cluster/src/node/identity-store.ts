@@ -1,7 +1,7 @@
 import { readU32, writeU32 } from '../causality/vector-bytes.js'
+import type { NodeIdentity } from '../port/identity.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
-import type { NodeIdentity } from './identity.js'
 import { decodeIdentity, encodeIdentity } from './identity-format.js'
 
 const identityName = 'identity'

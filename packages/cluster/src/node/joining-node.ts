@@ -4,17 +4,17 @@ import {
   encodeJoin,
   type JoinRefusedMessage,
 } from '../coordination/coordination-format.js'
-import type { Topology } from '../coordination/topology.js'
 import { decodeTopology } from '../coordination/topology-format.js'
+import type { NodeId } from '../port/identity.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import type { Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import type { NodeId } from './identity.js'
+import { Outbox, PeerQueue } from '../wire/outbox.js'
 import type { StoredIdentity } from './identity-store.js'
-import type { NodeSink } from './node-sink.js'
-import type { Now } from './now.js'
-import { Outbox, PeerQueue } from './outbox.js'
 
 /** Delay before the next seed is asked. */
 const askIntervalMs = 1000

@@ -1,13 +1,20 @@
-import type { Bucket } from '../coordination/topology.js'
+import type {
+  ClientRequest,
+  DeleteRequest,
+  GetManyRequest,
+  GetRequest,
+  Level,
+  PutRequest,
+} from '../port/client-request.js'
+import type { Now } from '../port/now.js'
+import type { ResultCode } from '../port/result.js'
+import type { Bucket } from '../port/topology.js'
 import { type Context, decodeSession } from '../record/context-format.js'
 import type { GetCoordinator, Read } from '../replication/get-coordinator.js'
 import type { Batch } from '../replication/pending-get.js'
 import type { PutCoordinator, Write } from '../replication/put-coordinator.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import { keyBytesMax, partitionOf, storedKey } from '../replication/stored-key.js'
-import type { ClientRequest, DeleteRequest, GetManyRequest, GetRequest, Level, PutRequest } from './client-request.js'
-import type { Now } from './now.js'
-import type { ResultCode } from './result.js'
 
 const noValue = new Uint8Array(0)
 const noContext: readonly Context[] = []

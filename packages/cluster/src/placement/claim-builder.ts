@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { Claim } from './claim.js'
 import { fairShares, hostOf, type Spread, spreadOf, zoneOf } from './quota-policy.js'
 import { buildRing, membersFrom, type PlacementMember, pointOf } from './ring.js'

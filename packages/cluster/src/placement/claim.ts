@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 
 /**
  * The owners of each partition, in ring order. The table is part of the topology, so that all nodes use the same one.

@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { PlacementMember } from './ring.js'
 
 /**

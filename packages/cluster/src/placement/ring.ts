@@ -1,4 +1,4 @@
-import type { MemberNumber, NodeId } from '../node/identity.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
 
 /** The part of a topology's member that placement uses. */
 export interface PlacementMember {

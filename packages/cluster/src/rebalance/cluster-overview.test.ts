@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import type { Topology } from '../coordination/topology.js'
+import type { Topology } from '../port/topology.js'
 import { clusterOverview } from './cluster-overview.js'
 
 const partitions = 8

@@ -1,7 +1,7 @@
-import type { Member, Topology } from '../coordination/topology.js'
 import { majorityOf, type Rows } from '../journal/row.js'
-import type { MemberNumber } from '../node/identity.js'
 import { countLeaders } from '../placement/leader-policy.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Member, Topology } from '../port/topology.js'
 import { type Alive, isAlive, works } from './row-policy.js'
 
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import type { Topology } from '../coordination/topology.js'
 import { changeTopology } from '../coordination/topology-change.js'
+import type { Topology } from '../port/topology.js'
 import { driverOf, type MoveView, nextMoveStep } from './move-policy.js'
 
 const nodes = Array.from({ length: 4 }, (_, i) => ({ id: `000000000000000${i}`, host: `h${i}`, zone: '', address: '' }))

@@ -1,7 +1,7 @@
 import { movesWanted } from '../coordination/move-changes.js'
-import type { Member, Move, Topology } from '../coordination/topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Member, Move, Topology } from '../port/topology.js'
 
 /** What the driver knows in addition to the topology. */
 export interface MoveView {

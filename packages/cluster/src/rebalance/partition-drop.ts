@@ -1,7 +1,7 @@
 import type { PartitionTrees } from '../convergence/partition-trees.js'
 import type { RepairStamps } from '../convergence/repair-stamps.js'
-import type { MintingEpoch } from '../node/minting-epoch.js'
-import type { Now } from '../node/now.js'
+import type { Now } from '../port/now.js'
+import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import { storeErrorCode } from '../store/store-error.js'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { Topology } from '../coordination/topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
+import type { Topology } from '../port/topology.js'
 import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
 /** Four nodes. Members 1 to 3 own the only partition. Instead of the register, a variable holds the topology. */

@@ -3,11 +3,11 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { ascending } from '../coordination/row-changes.js'
-import type { Topology } from '../coordination/topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
 import { majorityOf, type Row } from '../journal/row.js'
 import { countLeaders } from '../placement/leader-policy.js'
+import type { Topology } from '../port/topology.js'
 import { learnersOf, nextRows, type RowView } from './row-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')

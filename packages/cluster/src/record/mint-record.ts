@@ -1,7 +1,7 @@
 import { compareStamps, type HybridClock } from '../causality/hybrid-clock.js'
 import { copyEntries, readActor, readCounter, vectorEntryBytes, writeEntry } from '../causality/vector-bytes.js'
 import { counterOf, covers, descends, emptyVector, joinVectors, withDot } from '../causality/version-vector.js'
-import type { Actor } from '../node/identity.js'
+import type { Actor } from '../port/identity.js'
 import { type Context, decodeContext, hasSeenRecord } from './context-format.js'
 import { boundSiblings } from './merge-policy.js'
 import { latestSiblingAt } from './read-record.js'

@@ -1,6 +1,6 @@
 import { compareStamps } from '../causality/hybrid-clock.js'
 import type { VersionVector } from '../causality/version-vector.js'
-import type { Actor } from '../node/identity.js'
+import type { Actor } from '../port/identity.js'
 
 /** A write that no other known write has overwritten. Its dot (actor, counter) identifies it. */
 export interface Sibling {

@@ -1,5 +1,5 @@
-import type { Bucket } from '../coordination/topology.js'
-import type { KeyResult, ResultValue, ValueResult } from '../node/result.js'
+import type { KeyResult, ResultValue, ValueResult } from '../port/result.js'
+import type { Bucket } from '../port/topology.js'
 import type { NewWrite } from '../record/mint-record.js'
 import { contextOf, recordTimestampMs, recordVersion, visibleSiblings } from '../record/read-record.js'
 import { isRequest, siblingCountOf, siblingsAt } from '../record/record-format.js'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Result } from '../node/result.js'
+import type { Result } from '../port/result.js'
 import { idOf, SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
 
 const key = (name: string, bucket = 0) => Uint8Array.of(0, bucket, ...text(name))
@@ -40,13 +40,6 @@ test('a read is answered only when the record that it found is durable on enough
   expect(valuesOf(cluster.results.get(id))).toEqual(['v'])
 })
 
-test('with the deliberate bug, the next read does not find what a read has returned', () => {
-  const cluster = new SmallCluster({ bugs: ['read-repair-without-write-back'] })
-  disagreeing(cluster)
-  expect(valuesOf(cluster.get(1, 'k'))).toEqual(['new'])
-  expect(valuesOf(cluster.get(1, 'k', { level: 'one' }))).toEqual(['old'])
-})
-
 test('a read asks another replica when one is slow', () => {
   const cluster = new SmallCluster()
   cluster.put(1, 'k', 'v')
@@ -80,25 +73,23 @@ test('a reply that arrives after the deadline does not count, even if no timer h
   expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
 })
 
-test('a late reply is ignored; with the deliberate bug it counts for the next request', () => {
-  for (const bug of [false, true]) {
-    const cluster = new SmallCluster({ bugs: bug ? ['late-reply-counted'] : [] })
-    cluster.put(1, 'k', 'old')
-    cluster.run(5)
-    cluster.ask(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 5 })
-    const [asked] = cluster.sent.splice(0)
-    cluster.nodes[asked!.to]!.receive(idOf(1), asked!.frame, cluster.now())
-    cluster.nodes[asked!.to]!.tick(cluster.now())
-    const [late] = cluster.sent.splice(0)
-    cluster.run(10)
-    cluster.verdicts.set(late!.from === 2 ? 3 : 2, 'suspect')
-    const old = cluster.stored(1, 'k')!
-    cluster.put(2, 'k', 'new', { w: 3 })
-    cluster.stores[1]!.put(0, key('k'), old)
-    const id = cluster.ask(1, { type: 'get', key: text('k') })
-    cluster.nodes[1]!.receive(idOf(late!.from), late!.frame, cluster.now())
-    expect(valuesOf(cluster.answer(id))).toEqual([bug ? 'old' : 'new'])
-  }
+test('a late reply is ignored', () => {
+  const cluster = new SmallCluster()
+  cluster.put(1, 'k', 'old')
+  cluster.run(5)
+  cluster.ask(1, { type: 'get', key: text('k'), deadlineMs: cluster.nowMs + 5 })
+  const [asked] = cluster.sent.splice(0)
+  cluster.nodes[asked!.to]!.receive(idOf(1), asked!.frame, cluster.now())
+  cluster.nodes[asked!.to]!.tick(cluster.now())
+  const [late] = cluster.sent.splice(0)
+  cluster.run(10)
+  cluster.verdicts.set(late!.from === 2 ? 3 : 2, 'suspect')
+  const old = cluster.stored(1, 'k')!
+  cluster.put(2, 'k', 'new', { w: 3 })
+  cluster.stores[1]!.put(0, key('k'), old)
+  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  cluster.nodes[1]!.receive(idOf(late!.from), late!.frame, cluster.now())
+  expect(valuesOf(cluster.answer(id))).toEqual(['new'])
 })
 
 test('a session read continues until it finds the write of its session', () => {
@@ -159,41 +150,36 @@ test('a read does not return a record before it is durable', () => {
 })
 
 test('during a move, a write needs a quorum of the old and of the new owners', () => {
-  for (const bug of [false, true]) {
-    const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3], bugs: bug ? ['quorum-in-new-set-only'] : [] })
-    cluster.adopt({
-      ...cluster.topology,
-      epoch: 2,
-      moves: [{ partition: 0, to: [4, 5], phase: 'readOld' }],
-      changedAt: [2],
-    })
-    // Two of the old owners are unreachable.
-    cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
-    const result = cluster.put(1, 'k', 'v')
-    expect(result.status === 'error' && result.code).toBe(bug ? false : 'CASKADE_UNCERTAIN')
-  }
+  const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3] })
+  cluster.adopt({
+    ...cluster.topology,
+    epoch: 2,
+    moves: [{ partition: 0, to: [4, 5], phase: 'readOld' }],
+    changedAt: [2],
+  })
+  // Two of the old owners are unreachable.
+  cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
+  const result = cluster.put(1, 'k', 'v')
+  expect(result.status === 'error' && result.code).toBe('CASKADE_UNCERTAIN')
 })
 
-test('a node with an old topology is refused; with the deliberate bug it reads an overwritten value', () => {
-  for (const bug of [false, true]) {
-    const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3], bugs: bug ? ['epoch-unchecked'] : [] })
-    cluster.put(1, 'k', 'old', { w: 3 })
-    cluster.stores[4]!.put(0, key('k'), cluster.stored(1, 'k')!)
-    // Member 1 does not get the new topology, and member 2 does not get the next write.
-    cluster.verdicts.set(1, 'dead').set(2, 'dead')
-    cluster.adopt({ ...cluster.topology, epoch: 2, claim: [[2, 3, 4]], changedAt: [2] }, [2, 3, 4])
-    expect(cluster.put(4, 'k', 'new')).toMatchObject({ status: 'ok' })
-    cluster.verdicts.delete(2)
-    cluster.verdicts.set(3, 'suspect')
-    const id = cluster.ask(1, { type: 'get', key: text('k') })
-    cluster.run(50)
-    expect(valuesOf(cluster.results.get(id))).toEqual(bug ? ['old'] : [])
-    expect(cluster.results.has(id)).toBe(bug)
-    if (bug) continue
-    cluster.adopt(cluster.topology, [1])
-    cluster.run(50)
-    expect(valuesOf(cluster.results.get(id))).toEqual(['new'])
-  }
+test('a node with an old topology is refused', () => {
+  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
+  cluster.put(1, 'k', 'old', { w: 3 })
+  cluster.stores[4]!.put(0, key('k'), cluster.stored(1, 'k')!)
+  // Member 1 does not get the new topology, and member 2 does not get the next write.
+  cluster.verdicts.set(1, 'dead').set(2, 'dead')
+  cluster.adopt({ ...cluster.topology, epoch: 2, claim: [[2, 3, 4]], changedAt: [2] }, [2, 3, 4])
+  expect(cluster.put(4, 'k', 'new')).toMatchObject({ status: 'ok' })
+  cluster.verdicts.delete(2)
+  cluster.verdicts.set(3, 'suspect')
+  const id = cluster.ask(1, { type: 'get', key: text('k') })
+  cluster.run(50)
+  expect(valuesOf(cluster.results.get(id))).toEqual([])
+  expect(cluster.results.has(id)).toBe(false)
+  cluster.adopt(cluster.topology, [1])
+  cluster.run(50)
+  expect(valuesOf(cluster.results.get(id))).toEqual(['new'])
 })
 
 test('a request that is open when the owners change continues with the new ones', () => {

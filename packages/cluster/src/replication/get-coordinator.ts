@@ -1,8 +1,8 @@
 import { descends } from '../causality/version-vector.js'
-import type { Bucket } from '../coordination/topology.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
-import type { ErrorResult, KeyResult } from '../node/result.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import type { ErrorResult, KeyResult } from '../port/result.js'
+import type { Bucket } from '../port/topology.js'
 import type { Context } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
 import { decodeRecord } from '../record/record-format.js'
@@ -54,18 +54,11 @@ export class GetCoordinator {
   readonly #merges: ReadonlyMap<string, MergeFunction>
   readonly #latency = new LatencyTracker()
   readonly #due: PendingGet[] = []
-  readonly #noWriteBack: boolean
 
   constructor(parts: SharedParts, merges: ReadonlyMap<string, MergeFunction>) {
     this.#parts = parts
     this.#merges = merges
-    this.#noWriteBack = parts.bugs.has('read-repair-without-write-back')
-    this.#table = new RequestTable(
-      () => new PendingGet(),
-      parts.config.requestsInFlightMax,
-      parts.random() * 2 ** 32,
-      parts.bugs.has('late-reply-counted'),
-    )
+    this.#table = new RequestTable(() => new PendingGet(), parts.config.requestsInFlightMax, parts.random() * 2 ** 32)
   }
 
   get wakeAtMs(): number {
@@ -258,10 +251,6 @@ export class GetCoordinator {
       return
     }
     this.repairs++
-    if (this.#noWriteBack) {
-      this.#answer(request, merged, now)
-      return
-    }
     request.merged = merged
     const { members } = request.route
     for (let i = 0; i < members.length; i++) {

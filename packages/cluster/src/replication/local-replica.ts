@@ -1,13 +1,13 @@
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import { isCollectable, isStampedBy } from '../convergence/collectable.js'
 import type { RepairStamps } from '../convergence/repair-stamps.js'
-import type { Bucket } from '../coordination/topology.js'
-import type { MintingEpoch } from '../node/minting-epoch.js'
+import type { Bucket } from '../port/topology.js'
 import { type Mint, mintRecord, type NewWrite } from '../record/mint-record.js'
-import { lww, type Resolution, type ResolutionCounters } from '../record/resolution.js'
+import { lww, type ResolutionCounters } from '../record/resolution.js'
 import type { KeyedRecord, KeyStretch, ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { mergeWithoutDuplicates, rememberRequests } from './duplicate-writes.js'
+import type { MintingEpoch } from './minting-epoch.js'
 import { RecentRequests } from './recent-requests.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
 
@@ -16,13 +16,6 @@ export interface RecordObserver {
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void
   /** An unreadable record is replaced. Its old contents are unknown. */
   damaged(partition: number): void
-}
-
-/** For tests only: see `deliberateBugs`. */
-export interface LocalReplicaFaults {
-  readonly early: boolean
-  readonly dropSiblings: boolean
-  readonly overwrite: boolean
 }
 
 /** Reads, merges and mints the records of this node, and turns the store's errors into statuses. */
@@ -37,14 +30,12 @@ export class LocalReplica {
   readonly requests = new RecentRequests()
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
-  readonly #faults: LocalReplicaFaults
   readonly #undurable = new UndurableKeys()
   readonly #mint: Mint
 
-  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock, faults: LocalReplicaFaults) {
+  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock) {
     this.#store = store
     this.#epoch = epoch
-    this.#faults = faults
     this.#mint = { actor: epoch.actor, clock, resolution: lww, counters: this.counters }
   }
 
@@ -61,7 +52,7 @@ export class LocalReplica {
 
   /** The ticket that must be durable before anybody may learn the result of `read`. */
   ticketOf(partition: number, key: Uint8Array): number {
-    return this.#faults.early ? 0 : this.#undurable.ticketOf(partition, key)
+    return this.#undurable.ticketOf(partition, key)
   }
 
   /**
@@ -85,7 +76,7 @@ export class LocalReplica {
     }
     const before = this.record
     if (status === replyStatus.absent && this.hasCollected(partition, record)) return replyStatus.ok
-    if (status === replyStatus.absent || this.#faults.overwrite) return this.put(partition, key, before, record)
+    if (status === replyStatus.absent) return this.put(partition, key, before, record)
     if (status !== replyStatus.ok) return status
     const merged = this.merge(before!, record, bucket)
     return merged === before ? replyStatus.ok : this.put(partition, key, before, merged)
@@ -108,7 +99,7 @@ export class LocalReplica {
 
   /** Merges two records without storing the result. */
   merge(a: Uint8Array, b: Uint8Array, bucket: Bucket): Uint8Array {
-    return mergeWithoutDuplicates(a, b, this.#resolutionOf(bucket), this.counters, this.requests)
+    return mergeWithoutDuplicates(a, b, bucket.resolution, this.counters, this.requests)
   }
 
   /** Prepares minting. Returns `ok`, or the reason why the store prevents it. */
@@ -154,7 +145,7 @@ export class LocalReplica {
 
   /** The same as `ticketOf` for the key of the last `put`. */
   get lastTicket(): number {
-    return this.#faults.early ? 0 : this.#store.ticket
+    return this.#store.ticket
   }
 
   /**
@@ -195,10 +186,6 @@ export class LocalReplica {
       return statusOf(error)
     }
     return replyStatus.ok
-  }
-
-  #resolutionOf(bucket: Bucket): Resolution {
-    return this.#faults.dropSiblings ? lww : bucket.resolution
   }
 }
 

@@ -1,6 +1,6 @@
-import type { MemberNumber, NodeId } from '../node/identity.js'
-import type { Liveness, Verdict } from '../node/liveness.js'
-import { PeerQueue } from '../node/outbox.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { Liveness, Verdict } from '../port/liveness.js'
+import { PeerQueue } from '../wire/outbox.js'
 import type { RoutingTable } from './route.js'
 
 /** A replica with more unanswered writes gets no further ones, but hints, until it has caught up. */

@@ -1,5 +1,5 @@
-import type { Bucket } from '../coordination/topology.js'
-import type { KeyResult } from '../node/result.js'
+import type { KeyResult } from '../port/result.js'
+import type { Bucket } from '../port/topology.js'
 import type { Context } from '../record/context-format.js'
 import { PendingRequest } from './request-table.js'
 import type { Route } from './route.js'

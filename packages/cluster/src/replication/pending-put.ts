@@ -1,5 +1,5 @@
-import type { Bucket } from '../coordination/topology.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Bucket } from '../port/topology.js'
 import type { NewWrite } from '../record/mint-record.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
 import { PendingRequest } from './request-table.js'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RepairStamps } from '../convergence/repair-stamps.js'
-import { defaultNodeConfig } from '../node/node-config.js'
+import { defaultNodeConfig } from '../port/node-config.js'
 import { idOf, SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
 
 const requestId = { high: 7, low: 9 }
@@ -17,14 +17,6 @@ test('a put is acknowledged when w owners have it durably, and not earlier', () 
   cluster.stores[3]!.becomeDurable()
   cluster.run(2)
   expect(cluster.results.get(id)).toMatchObject({ status: 'ok' })
-})
-
-test('with the deliberate bug, a replica acknowledges a write that a crash undoes', () => {
-  const cluster = new SmallCluster({ slowStores: true, bugs: ['ack-before-write'] })
-  cluster.stores[1]!.slow = false
-  expect(cluster.put(1, 'k', 'v')).toMatchObject({ status: 'ok' })
-  cluster.crash(2)
-  expect(cluster.stored(2, 'k')).toBeUndefined()
 })
 
 test('a node that is not an owner forwards a write to an owner and returns its answer', () => {
@@ -57,13 +49,6 @@ test('a write that may have happened is UNCERTAIN, and its retry does not repeat
   expect(valuesOf(cluster.get(3, 'k', { bucket: 's' }))).toEqual(['v'])
 })
 
-test('with the deliberate bug, a retry is minted again', () => {
-  const cluster = new SmallCluster({ bugs: ['retry-minted-twice'] })
-  cluster.put(1, 'k', 'v', { bucket: 's', requestId })
-  cluster.put(1, 'k', 'v', { bucket: 's', requestId })
-  expect(valuesOf(cluster.get(3, 'k', { bucket: 's' }))).toEqual(['v', 'v'])
-})
-
 test('a retry does not undo a later write', () => {
   const cluster = new SmallCluster()
   cluster.put(1, 'k', 'first', { requestId })
@@ -92,13 +77,11 @@ test('another owner mints if the disk of the first is full; if all are full, the
   expect(cluster.put(4, 'other', 'v')).toMatchObject({ status: 'ok' })
 })
 
-test('a strict write does not count hints; with the deliberate bug it does', () => {
-  for (const bug of [false, true]) {
-    const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3], bugs: bug ? ['hint-counts-strictly'] : [] })
-    cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
-    const result = cluster.put(1, 'k', 'v')
-    expect(result.status === 'error' && result.code).toBe(bug ? false : 'CASKADE_UNCERTAIN')
-  }
+test('a strict write does not count hints', () => {
+  const cluster = new SmallCluster({ nodes: 5, owners: [1, 2, 3] })
+  cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
+  const result = cluster.put(1, 'k', 'v')
+  expect(result.status === 'error' && result.code).toBe('CASKADE_UNCERTAIN')
 })
 
 test('eventual: fallbacks keep hints for dead owners, and deliver them later', () => {
@@ -172,24 +155,22 @@ test('the number of open requests is bounded', () => {
   expect(codes.filter((code) => code === 'CASKADE_UNCERTAIN').length).toBe(4)
 })
 
-test('after a crash the dots of lost writes are not reused; with the deliberate bug a value is lost', () => {
-  for (const bug of [false, true]) {
-    const cluster = new SmallCluster({ slowStores: true, bugs: bug ? ['epoch-not-bumped'] : [] })
-    cluster.put(1, 'warm', 'up', { deadlineMs: cluster.nowMs + 5 })
-    for (const store of cluster.stores) store?.becomeDurable()
-    cluster.run(3)
-    // Only the node that minted the write loses it.
-    cluster.ask(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
-    for (const member of [2, 3]) cluster.stores[member]!.slow = false
-    cluster.run(5)
-    expect(cluster.stored(2, 'k', 1)).toBeDefined()
-    cluster.crash(1)
-    for (const store of cluster.stores) if (store !== undefined) store.slow = false
-    cluster.put(1, 'k', 'new', { bucket: 's' })
-    cluster.run(100)
-    const values = valuesOf(cluster.get(2, 'k', { bucket: 's', r: 3 }))
-    expect(values.toSorted()).toEqual(bug ? [values[0]] : ['lost here', 'new'])
-  }
+test('after a crash the dots of lost writes are not reused', () => {
+  const cluster = new SmallCluster({ slowStores: true })
+  cluster.put(1, 'warm', 'up', { deadlineMs: cluster.nowMs + 5 })
+  for (const store of cluster.stores) store?.becomeDurable()
+  cluster.run(3)
+  // Only the node that minted the write loses it.
+  cluster.ask(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
+  for (const member of [2, 3]) cluster.stores[member]!.slow = false
+  cluster.run(5)
+  expect(cluster.stored(2, 'k', 1)).toBeDefined()
+  cluster.crash(1)
+  for (const store of cluster.stores) if (store !== undefined) store.slow = false
+  cluster.put(1, 'k', 'new', { bucket: 's' })
+  cluster.run(100)
+  const values = valuesOf(cluster.get(2, 'k', { bucket: 's', r: 3 }))
+  expect(values.toSorted()).toEqual(['lost here', 'new'])
 })
 
 test('a record is not sent before its minting epoch is durable', () => {

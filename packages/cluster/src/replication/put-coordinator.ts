@@ -2,12 +2,11 @@ import { covers } from '../causality/version-vector.js'
 import { isStampedBy } from '../convergence/collectable.js'
 import type { HintStore } from '../convergence/hint-store.js'
 import { keepHint } from '../convergence/keep-hint.js'
-import type { Bucket } from '../coordination/topology.js'
-import type { Condition } from '../node/client-request.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { MintingEpoch } from '../node/minting-epoch.js'
-import type { Now } from '../node/now.js'
-import type { ValueResult } from '../node/result.js'
+import type { Condition } from '../port/client-request.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import type { ValueResult } from '../port/result.js'
+import type { Bucket } from '../port/topology.js'
 import type { NewWrite } from '../record/mint-record.js'
 import { recordVersion, visibleSiblings } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
@@ -26,6 +25,7 @@ import {
 } from '../wire/replication-messages.js'
 import { isAlone, type MergeFunction, writtenAnswer, writtenBesideAnswer } from './answer.js'
 import { rememberRequests } from './duplicate-writes.js'
+import type { MintingEpoch } from './minting-epoch.js'
 import type { Peer } from './peers.js'
 import { PendingPut } from './pending-put.js'
 import { reachable, reached } from './quorum.js'
@@ -70,23 +70,14 @@ export class PutCoordinator {
   readonly #due: PendingPut[] = []
   readonly #forward = new ForwardMessage()
   readonly #merges: ReadonlyMap<string, MergeFunction>
-  readonly #hintsCount: boolean
-  readonly #mintsTwice: boolean
 
   constructor(parts: SharedParts, epoch: MintingEpoch, hints: HintStore, merges: ReadonlyMap<string, MergeFunction>) {
     this.#parts = parts
     this.#merges = merges
     this.#epoch = epoch
     this.#hints = hints
-    const { bugs, config, random } = parts
-    this.#hintsCount = bugs.has('hint-counts-strictly')
-    this.#mintsTwice = bugs.has('retry-minted-twice')
-    this.#table = new RequestTable(
-      () => new PendingPut(),
-      config.requestsInFlightMax,
-      random() * 2 ** 32,
-      bugs.has('late-reply-counted'),
-    )
+    const { config, random } = parts
+    this.#table = new RequestTable(() => new PendingPut(), config.requestsInFlightMax, random() * 2 ** 32)
   }
 
   get wakeAtMs(): number {
@@ -389,9 +380,8 @@ export class PutCoordinator {
   #recordOf(request: PendingPut, before: Uint8Array | undefined, now: Now): Uint8Array | undefined {
     const { write } = request
     const { local } = this.#parts
-    const named = (write.requestHigh | write.requestLow) !== 0 && !this.#mintsTwice
+    const named = (write.requestHigh | write.requestLow) !== 0
     if (named && before !== undefined && this.#isIn(before, write)) return before
-    if (this.#mintsTwice) write.requestHigh = write.requestLow = 0
     let record: Uint8Array
     try {
       record = local.minted(before, request.context, write, request.bucket, now.wallMs)
@@ -540,7 +530,6 @@ export class PutCoordinator {
     const status = keepHint(this.#hints, this.#parts.local, target, partition, key, record, bucket, now.wallMs)
     if (status !== replyStatus.ok) return
     request.hinted |= 1 << place
-    if (this.#hintsCount) request.acks |= 1 << place
   }
 
   onReplicateReply(from: MemberNumber, message: ReplicateReplyMessage, now: Now): void {

@@ -2,8 +2,8 @@ import type { HintStore } from '../convergence/hint-store.js'
 import { keepHint } from '../convergence/keep-hint.js'
 import { lateWrite } from '../convergence/late-write.js'
 import type { RepairStamps } from '../convergence/repair-stamps.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { Now } from '../node/now.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import { checkRecord, readStampLogical, readStampMs, siblingsAt } from '../record/record-format.js'
 import { messageType } from '../wire/message-type.js'
 import {
@@ -26,13 +26,11 @@ export class Replica {
   readonly #parts: SharedParts
   readonly #hints: HintStore
   readonly #stamps: RepairStamps
-  readonly #unchecked: boolean
 
   constructor(parts: SharedParts, hints: HintStore, stamps: RepairStamps) {
     this.#parts = parts
     this.#hints = hints
     this.#stamps = stamps
-    this.#unchecked = parts.bugs.has('epoch-unchecked')
   }
 
   onGet(from: MemberNumber, message: GetMessage): void {
@@ -116,7 +114,6 @@ export class Replica {
     const { routes, self } = this.#parts
     const bucket = key.length < 2 ? undefined : routes.bucketNumbered(bucketOfKey(key))
     if (bucket === undefined || partition >= routes.topology.partitions) return this.#refuse(replyStatus.behind)
-    if (this.#unchecked) return replyStatus.ok
     const route = routes.route(partition, bucket.n)
     const agreed = epochStatus(route, since)
     if (agreed !== replyStatus.ok) return this.#refuse(agreed)

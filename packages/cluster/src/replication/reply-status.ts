@@ -1,4 +1,4 @@
-import type { ResultCode } from '../node/result.js'
+import type { ResultCode } from '../port/result.js'
 
 /** The outcome of a request to another node, as one byte. */
 export const replyStatus = {

@@ -24,17 +24,14 @@ export class RequestTable<Pending extends PendingRequest> {
   readonly active: Pending[] = []
   readonly #make: () => Pending
   readonly #capacity: number
-  readonly #anyGeneration: boolean
   #generation: number
   /** No request is due before this time. It may be too early until the next call of `due`. */
   wakeAtMs = Number.POSITIVE_INFINITY
 
-  /** `anyGeneration` is for tests only: see `deliberateBugs`. */
-  constructor(make: () => Pending, capacity: number, firstGeneration: number, anyGeneration = false) {
+  constructor(make: () => Pending, capacity: number, firstGeneration: number) {
     this.#make = make
     this.#capacity = capacity
     this.#generation = firstGeneration >>> 0
-    this.#anyGeneration = anyGeneration
   }
 
   get full(): boolean {
@@ -63,7 +60,7 @@ export class RequestTable<Pending extends PendingRequest> {
   find(index: number, generation: number): Pending | undefined {
     const request = this.#all[index]
     if (request === undefined || !request.active) return undefined
-    return request.generation === generation || this.#anyGeneration ? request : undefined
+    return request.generation === generation ? request : undefined
   }
 
   wakeAt(request: Pending, ms: number): void {

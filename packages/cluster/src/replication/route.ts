@@ -1,5 +1,5 @@
-import type { Bucket, Member, Topology } from '../coordination/topology.js'
-import type { MemberNumber, NodeId } from '../node/identity.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { Bucket, Member, Topology } from '../port/topology.js'
 import { membersMax } from './quorum.js'
 
 /**
@@ -36,12 +36,9 @@ export class RoutingTable {
   readonly #bucketNumbers: (Bucket | undefined)[] = []
   /** By n, then by partition. Created on demand. */
   readonly #routes: (Route | undefined)[][] = []
-  readonly #newOnly: boolean
 
-  /** `newOwnersOnly` is for tests only: see `deliberateBugs`. */
-  constructor(topology: Topology, newOwnersOnly = false) {
+  constructor(topology: Topology) {
     this.topology = topology
-    this.#newOnly = newOwnersOnly
     for (const member of topology.members) {
       this.#members.set(member.number, member)
       if (member.state !== 'removed') this.#byId.set(member.id, member)
@@ -81,14 +78,14 @@ export class RoutingTable {
     }
     let route = routes[partition]
     if (route === undefined) {
-      route = routeOf(this.topology, partition, n, this.#newOnly)
+      route = routeOf(this.topology, partition, n)
       routes[partition] = route
     }
     return route
   }
 }
 
-function routeOf(topology: Topology, partition: number, n: number, newOnly: boolean): Route {
+function routeOf(topology: Topology, partition: number, n: number): Route {
   const now = (topology.claim[partition] ?? []).slice(0, n)
   const move = topology.moves.find((each) => each.partition === partition)
   const next = move?.to.slice(0, n)
@@ -96,7 +93,7 @@ function routeOf(topology: Topology, partition: number, n: number, newOnly: bool
   if (members.length > membersMax)
     throw new RangeError(`partition ${partition} has ${members.length} owners, at most ${membersMax} are possible`)
   const mask = (owners: readonly MemberNumber[]) => owners.reduce((set, each) => set | (1 << members.indexOf(each)), 0)
-  const writeSets = next === undefined ? [mask(now)] : newOnly ? [mask(next)] : [mask(now), mask(next)]
+  const writeSets = next === undefined ? [mask(now)] : [mask(now), mask(next)]
   const readSets = [mask(move?.phase === 'readNew' ? next! : now)]
   return {
     partition,

@@ -1,10 +1,9 @@
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import type { DeliberateBug } from '../node/deliberate-bugs.js'
-import type { MemberNumber } from '../node/identity.js'
-import type { NodeConfig } from '../node/node-config.js'
-import type { NodeSink } from '../node/node-sink.js'
-import type { Outbox } from '../node/outbox.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { NodeConfig } from '../port/node-config.js'
+import type { NodeSink } from '../port/node-sink.js'
 import type { ReplicaStore } from '../store/replica-store.js'
+import type { Outbox } from '../wire/outbox.js'
 import type { LocalReplica } from './local-replica.js'
 import type { Peers } from './peers.js'
 import type { RoutingTable } from './route.js'
@@ -21,6 +20,5 @@ export interface SharedParts {
   readonly sink: NodeSink
   /** In [0, 1). */
   readonly random: () => number
-  readonly bugs: ReadonlySet<DeliberateBug>
   routes: RoutingTable
 }

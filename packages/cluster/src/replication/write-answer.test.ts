@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { KeyResult } from '../node/result.js'
+import type { KeyResult } from '../port/result.js'
 import { SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
 
 const siblings = { bucket: 's' }

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto'
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 
 /*
  * docs/cluster/handshake-format.md

@@ -1,6 +1,6 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 import {
   decodeHello,
   encodeHello,

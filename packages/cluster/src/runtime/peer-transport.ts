@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 import { answer, call, HandshakeError, type OwnHello } from './handshake.js'
 import type { Hello, Verdict } from './handshake-format.js'
 import { PeerLink } from './peer-link.js'

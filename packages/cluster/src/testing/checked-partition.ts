@@ -2,7 +2,7 @@ import type { Entry } from '../journal/entry.js'
 import { ownersSinceSettled, type Row } from '../journal/row.js'
 import type { StrongAnswer } from '../journal/strong-parts.js'
 import { WriteCursor } from '../journal/write-list.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { Member, StrongModules } from './strong-cluster.js'
 
 /** A broken promise to clients, or of one owner to another. */

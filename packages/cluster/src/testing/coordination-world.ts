@@ -3,12 +3,11 @@ import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
 import { createTopology } from '../coordination/create-topology.js'
 import { defaultProposerConfig } from '../coordination/proposer.js'
-import type { Topology } from '../coordination/topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { storedTopology } from '../coordination/topology-exchange.js'
 import { encodeTopology } from '../coordination/topology-format.js'
-import type { DeliberateBug } from '../node/deliberate-bugs.js'
+import type { Topology } from '../port/topology.js'
 import { ModelReplicaStore } from './model-replica-store.js'
 
 export interface Faults {
@@ -52,14 +51,12 @@ export class CoordinationWorld {
   readonly #numbers: number[] = []
   #wire: { atMs: number; to: number; from: number; epoch: number; type: number; body: Uint8Array }[] = []
   readonly #random: () => number
-  readonly #bugs: ReadonlySet<DeliberateBug>
   readonly #first: Topology
   faults: Faults
 
-  constructor(seed: number, nodes: number, faults: Faults, bugs: readonly DeliberateBug[] = []) {
+  constructor(seed: number, nodes: number, faults: Faults) {
     const random = new SeededRandom(seed)
     this.#random = () => random.next()
-    this.#bugs = new Set(bugs)
     this.faults = faults
     this.nodes = nodes
     this.#first = createTopology({
@@ -94,11 +91,11 @@ export class CoordinationWorld {
     this.#processes[member]?.coordination.change(change, id, this.nowMs + timeoutMs, done, this.#now())
   }
 
-  /** Gives the node an empty disk. It then becomes another member, unless the deliberate bug `life-not-new` is on. */
+  /** Gives the node an empty disk. It then becomes another member. */
   wipe(member: number): void {
     this.#processes[member] = undefined
     this.#stores[member]!.wipe()
-    if (!this.#bugs.has('life-not-new')) this.#numbers[member] = 1000 + member
+    this.#numbers[member] = 1000 + member
   }
 
   /** Writes that are not durable are lost. The node starts again within 20 ms. */
@@ -164,7 +161,6 @@ export class CoordinationWorld {
         sink: { send: () => {}, reply: () => {}, event: () => {} },
         random: this.#random,
         config: defaultProposerConfig,
-        bugs: this.#bugs,
         adopt: (topology) => this.#adopted(topology),
       }),
     }

@@ -1,7 +1,7 @@
-import type { MemberNumber } from '../node/identity.js'
 import { type Claim, loadsOf } from '../placement/claim.js'
 import { hostOf } from '../placement/quota-policy.js'
 import type { PlacementMember } from '../placement/ring.js'
+import type { MemberNumber } from '../port/identity.js'
 
 /**
  * Describes a claim as text: one line for each member with its number of partitions, then the owners of all partitions.

@@ -1,7 +1,7 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { Membership } from '../membership/membership.js'
 import { defaultMembershipConfig, type MembershipConfig } from '../membership/membership-config.js'
-import type { NodeId } from '../node/identity.js'
+import type { NodeId } from '../port/identity.js'
 
 const idOf = (node: number): NodeId => node.toString(16).padStart(16, '0')
 

@@ -1,15 +1,14 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { createTopology } from '../coordination/create-topology.js'
-import type { Bucket, Topology } from '../coordination/topology.js'
-import type { ClientRequest } from '../node/client-request.js'
 import { ClusterNode } from '../node/cluster-node.js'
-import type { DeliberateBug } from '../node/deliberate-bugs.js'
-import type { NodeId } from '../node/identity.js'
-import type { Verdict } from '../node/liveness.js'
-import { defaultNodeConfig, type NodeConfig } from '../node/node-config.js'
-import type { NodeSink } from '../node/node-sink.js'
-import type { Now } from '../node/now.js'
-import type { KeyResult, Result } from '../node/result.js'
+import type { ClientRequest } from '../port/client-request.js'
+import type { NodeId } from '../port/identity.js'
+import type { Verdict } from '../port/liveness.js'
+import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import type { KeyResult, Result } from '../port/result.js'
+import type { Bucket, Topology } from '../port/topology.js'
 import { lww } from '../record/resolution.js'
 import { ModelReplicaStore } from './model-replica-store.js'
 
@@ -25,7 +24,6 @@ export interface SmallClusterOptions {
   owners?: readonly number[]
   buckets?: readonly Bucket[]
   config?: Partial<NodeConfig>
-  bugs?: readonly DeliberateBug[]
   /** Writes become durable only when the test calls `becomeDurable`. */
   slowStores?: boolean
 }
@@ -115,7 +113,6 @@ export class SmallCluster {
       sink,
       topology: this.topology,
       liveness: { of: (id) => this.verdicts.get(Number.parseInt(id, 16)) ?? 'alive' },
-      deliberateBugs: new Set(this.#options.bugs),
     })
     this.nodes[member] = node
     return node

@@ -1,6 +1,6 @@
 import type { StrongMessage } from '../journal/strong-message.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import { StrongCluster, type StrongModules } from './strong-cluster.js'
 
 interface Sent {

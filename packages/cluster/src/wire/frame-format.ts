@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import type { MemberNumber } from '../node/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'

@@ -1,4 +1,4 @@
-import type { Level } from '../../node/client-request.js'
+import type { Level } from '../../port/client-request.js'
 import type { Bucket } from './history.js'
 
 /** How many owners must answer a read and acknowledge a write at each level, as the checkers expect it. */

@@ -1,4 +1,4 @@
-import type { Level } from '../../node/client-request.js'
+import type { Level } from '../../port/client-request.js'
 
 /** How a bucket resolves concurrent writes: see docs/cluster/guarantees.md. */
 export type Rule = 'lww' | 'siblings' | 'union'

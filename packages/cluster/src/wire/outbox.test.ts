@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { ByteReader } from '../wire/byte-reader.js'
-import { type FrameHeader, frameHeaderBytes, messageHeaderBytes, readFrameHeader } from '../wire/frame-format.js'
-import { MalformedFrameError } from '../wire/malformed-frame-error.js'
+import { ByteReader } from './byte-reader.js'
+import { type FrameHeader, frameHeaderBytes, messageHeaderBytes, readFrameHeader } from './frame-format.js'
+import { MalformedFrameError } from './malformed-frame-error.js'
 import { Outbox, PeerQueue } from './outbox.js'
 
 const header: FrameHeader = { clusterLow: 1, clusterHigh: 2, member: 3, incarnation: 4, run: 5, number: 0, epoch: 6 }

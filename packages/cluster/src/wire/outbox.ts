@@ -1,4 +1,6 @@
-import { ByteWriter } from '../wire/byte-writer.js'
+import type { NodeId } from '../port/identity.js'
+import type { NodeSink } from '../port/node-sink.js'
+import { ByteWriter } from './byte-writer.js'
 import {
   beginMessage,
   endMessage,
@@ -8,9 +10,7 @@ import {
   messageHeaderBytes,
   sealFrame,
   writeFrameHeader,
-} from '../wire/frame-format.js'
-import type { NodeId } from './identity.js'
-import type { NodeSink } from './node-sink.js'
+} from './frame-format.js'
 
 /** Messages that can wait are refused while others take more than this part of the room: 1 / 8. */
 const waitingShare = 8

@@ -1,7 +1,7 @@
 import type { Rows } from '../journal/row.js'
-import type { MemberNumber, NodeId } from '../node/identity.js'
 import type { Claim } from '../placement/claim.js'
 import type { Resolution } from '../record/resolution.js'
+import type { MemberNumber, NodeId } from './identity.js'
 
 /**
  * Everything that all nodes agree on, as one immutable value. A change makes a new value with the next epoch

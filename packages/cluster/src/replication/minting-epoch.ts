@@ -1,8 +1,8 @@
 import { actorOf } from '../causality/actor.js'
 import { readU32, writeU32 } from '../causality/vector-bytes.js'
+import type { Actor, MemberNumber } from '../port/identity.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
-import type { Actor, MemberNumber } from './identity.js'
 
 const metaName = 'minting-epoch'
 
@@ -29,13 +29,13 @@ export class MintingEpoch {
   /**
    * @throws CASKADE_CORRUPTION or CASKADE_IO if the epoch is unreadable. The node must then join as a new incarnation.
    */
-  constructor(store: ReplicaStore, member: MemberNumber, keepEpoch = false) {
+  constructor(store: ReplicaStore, member: MemberNumber) {
     this.#store = store
     this.#member = member
     const stored = store.getMeta(metaName)
     this.#epoch = stored === undefined ? 0 : readU32(stored, 0)
     this.actor = actorOf(member, this.#epoch)
-    const mayHaveLost = store.lostUnsynced && !keepEpoch
+    const mayHaveLost = store.lostUnsynced
     this.#stale = stored === undefined || mayHaveLost
     if (mayHaveLost) this.#raiseIfPossible()
   }
