@@ -20,6 +20,7 @@ export function isAsked(world: World, node: Node, term: number, asker: number, i
     node.lastLease = left
     node.asked = term
   }
+  if (term === 1) return true
   if (node.startWait > 0 && !isAlone && keeps(world, 'promise-waits-after-start')) return false
   if (left === 0 || node.leader === asker || node.leader === node.id) return true
   return !keeps(world, asker === node.id ? 'own-promise-waits-too' : 'promise-waits-for-lease')

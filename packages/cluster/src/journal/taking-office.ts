@@ -51,7 +51,8 @@ export class TakingOffice {
       owner.asked = term
       leases.changed()
     }
-    return term === owner.promised || leases.mayPromise(owner, asker, isAlone, now.monotonicMs)
+    // Nobody has led before the first term.
+    return term === 1 || term === owner.promised || leases.mayPromise(owner, asker, isAlone, now.monotonicMs)
   }
 
   /**
