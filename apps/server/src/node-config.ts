@@ -1,12 +1,12 @@
 import { hostname } from 'node:os'
-import { type Address, addressFrom } from '@caskade/cluster'
+import { type Address, addressFrom, type RunningNodeOptions } from '@caskade/cluster'
 import type { Durability, StoreKind } from '@caskade/engine'
 import { ConfigError } from './config/config-error.js'
 import { passwordFrom } from './config/load-config.js'
 import type { Config } from './config/resolve-config.js'
 import { settingNamed } from './config/settings.js'
 import { isLoopback } from './http/authorization.js'
-import type { HttpLimits } from './http/http-server.js'
+import type { HttpLimits } from './http/http-port.js'
 import { invalidClasses, readEventClasses } from './pubsub/keyspace/event-classes.js'
 
 export interface NodeConfig {
@@ -50,6 +50,8 @@ export interface NodeConfig {
   killDemoNode?: (node: number) => void
   /** For tests. */
   httpLimits: Partial<HttpLimits>
+  /** Only in `createTestCluster`. */
+  testCluster?: Pick<RunningNodeOptions, 'connect' | 'found'>
   /** Of the cluster. All its nodes need the same number, so only tests change it. */
   partitions: number
   /** Milliseconds since the epoch. */

@@ -4,7 +4,8 @@ import type { Store } from '@caskade/engine'
 import { Backups } from './backups.js'
 import { ConfigError } from './config/config-error.js'
 import { isLoopback } from './http/authorization.js'
-import { createHttpServer, type HttpServer } from './http/http-server.js'
+import type { HttpPort } from './http/http-port.js'
+import { createHttpServer } from './http/http-server.js'
 import { LiveView } from './live/live-view.js'
 import { RecentWarnings } from './live/recent-warnings.js'
 import { Traffic } from './live/traffic.js'
@@ -36,6 +37,8 @@ export interface Node {
   close(): Promise<void>
   /** Closes the connections that `close` waits for. */
   hurry(): void
+  /** Ends the node without waiting for clients or other nodes. From the call on, no client gets an answer. */
+  halt(): Promise<void>
   /** Opens the log file again by its name. To be called after the file was renamed. */
   reopenLog(): void
 }
@@ -80,15 +83,14 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       loopDelayP99Ms: loopDelay.p99Ms,
       cluster: cluster.notReadyReason,
     })
-  const listening: { server: RespServer | HttpServer }[] = []
+  const listening: { server: RespServer | HttpPort }[] = []
 
-  // After a failed start, so that the directory is not locked any more.
-  async function abandon(error: unknown): Promise<never> {
+  async function halt(): Promise<void> {
     loopDelay.stop()
-    for (const { server } of listening) await server.close(0)
+    // The second call closes the connections at once.
+    await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
     await closeStore()
     closeLog()
-    throw error
   }
 
   try {
@@ -137,6 +139,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       loopbackHostOnly: config.password === undefined && isLoopback(config.httpHost),
       version,
       limits: { connectionsMax: config.maxClients, ...config.httpLimits },
+      isLazy: config.testCluster !== undefined,
       probes: {
         notReadyReasons: reasons,
         async metrics() {
@@ -206,6 +209,10 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         closed ??= close()
         return closed
       },
+      halt() {
+        closed ??= halt()
+        return closed
+      },
       reopenLog,
       hurry() {
         for (const { server } of listening)
@@ -213,6 +220,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
     }
   } catch (error) {
-    return abandon(error)
+    // So that the directory is not locked any more.
+    await halt()
+    throw error
   }
 }

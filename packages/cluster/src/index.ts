@@ -10,6 +10,7 @@ export { buildRing } from './placement/ring.js'
 export type { Topology } from './port/topology.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
 export { isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
+export { foundTogether } from './runtime/founding.js'
 export type { Address } from './runtime/peer-transport.js'
 export {
   addressFrom,

@@ -1,7 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { once } from 'node:events'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, RequestListener } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
@@ -12,12 +10,11 @@ import type { ClusterView } from '../partitions/cluster-view.js'
 import { isFromOtherSite, isLoopback, passwordChecker, requestedHost } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
 import { readBody } from './body-reader.js'
-import { ByteBudget } from './byte-budget.js'
 import { checkpointRoute } from './checkpoint-route.js'
 import { clusterRoutes } from './cluster-routes.js'
-import { Connections, headerBytesMax } from './connections.js'
-import { HttpCounters } from './http-counters.js'
+import { headerBytesMax } from './connections.js'
 import { errorAnswer, errorBody, HttpError, type HttpErrorCode } from './http-error.js'
+import { type HttpLimits, HttpPort } from './http-port.js'
 import { jsonType } from './kv-context.js'
 import { listRoute } from './list-route.js'
 import { type NodeProbes, nodeRoutes } from './node-routes.js'
@@ -26,28 +23,6 @@ import { hideKeyInPath } from './percent-bytes.js'
 import { schemaController } from './query-validator.js'
 import { recordRoutes } from './record-routes.js'
 import { Records, type RecordsOptions } from './records.js'
-
-export interface HttpLimits {
-  headersTimeoutMs: number
-  /** For a whole request with its body. */
-  requestTimeoutMs: number
-  /** How often the two timeouts above are checked. */
-  checkIntervalMs: number
-  /** A connection on which no byte is sent or received for this long is closed. */
-  idleTimeoutMs: number
-  connectionsMax: number
-  /** Limit for request bodies of all connections in memory, and again for answers; at least twice the longest body. */
-  bytesInFlightMax: number
-}
-
-export const httpLimits: HttpLimits = {
-  headersTimeoutMs: 10_000,
-  requestTimeoutMs: 30_000,
-  checkIntervalMs: 1000,
-  idleTimeoutMs: 60_000,
-  connectionsMax: 10_000,
-  bytesInFlightMax: 256 * 1024 * 1024,
-}
 
 /** Slows down guessing of passwords. */
 const wrongPasswordDelayMs = 100
@@ -65,21 +40,10 @@ export interface HttpServerOptions extends RecordsOptions, PageOptions {
   probes: NodeProbes
   cluster: ClusterView
   limits?: Partial<HttpLimits>
+  /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
+  isLazy?: boolean
   /** Called for errors that the client did not cause. */
   onFailure: (error: unknown, code: HttpErrorCode, request: { method: string; route: string }) => void
-}
-
-export interface HttpServer {
-  readonly counters: HttpCounters
-  /** Request bodies and answers in memory. */
-  readonly bodies: Pick<ByteBudget, 'used' | 'cuts'>
-  readonly answers: Pick<ByteBudget, 'used' | 'cuts'>
-  readonly connections: () => Promise<number>
-  listen(port: number, host: string): Promise<AddressInfo>
-  /**
-   * Refuses new requests and closes connections, after `drainMs` also those with running requests. Can be called again.
-   */
-  close(drainMs: number): Promise<void>
 }
 
 const routeOf = (request: FastifyRequest) => request.routeOptions.url ?? '(none)'
@@ -93,47 +57,30 @@ function noteOperation(traffic: Traffic, request: FastifyRequest, { statusCode, 
   if (statusCode >= 400 && statusCode !== 404 && statusCode !== 412) traffic.httpErrors++
 }
 
-export async function createHttpServer(options: HttpServerOptions): Promise<HttpServer> {
-  const limits = { ...httpLimits, ...options.limits }
-  const counters = new HttpCounters()
-  const checkPassword = options.password === undefined ? undefined : passwordChecker(options.password)
+export async function createHttpServer(options: HttpServerOptions): Promise<HttpPort> {
   // The longest value in base64, and 1 MiB for keys and other members.
   const jsonBytesMax = Math.ceil(options.valueBytesMax / 3) * 4 + 1024 * 1024
-  const bytesInFlightMax = Math.max(limits.bytesInFlightMax, 2 * jsonBytesMax)
-  const bodies = new ByteBudget(bytesInFlightMax)
-  const answers = new ByteBudget(bytesInFlightMax)
-  const connections = new Connections(answers, counters)
-  let closing = false
+  const port: HttpPort = new HttpPort({
+    limits: options.limits,
+    bodyBytesMax: jsonBytesMax,
+    createRouter: () => createRouter(options, port, jsonBytesMax),
+    onError: (error) => options.onFailure(error, 'CASKADE_IO', { method: '-', route: '-' }),
+    onClose: () => options.live.close(),
+  })
+  if (options.isLazy !== true) await port.prepare()
+  return port
+}
+
+async function createRouter(
+  options: HttpServerOptions,
+  port: HttpPort,
+  jsonBytesMax: number,
+): Promise<RequestListener> {
+  const { counters, bodies, open: connections } = port
+  const checkPassword = options.password === undefined ? undefined : passwordChecker(options.password)
 
   const app = fastify({
     bodyLimit: jsonBytesMax,
-    serverFactory(handler) {
-      const onRequest = (request: IncomingMessage, response: ServerResponse) =>
-        connections.queue(request, response, () => handler(request, response))
-      const server = createServer(
-        {
-          headersTimeout: limits.headersTimeoutMs,
-          requestTimeout: limits.requestTimeoutMs,
-          keepAliveTimeout: limits.idleTimeoutMs,
-          connectionsCheckingInterval: limits.checkIntervalMs,
-          maxHeaderSize: headerBytesMax,
-          insecureHTTPParser: false,
-          // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also
-          // malformed.
-          requireHostHeader: false,
-        },
-        onRequest,
-      )
-      // Without these listeners Node sends "100 Continue" before the request is checked.
-      server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
-      server.on('connection', (socket) => connections.add(socket))
-      server.on('drop', () => counters.connectionsDropped++)
-      // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
-      server.closeIdleConnections = () => connections.closeIdle()
-      server.setTimeout(limits.idleTimeoutMs)
-      server.maxConnections = limits.connectionsMax
-      return server
-    },
     routerOptions: {
       // `hideKeyInPath` makes keys longer by a third.
       maxParamLength: 2 * headerBytesMax,
@@ -142,7 +89,6 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     },
     schemaController,
     rewriteUrl: (request) => hideKeyInPath(request.url ?? '/', request.method !== 'POST'),
-    clientErrorHandler: (error, socket) => connections.fail(socket, error.code),
     frameworkErrors(error, _request, reply: FastifyReply) {
       const answer = errorAnswer(error)
       void reply.code(answer.status).type(jsonType).send(errorBody(answer))
@@ -183,7 +129,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   }
 
   app.addHook('onRequest', async (request, reply) => {
-    if (closing)
+    if (port.isClosing)
       throw new HttpError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
     const local = isLoopback(request.socket.remoteAddress ?? '')
     const host = requestedHost(request.raw, request.originalUrl)
@@ -218,7 +164,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 
   app.addHook('onSend', async (request, reply, payload) => {
     // After a refused body, whose rest will not be read, and while the node stops.
-    if (closing || !request.raw.complete) reply.header('connection', 'close')
+    if (port.isClosing || !request.raw.complete) reply.header('connection', 'close')
     if (Buffer.isBuffer(payload) && payload.length >= countedAnswerBytes)
       connections.countAnswer(reply.raw, payload.length)
     return payload
@@ -258,32 +204,5 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   })
   await app.ready()
 
-  const { server } = app
-  let closed: Promise<void> | undefined
-  return {
-    counters,
-    bodies,
-    answers,
-    connections: () =>
-      new Promise((resolve, reject) => {
-        server.getConnections((error, count) => (error === null ? resolve(count) : reject(error)))
-      }),
-    async listen(port, host) {
-      server.listen(port, host)
-      await once(server, 'listening')
-      // Accepting a connection can fail later (EMFILE). Open connections are not affected.
-      server.on('error', (error) => options.onFailure(error, 'CASKADE_IO', { method: '-', route: '-' }))
-      return server.address() as AddressInfo
-    },
-    async close(drainMs) {
-      closing = true
-      options.live.close()
-      const cut = setTimeout(() => server.closeAllConnections(), drainMs)
-      closed ??= new Promise<void>((resolve) => {
-        server.close(() => resolve())
-      }).then(() => app.close())
-      await closed
-      clearTimeout(cut)
-    },
-  }
+  return app.routing
 }

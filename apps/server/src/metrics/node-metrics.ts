@@ -3,7 +3,7 @@ import type { StoreStats } from '@caskade/engine'
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client'
 import type { Backups } from '../backups.js'
 import { type HttpCounters, requestSecondsBounds } from '../http/http-counters.js'
-import type { HttpServer } from '../http/http-server.js'
+import type { HttpPort } from '../http/http-port.js'
 import type { RespCounters } from '../resp/resp-counters.js'
 import type { CommandFigures, RespServer } from '../resp/resp-server.js'
 import { clusterGauges } from './cluster-gauges.js'
@@ -29,7 +29,7 @@ export interface MetricSources {
   version: string
   /** Seconds since the epoch. */
   startedAtSeconds: number
-  http: Pick<HttpServer, 'counters' | 'connections' | 'bodies' | 'answers'>
+  http: Pick<HttpPort, 'counters' | 'connections' | 'bodies' | 'answers'>
   resp: Pick<RespServer, 'counters' | 'connections' | 'clientBytes' | 'commandFigures'>
   stats: () => StoreStats
   loopDelay: LoopDelay

@@ -143,11 +143,11 @@ export class ClusterView {
   }
 
   #copyOf(key: Buffer): CopyFacts {
-    const { partitions, store, clock } = this.#options
+    const { partitions, store } = this.#options
     if (partitions?.areShared !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
     const partition = partitions.of(key, 0, key.length)
     const { strong } = partitions.node
-    const records = strong?.readHere(partition, 0, { monotonicMs: performance.now(), wallMs: clock() })
+    const records = strong?.readHere(partition, 0, partitions.node.now)
     return {
       leads: strong?.status(partition)?.leads === true,
       complete: records !== undefined,

@@ -61,6 +61,8 @@ async function openPartitions(
   partitions.node = await RunningNode.open({
     directory,
     openRecords: open,
+    clock: config.clock,
+    ...config.testCluster,
     secret: config.password ?? '',
     listen: { host: config.peerHost, port: config.peerPort! },
     ...(config.advertise !== undefined && { advertise: peerAddress(config.advertise, 'advertise', config.peerPort) }),

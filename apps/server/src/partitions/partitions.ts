@@ -142,7 +142,7 @@ export class Partitions {
   /** See `StrongPartitions.readHere`. `version`: the client has then seen the partition up to this one. */
   readHere(partition: number, since: number): { records: RecordView; version: number } | undefined {
     const { strong } = this.node
-    const records = strong?.readHere(partition, since, { monotonicMs: performance.now(), wallMs: Date.now() })
+    const records = strong?.readHere(partition, since, this.node.now)
     return records && { records, version: strong!.status(partition)!.appliedTime }
   }
 

@@ -33,6 +33,8 @@ import { SlowLog } from './slow-log.js'
 const sweepMs = 1000
 const defaultDrainMs = 5000
 const outputBytesSoftMin = 128 * 1024
+/** It never changes, so the nodes of a process share it. */
+const commands = new CommandTable()
 
 export interface RespServerOptions {
   store: Store
@@ -93,7 +95,6 @@ export class RespServer {
     limits.outputBytesSoft = Math.max(limits.outputBytesSoft, outputBytesSoftMin)
     const random = options.random ?? Math.random
     const clock = options.clock ?? Date.now
-    const commands = new CommandTable()
     const slowLog = new SlowLog()
     const latency = new LatencyEvents()
     const address = () => this.#node

@@ -29,6 +29,8 @@ export interface PeerTransportOptions extends OwnHello {
   readonly listen: Address
   /** Where another node can be reached now. */
   readonly addressOf: (id: NodeId) => Address | undefined
+  /** Opens a connection to another node. Absent: TCP, as it is. */
+  readonly connect?: ((address: Address) => Socket) | undefined
   /** So many bytes may wait for one node. */
   readonly peerBytesMax: number
   readonly sink: PeerTransportSink
@@ -220,7 +222,7 @@ export class PeerTransport {
   }
 
   async #meet({ host, port }: Address, isBulk: boolean): Promise<[Socket, Hello]> {
-    const socket = this.#add(connect({ host, port, noDelay: true }))
+    const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
     const handshake = once(socket, 'connect').then(() => call(socket, this.#own, isBulk))
     return [socket, await this.#within(socket, handshake)]
   }
@@ -311,7 +313,8 @@ export class PeerTransport {
   async close(): Promise<void> {
     this.#isClosed = true
     for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#lose(peer)
-    for (const socket of this.#sockets) socket.destroy()
+    // Without an error, a call that waits for its connection would wait until its time is over.
+    for (const socket of this.#sockets) socket.destroy(new Error('this node stops'))
     await new Promise((resolve) => this.#server.close(resolve))
   }
 }

@@ -19,9 +19,10 @@ import type { Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { RecordListener } from './engine-strong-store.js'
+import type { Found } from './founding.js'
 import { HandshakeError } from './handshake.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
-import { type Address, PeerTransport } from './peer-transport.js'
+import { type Address, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 import { endStoredTransactions } from './stored-transactions.js'
 
 export interface RunningNodeOptions {
@@ -36,6 +37,11 @@ export interface RunningNodeOptions {
   readonly advertise?: Address
   /** Members of a cluster. A node without records joins it. */
   readonly join: readonly Address[]
+  /** For a node without data that begins a cluster together with others: see `foundTogether`. */
+  readonly found?: Found
+  readonly connect?: PeerTransportOptions['connect']
+  /** Milliseconds since 1970. Absent: `Date.now`. */
+  readonly clock?: () => number
   readonly partitions: number
   /** Names of the machine and of its place: two owners of a partition should differ in them. */
   readonly host: string
@@ -168,19 +174,20 @@ export class RunningNode {
     return this.#transport.port
   }
 
-  private get now(): Now {
-    return { monotonicMs: performance.now(), wallMs: Date.now() }
+  get now(): Now {
+    return { monotonicMs: performance.now(), wallMs: this.#options.clock?.() ?? Date.now() }
   }
 
   // Opening
 
   async #open(): Promise<void> {
-    const { directory, join: members, openRecords } = this.#options
+    const { directory, join: members, openRecords, found } = this.#options
     if (existsSync(join(directory, 'node'))) await this.#openState()
     const identity = this.#state && storedIdentity(this.#state)
     if (this.#state !== undefined && hasForgottenLife(this.#state)) throw new RangeError(`${supplanted}: ${startAnew}`)
     this.#id = identity?.id ?? this.#id
     await this.#listen(identity?.clusterId)
+    if (identity === undefined && found !== undefined) return this.#found(found)
     if (identity === undefined && members.length === 0) {
       this.#transport.clusterId = randomId()
       const beforeFlush = async () => this.#disk?.storage.noteStore()
@@ -197,6 +204,15 @@ export class RunningNode {
       throw new RangeError('a node that joins a cluster has no records of its own: give it an empty data directory')
     await this.#takePart()
     while (this.topology === undefined) await sleep(joinedMs)
+  }
+
+  async #found(found: Found): Promise<void> {
+    const { host, zone, openRecords } = this.#options
+    await this.#openState()
+    await this.#openDisk(openRecords, false)
+    const { clusterId, topology } = await found({ id: this.#id, host, zone, address: this.address })
+    this.#transport.clusterId = clusterId
+    await this.#takePart(topology)
   }
 
   /** The node from which this data directory was copied may still run where the others reach this node. */
@@ -228,6 +244,7 @@ export class RunningNode {
       run: randomBytes(4).readUInt32LE(),
       secret,
       listen,
+      connect: this.#options.connect,
       addressOf: (peer) => this.#addressOf(peer),
       peerBytesMax: defaultNodeConfig.peerBytesMax,
       sink: {
@@ -285,7 +302,7 @@ export class RunningNode {
     disk.store.onRecord = this.#onRecord
   }
 
-  async #takePart(): Promise<void> {
+  async #takePart(first?: Topology): Promise<void> {
     // A node that is alone starts without these, which are most modules of this package.
     const { CoordinatedNode, defaultCoordinatedNodeConfig } = await import('../node/coordinated-node.js')
     const { createTopology } = await import('../coordination/create-topology.js')
@@ -301,7 +318,7 @@ export class RunningNode {
       random: Math.random,
       store: this.#state!,
       seeds: [...this.#seeds.keys()],
-      ...(members.length === 0 && { create: createTopology({ nodes: [labels], partitions, strong: true }) }),
+      ...(members.length === 0 && { create: first ?? createTopology({ nodes: [labels], partitions, strong: true }) }),
       sink: {
         send: (to, frame) => {
           this.framesSent++

@@ -1,0 +1,130 @@
+import { once } from 'node:events'
+import { createServer, type RequestListener, type Server } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { ByteBudget } from './byte-budget.js'
+import { Connections, headerBytesMax } from './connections.js'
+import { HttpCounters } from './http-counters.js'
+
+export interface HttpLimits {
+  headersTimeoutMs: number
+  /** For a whole request with its body. */
+  requestTimeoutMs: number
+  /** How often the two timeouts above are checked. */
+  checkIntervalMs: number
+  /** A connection on which no byte is sent or received for this long is closed. */
+  idleTimeoutMs: number
+  connectionsMax: number
+  /** Limit for request bodies of all connections in memory, and again for answers; at least twice the longest body. */
+  bytesInFlightMax: number
+}
+
+const httpLimits: HttpLimits = {
+  headersTimeoutMs: 10_000,
+  requestTimeoutMs: 30_000,
+  checkIntervalMs: 1000,
+  idleTimeoutMs: 60_000,
+  connectionsMax: 10_000,
+  bytesInFlightMax: 256 * 1024 * 1024,
+}
+
+export interface HttpPortOptions {
+  limits: Partial<HttpLimits> | undefined
+  bodyBytesMax: number
+  /** Makes what answers the requests. Called once. */
+  createRouter: () => Promise<RequestListener>
+  onError: (error: unknown) => void
+  /** Must end the answers that would never end by themselves. */
+  onClose: () => void
+}
+
+/** The HTTP port of a node: its connections and their limits. */
+export class HttpPort {
+  readonly counters = new HttpCounters()
+  /** Request bodies and answers in memory. */
+  readonly bodies: ByteBudget
+  readonly answers: ByteBudget
+  readonly open: Connections
+  readonly #options: HttpPortOptions
+  readonly #server: Server
+  #route: RequestListener = (request, response) => void this.prepare().then(() => this.#route(request, response))
+  #prepared: Promise<void> | undefined
+  #closed: Promise<unknown> | undefined
+
+  constructor(options: HttpPortOptions) {
+    this.#options = options
+    const limits = { ...httpLimits, ...options.limits }
+    const bytesInFlightMax = Math.max(limits.bytesInFlightMax, 2 * options.bodyBytesMax)
+    this.bodies = new ByteBudget(bytesInFlightMax)
+    this.answers = new ByteBudget(bytesInFlightMax)
+    this.open = new Connections(this.answers, this.counters)
+    this.#server = this.#createServer(limits)
+  }
+
+  #createServer(limits: HttpLimits): Server {
+    const onRequest: RequestListener = (request, response) =>
+      this.open.queue(request, response, () => this.#route(request, response))
+    const server = createServer(
+      {
+        headersTimeout: limits.headersTimeoutMs,
+        requestTimeout: limits.requestTimeoutMs,
+        keepAliveTimeout: limits.idleTimeoutMs,
+        connectionsCheckingInterval: limits.checkIntervalMs,
+        maxHeaderSize: headerBytesMax,
+        insecureHTTPParser: false,
+        // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also malformed.
+        requireHostHeader: false,
+      },
+      onRequest,
+    )
+    // Without these listeners Node sends "100 Continue" before the request is checked.
+    server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
+    server.on('connection', (socket) => this.open.add(socket))
+    server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) => this.open.fail(socket as Socket, code ?? ''))
+    server.on('drop', () => this.counters.connectionsDropped++)
+    // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
+    server.closeIdleConnections = () => this.open.closeIdle()
+    server.setTimeout(limits.idleTimeoutMs)
+    server.maxConnections = limits.connectionsMax
+    return server
+  }
+
+  /** Makes the router. Otherwise the first request waits for that. */
+  prepare(): Promise<void> {
+    this.#prepared ??= this.#options.createRouter().then((router) => {
+      this.#route = router
+    })
+    return this.#prepared
+  }
+
+  get isClosing(): boolean {
+    return this.#closed !== undefined
+  }
+
+  connections(): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#server.getConnections((error, count) => (error === null ? resolve(count) : reject(error)))
+    })
+  }
+
+  async listen(port: number, host: string): Promise<AddressInfo> {
+    const server = this.#server.listen(port, host)
+    await once(server, 'listening')
+    // Accepting a connection can fail later (EMFILE). Open connections are not affected.
+    server.on('error', this.#options.onError)
+    return server.address() as AddressInfo
+  }
+
+  /**
+   * Refuses new requests and closes connections, after `drainMs` also those with running requests. A second call with 0
+   * closes all at once.
+   */
+  async close(drainMs: number): Promise<void> {
+    const server = this.#server
+    this.#options.onClose()
+    if (this.isClosing && drainMs === 0) server.closeAllConnections()
+    const cut = setTimeout(() => server.closeAllConnections(), drainMs)
+    this.#closed ??= new Promise((resolve) => server.close(resolve))
+    await this.#closed
+    clearTimeout(cut)
+  }
+}

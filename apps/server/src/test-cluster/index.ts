@@ -1,0 +1,4 @@
+// `@caskade/server/testing`: docs/guides/test-cluster.md
+export type { TestClusterOptions } from './options.js'
+export { createTestCluster, type TestCluster } from './test-cluster.js'
+export type { TestClusterNode } from './test-cluster-node.js'

@@ -1,0 +1,87 @@
+import { connect, Socket } from 'node:net'
+import type { Address } from '@caskade/cluster'
+
+/** A node, as the network sees it. */
+export interface Endpoint {
+  readonly peerPort: number
+}
+
+/** Opens the TCP connections between the nodes of a test cluster, and interrupts them. */
+export class Network {
+  readonly #nodes: readonly Endpoint[]
+  /** The caller's end of each connection. `to` is a port. */
+  readonly #connections = new Map<Socket, { from: Endpoint; to: number }>()
+  /** Connections that neither send nor receive. */
+  readonly #held = new WeakSet<Socket>()
+  readonly #unplugged = new Set<Endpoint>()
+  #splits: { group: readonly Endpoint[]; isSilent: boolean }[] = []
+
+  constructor(nodes: readonly Endpoint[]) {
+    this.#nodes = nodes
+  }
+
+  areTogether(a: Endpoint, b: Endpoint): boolean {
+    return this.#splitBetween(a, b) === undefined
+  }
+
+  #splitBetween(a: Endpoint, b: Endpoint) {
+    return this.#splits.findLast(({ group }) => group.includes(a) !== group.includes(b))
+  }
+
+  connect(from: Endpoint, address: Address): Socket {
+    const way = this.#way(from, address.port)
+    const socket = way === 'open' ? connect({ ...address, noDelay: true }) : new Socket()
+    this.#connections.set(socket, { from, to: address.port })
+    socket.on('close', () => this.#connections.delete(socket))
+    this.#apply(socket, way)
+    return socket
+  }
+
+  /** Cuts a group off from all other nodes, in addition to earlier splits. */
+  split(group: readonly Endpoint[], isSilent: boolean): void {
+    this.#splits.push({ group, isSilent })
+    this.#applyToAll()
+  }
+
+  heal(): void {
+    this.#splits = []
+    this.#applyToAll()
+  }
+
+  /** For the others, the process of the node has ended. */
+  unplug(node: Endpoint): void {
+    this.#unplugged.add(node)
+    this.#applyToAll()
+  }
+
+  plug(node: Endpoint): void {
+    this.#unplugged.delete(node)
+  }
+
+  #way(from: Endpoint, port: number): Way {
+    const to = this.#nodes.find(({ peerPort }) => peerPort === port) ?? from
+    if (this.#unplugged.has(from) || this.#unplugged.has(to)) return 'refused'
+    const split = this.#splitBetween(from, to)
+    return split === undefined ? 'open' : split.isSilent ? 'silent' : 'refused'
+  }
+
+  #applyToAll(): void {
+    for (const [socket, { from, to }] of this.#connections) {
+      const way = this.#way(from, to)
+      // A handshake reads from a paused socket too. It has to begin again.
+      const isChanged = this.#held.has(socket) !== (way === 'silent')
+      if (isChanged && socket.listenerCount('data') === 0) socket.destroy(new Error('the network has changed'))
+      else this.#apply(socket, way)
+    }
+  }
+
+  #apply(socket: Socket, way: Way): void {
+    if (way === 'refused') socket.destroy(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+    else if (way === 'silent' && !this.#held.has(socket)) {
+      this.#held.add(socket)
+      socket.pause().cork()
+    } else if (way === 'open' && this.#held.delete(socket)) socket.resume().uncork()
+  }
+}
+
+type Way = 'open' | 'refused' | 'silent'

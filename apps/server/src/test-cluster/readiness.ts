@@ -1,0 +1,24 @@
+import type { RunningNode } from '@caskade/cluster'
+
+/** Why nodes that reach each other cannot answer for all keys at once; `undefined` if they can. */
+export function notReadyReason(nodes: readonly RunningNode[]): string | undefined {
+  if (nodes.every(({ isAlone }) => isAlone)) return undefined
+  if (nodes.some(({ strong }) => strong === undefined)) return 'a node is starting'
+  const { epoch, rows, target } = nodes[0]!.topology!
+  if (nodes.some(({ topology }) => topology!.epoch !== epoch)) return 'the topology is changing'
+  const members = new Map(nodes.map(({ strong }) => [strong!.self, strong!]))
+  for (const [number, { livingOthers }] of members) {
+    const missed = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
+    if (missed !== undefined) return `node ${number} takes node ${missed} for dead`
+  }
+  for (const [partition, row] of rows.entries()) {
+    const { leader, owners, settled } = row.at(-1)!
+    const copies = settled ? members.get(leader)?.copies(partition, 0) : undefined
+    if (copies === undefined) return `partition ${partition} has no leader`
+    // Of two nodes, the second is no owner.
+    const wanted = target[partition]!.length > 2 ? target[partition]! : owners
+    const behind = wanted.find((owner) => owner !== leader && members.has(owner) && !copies.followers.includes(owner))
+    if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
+  }
+  return undefined
+}

@@ -1,0 +1,121 @@
+import { renameSync, rmSync } from 'node:fs'
+import { type Node, startNode } from '../node.js'
+import type { NodeConfig } from '../node-config.js'
+import { copyDirectory } from './directories.js'
+import type { Network } from './network.js'
+
+/** A node of a test cluster. Its ports stay the same after a restart. */
+export interface TestClusterNode {
+  /** From 1 on, as in `caskade status`. */
+  readonly number: number
+  readonly host: string
+  /** For Redis clients. */
+  readonly port: number
+  /** `redis://127.0.0.1:PORT` */
+  readonly redisUrl: string
+  /** Of the HTTP API and the admin page: `http://127.0.0.1:PORT` */
+  readonly url: string
+  readonly isRunning: boolean
+  /** What `startNode` has returned. Throws while the node does not run. */
+  readonly server: Node
+}
+
+/** Starts, stops and kills one node. Each call waits for the one before. */
+export class NodeRunner implements TestClusterNode {
+  readonly number: number
+  readonly host = '127.0.0.1'
+  port = 0
+  peerPort = 0
+  #httpPort = 0
+  readonly #config: Partial<NodeConfig>
+  readonly #network: Network
+  #server: Node | undefined
+  #lastCall: Promise<unknown> = Promise.resolve()
+
+  constructor(number: number, config: Partial<NodeConfig>, network: Network) {
+    this.number = number
+    this.#config = config
+    this.#network = network
+  }
+
+  get redisUrl(): string {
+    return `redis://${this.host}:${this.port}`
+  }
+
+  get url(): string {
+    return `http://${this.host}:${this.#httpPort}`
+  }
+
+  get isRunning(): boolean {
+    return this.#server !== undefined
+  }
+
+  get server(): Node {
+    if (this.#server === undefined) throw new Error(`node ${this.number} does not run: restart it first`)
+    return this.#server
+  }
+
+  start(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.isRunning) return
+      this.#network.plug(this)
+      const server = await startNode({
+        ...this.#config,
+        respPort: this.port,
+        httpPort: this.#httpPort,
+        peerPort: this.peerPort,
+        testCluster: { ...this.#config.testCluster, connect: (address) => this.#network.connect(this, address) },
+      })
+      this.#server = server
+      this.port = server.resp.port
+      this.#httpPort = server.http.port
+      this.peerPort = server.peers?.port ?? 0
+    })
+  }
+
+  stop(): Promise<void> {
+    return this.#end((server) => server.close())
+  }
+
+  /** Ends the node at once, for good. */
+  halt(): Promise<void> {
+    return this.#end((server) => this.#disconnect(server))
+  }
+
+  /**
+   * The node must close its files, since the process goes on. What it writes for that is thrown away: its directory is
+   * replaced by a copy from the moment in which it lost its connections.
+   */
+  kill(): Promise<void> {
+    return this.#end(async (server) => {
+      const { dataDir } = server.config
+      const copy = `${dataDir}-killed`
+      try {
+        copyDirectory(dataDir, copy)
+      } finally {
+        await this.#disconnect(server)
+      }
+      rmSync(dataDir, { recursive: true })
+      renameSync(copy, dataDir)
+    })
+  }
+
+  #disconnect(server: Node): Promise<void> {
+    this.#network.unplug(this)
+    return server.halt()
+  }
+
+  #end(end: (server: Node) => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      const server = this.#server
+      this.#server = undefined
+      if (server !== undefined) await end(server)
+    })
+  }
+
+  #inTurn(call: () => Promise<void>): Promise<void> {
+    const result = this.#lastCall.then(call)
+    this.#lastCall = result.catch(() => {})
+    return result
+  }
+}
