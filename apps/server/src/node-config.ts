@@ -4,7 +4,7 @@ import type { Durability, StoreKind } from '@caskade/engine'
 import { ConfigError } from './config/config-error.js'
 import { passwordFrom } from './config/load-config.js'
 import type { Config } from './config/resolve-config.js'
-import { settingNamed } from './config/settings.js'
+import { type SettingName, settingNamed } from './config/settings.js'
 import { isLoopback } from './http/authorization.js'
 import type { HttpLimits } from './http/http-port.js'
 import { invalidClasses, readEventClasses } from './pubsub/keyspace/event-classes.js'
@@ -23,6 +23,8 @@ export interface NodeConfig {
   respHost: string
   /** 0 for any free port. */
   respPort: number
+  /** On `respHost`. `undefined`: it follows from `respPort`. */
+  clusterClientPort?: number | undefined
   httpHost: string
   httpPort: number
   peerHost: string
@@ -30,6 +32,10 @@ export interface NodeConfig {
   peerPort: number | undefined
   /** `HOST` or `HOST:PORT` at which other nodes reach this one, if it is another address. */
   advertise: string | undefined
+  /** The same for clients. */
+  advertiseResp?: string | undefined
+  advertiseHttp?: string | undefined
+  advertiseClusterClient?: string | undefined
   /** The same of nodes in a cluster that this node is to join. */
   join: readonly string[]
   /** Names of the machine and of its place: copies of a record are kept apart. */
@@ -113,11 +119,15 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     valueBytesMax: config.number('value-bytes-max'),
     respHost: config.text('resp-host'),
     respPort: config.number('resp-port'),
+    clusterClientPort: config.optionalNumber('cluster-client-port'),
     httpHost: config.text('http-host'),
     httpPort: config.number('http-port'),
     peerHost: config.text('peer-host'),
     peerPort: config.number('peer-port'),
-    advertise: config.optionalText('advertise'),
+    advertise: advertisedFrom(config, 'advertise'),
+    advertiseResp: advertisedFrom(config, 'advertise-resp'),
+    advertiseHttp: advertisedFrom(config, 'advertise-http'),
+    advertiseClusterClient: advertisedFrom(config, 'advertise-cluster-client'),
     join: config.optionalText('join')?.split(',') ?? [],
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
@@ -136,7 +146,8 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
 /** Where another node is reached: HOST:PORT, or HOST with this port. */
 export function peerAddress(text: string, setting: string, port = number('peer-port')): Address {
   const address = addressFrom(text) ?? addressFrom(`${text}:${port}`)
-  if (address === undefined) throw new ConfigError(`--${setting} takes HOST or HOST:PORT, not ${text}`)
+  if (address === undefined || address.port > 65_535)
+    throw new ConfigError(`--${setting} takes HOST or HOST:PORT, not ${text}`)
   return address
 }
 
@@ -164,6 +175,18 @@ export function bindRefusal(config: {
         'everyone in the network'
       )
   return undefined
+}
+
+/** A listener with such a host takes connections to all addresses of its machine. Nobody can connect to the host itself. */
+export const isAnyHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
+
+function advertisedFrom(config: Config, setting: SettingName): string | undefined {
+  const text = config.optionalText(setting)
+  if (text === undefined) return undefined
+  const { host, port } = peerAddress(text, setting)
+  if (isAnyHost(host) || port === 0 || !/^[\w.:%-]{1,240}$/.test(host))
+    throw new ConfigError(`--${setting} takes an address that others can connect to, not ${text}`)
+  return text
 }
 
 function keyspaceEventsFrom(config: Config): string {

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path'
-import { addressText } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
 import { Backups } from './backups.js'
 import { ConfigError } from './config/config-error.js'
@@ -15,9 +14,11 @@ import { watchLoopDelay } from './metrics/loop-delay.js'
 import type { Metrics } from './metrics/node-metrics.js'
 import { notReadyReasons, type ReadinessFacts } from './metrics/readiness.js'
 import { bindRefusal, type NodeConfig, resolveNodeConfig } from './node-config.js'
+import { advertisedToClients } from './partitions/advertised-addresses.js'
 import { ClusterView } from './partitions/cluster-view.js'
 import { openRecords } from './partitions/open-records.js'
 import type { Partitions } from './partitions/partitions.js'
+import { listenForClusterClients } from './resp/cluster/cluster-client-port.js'
 import { RespServer } from './resp/resp-server.js'
 import { StoreClock } from './scripts/store-clock.js'
 import { version } from './version.js'
@@ -29,6 +30,8 @@ export interface Node {
   /** With the real ports, also if the configured ones are 0. */
   readonly resp: { host: string; port: number }
   readonly http: { host: string; port: number }
+  /** On the host of `resp`. */
+  readonly clusterClientPort: number
   /** Where other nodes reach this one. Absent: they cannot. */
   readonly peers: { host: string; port: number } | undefined
   /** Of its cluster. Absent: this node can have no others. */
@@ -182,7 +185,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
     const respAddress = { host: config.respHost, port: (await resp.listen(config.respPort, config.respHost)).port }
     const httpAddress = { host: config.httpHost, port: (await http.listen(config.httpPort, config.httpHost)).port }
-    const addresses = { resp: addressText(respAddress), http: addressText(httpAddress) }
+    const clusterClientPort = await listenForClusterClients(resp, config, log)
+    const ports = { resp: respAddress.port, http: httpAddress.port, clusterClient: clusterClientPort }
+    const addresses = advertisedToClients(config, ports)
+    resp.addresses = addresses
+    if (partitions !== undefined) partitions.node.clientAddresses = addresses
     cluster.facts = () => ({ version, ...addresses, residentMemoryBytes: process.memoryUsage.rss() })
     phase = 'running'
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, directory, durability: config.durability })
@@ -203,6 +210,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       log,
       resp: respAddress,
       http: httpAddress,
+      clusterClientPort,
       peers,
       partitions,
       close() {

@@ -99,6 +99,13 @@ export const settings = [
   { name: 'resp-host', type: 'text', default: '127.0.0.1', help: 'address of the Redis port', commands: server },
   { name: 'resp-port', type: 'port', default: 7379, help: 'Redis port', commands: ['server', 'bench', 'demo'] },
   {
+    name: 'cluster-client-port',
+    type: 'port',
+    unset: 'resp-port + 500',
+    help: 'port to which clients of Redis Cluster are sent, on resp-host',
+    commands: server,
+  },
+  {
     name: 'http-host',
     type: 'text',
     default: '127.0.0.1',
@@ -125,6 +132,27 @@ export const settings = [
     type: 'text',
     unset: 'peer-host and peer-port',
     help: 'HOST or HOST:PORT at which the other nodes reach this one',
+    commands: server,
+  },
+  {
+    name: 'advertise-resp',
+    type: 'text',
+    unset: 'resp-host and resp-port',
+    help: 'HOST or HOST:PORT at which Redis clients reach this node',
+    commands: server,
+  },
+  {
+    name: 'advertise-http',
+    type: 'text',
+    unset: 'http-host and http-port',
+    help: 'HOST or HOST:PORT at which HTTP clients reach this node',
+    commands: server,
+  },
+  {
+    name: 'advertise-cluster-client',
+    type: 'text',
+    unset: 'as advertise-resp',
+    help: 'HOST or HOST:PORT at which clients of Redis Cluster reach this node',
     commands: server,
   },
   {

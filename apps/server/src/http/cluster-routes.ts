@@ -1,6 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { ClusterView } from '../partitions/cluster-view.js'
-import { ClusterAnswer, ExplainAnswer } from './cluster-schema.js'
+import { ClusterAnswer, ExplainAnswer, SlotsAnswer } from './cluster-schema.js'
 import { jsonType } from './kv-context.js'
 import { answers, KeyParams, NoQuery } from './kv-schema.js'
 import { revealKey } from './percent-bytes.js'
@@ -18,7 +18,19 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
           response: answers(ClusterAnswer, []),
         },
       },
-      async (_request, reply) => reply.type(jsonType).send(JSON.stringify(await cluster.report())),
+      async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(await cluster.report(socket.localAddress))),
+    )
+
+    app.get(
+      '/api/v1/cluster/slots',
+      {
+        schema: {
+          summary: 'Which node leads which keys',
+          description: 'A request is faster at the leader of its key. Any other node passes it on.',
+          response: answers(SlotsAnswer, []),
+        },
+      },
+      async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(cluster.slots(socket.localAddress))),
     )
 
     app.get(

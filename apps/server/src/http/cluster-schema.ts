@@ -5,11 +5,17 @@ const NodeNumber = Type.Integer({ description: 'The number of a node. A node tha
 const Summary = Type.Array(Type.String(), { description: 'The same in sentences, for people.' })
 const Address = (description: string) => Type.Optional(Type.String({ description: `${description}, as HOST:PORT.` }))
 
-/** What only a node itself can tell. Absent if it has not answered since the asked node started. */
-const ownFacts = {
-  version: Type.Optional(Type.String()),
+/** As the node advertises them. Absent for a moment after it has joined. */
+const addresses = {
   resp: Address('For Redis clients'),
   http: Address('For HTTP'),
+  clusterClient: Address('For clients of Redis Cluster'),
+}
+
+/** What a node tells of itself. Version and memory are absent if it has not answered since the asked node started. */
+const ownFacts = {
+  version: Type.Optional(Type.String()),
+  ...addresses,
   residentMemoryBytes: Type.Optional(Type.Integer()),
 }
 export type NodeFacts = Required<Static<ReturnType<typeof Type.Object<typeof ownFacts>>>>
@@ -41,6 +47,19 @@ export const ClusterAnswer = Type.Object({
   ),
 })
 export type ClusterReport = Static<typeof ClusterAnswer>
+
+export const SlotsAnswer = Type.Object({
+  epoch: Type.Integer({ description: 'Grows with each change of leaders. 0: the node is alone.' }),
+  nodes: Type.Array(
+    Type.Object({
+      node: NodeNumber,
+      ...addresses,
+      slots: Type.Array(Type.Array(Type.Integer()), { description: 'Runs of slots: the first and the last of each.' }),
+    }),
+    { description: 'The living ones. Together they have all 16384 slots.' },
+  ),
+})
+export type SlotsReport = Static<typeof SlotsAnswer>
 
 const copyFacts = {
   leads: Type.Boolean({ description: 'It answers reads and writes of the key.' }),

@@ -559,6 +559,7 @@ describe('operations', () => {
     expect(Object.keys(body.paths).sort()).toEqual([
       '/api/v1/checkpoint',
       '/api/v1/cluster',
+      '/api/v1/cluster/slots',
       '/api/v1/explain/{key}',
       '/api/v1/kv',
       '/api/v1/kv/batch',

@@ -1,9 +1,11 @@
-import { addressFrom, addressText, type ClusterOverview } from '@caskade/cluster'
+import type { ClusterOverview } from '@caskade/cluster'
 import { type Entry, type Store, slotOfKey } from '@caskade/engine'
-import type { ClusterReport, CopyFacts, Explanation, NodeFacts } from '../http/cluster-schema.js'
+import type { ClusterReport, CopyFacts, Explanation, NodeFacts, SlotsReport } from '../http/cluster-schema.js'
 import type { NodeSample } from '../live/node-sampler.js'
+import { asSeenAt } from './advertised-addresses.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { Partitions } from './partitions.js'
+import { currentSlotMap } from './slot-map.js'
 
 /** What one node asks another, as JSON. */
 type Question = { about: 'node' } | { about: 'sample' } | { about: 'record'; key: string }
@@ -25,7 +27,7 @@ export class ClusterView {
   /** The same for somebody who watches the cluster. */
   sample: (() => NodeSample | undefined) | undefined
   readonly #options: ClusterViewOptions
-  /** By node: the last answer, so that the addresses of a dead node are known. */
+  /** By node: the last answer, so that the version of a dead node is known. */
   readonly #known = new Map<number, NodeFacts>()
 
   constructor(options: ClusterViewOptions) {
@@ -70,16 +72,19 @@ export class ClusterView {
     return withoutLeader === 0 ? undefined : `${withoutLeader} of ${partitions} partitions have no leader`
   }
 
-  async report(): Promise<ClusterReport> {
+  /** `localHost`: where the client has reached this machine. */
+  async report(localHost = '127.0.0.1'): Promise<ClusterReport> {
     const { overview } = this
     if (overview === undefined) return notJoined
     const { self, members, ...figures } = overview
     const now = this.#options.clock()
+    const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
       members.map(async ({ number, host, zone, address, deadForMs, leads, holds }) => {
         const isDead = deadForMs !== undefined
         const facts = isDead ? undefined : await this.#ask<NodeFacts>(number, self, { about: 'node' })
-        if (facts !== undefined) this.#known.set(number, reachableFrom(address, facts))
+        if (facts !== undefined) this.#known.set(number, facts)
+        const addresses = facts ?? topology?.members.find((each) => each.number === number)?.clientAddresses
         return {
           node: number,
           state: isDead ? ('dead' as const) : ('alive' as const),
@@ -90,11 +95,22 @@ export class ClusterView {
           zone,
           peers: address,
           ...this.#known.get(number),
+          ...(addresses !== undefined && asSeenAt(localHost, addresses)),
         }
       }),
     )
     const report = { node: self, ...figures, copyingTo: [...figures.copyingTo], nodes }
     return { summary: clusterSummary(report), ...report }
+  }
+
+  slots(localHost = '127.0.0.1'): SlotsReport {
+    if (this.facts === undefined) return { epoch: 0, nodes: [] }
+    const { epoch, nodes } = currentSlotMap(this.#options.partitions, this.facts())
+    const living = nodes.filter(({ isAlive }) => isAlive)
+    return {
+      epoch,
+      nodes: living.map(({ number, addresses, slots }) => ({ node: number, ...asSeenAt(localHost, addresses), slots })),
+    }
   }
 
   /** By node, of those that answer. */
@@ -180,15 +196,4 @@ function recordFacts(entry: Entry | undefined): Pick<CopyFacts, 'record'> {
       valueBytes: value.length,
     },
   }
-}
-
-/** A node that listens on all addresses of its machine is reached where other nodes reach it. */
-function reachableFrom(peers: string, facts: NodeFacts): NodeFacts {
-  const host = addressFrom(peers)?.host
-  const reachable = (text: string) => {
-    const address = addressFrom(text)
-    const isAny = address?.host === '0.0.0.0' || address?.host === '::'
-    return isAny && host !== undefined ? addressText({ ...address, host }) : text
-  }
-  return { ...facts, resp: reachable(facts.resp), http: reachable(facts.http) }
 }

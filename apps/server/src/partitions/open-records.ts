@@ -5,6 +5,7 @@ import { type OpenOptions, openStore, type Store, type StoreEvent } from '@caska
 import { ConfigError } from '../config/config-error.js'
 import { type Logger, limitRepeats } from '../log.js'
 import { type NodeConfig, peerAddress } from '../node-config.js'
+import { advertisedToPeers } from './advertised-addresses.js'
 import { Partitions } from './partitions.js'
 
 export interface OpenRecords {
@@ -65,7 +66,7 @@ async function openPartitions(
     ...config.testCluster,
     secret: config.password ?? '',
     listen: { host: config.peerHost, port: config.peerPort! },
-    ...(config.advertise !== undefined && { advertise: peerAddress(config.advertise, 'advertise', config.peerPort) }),
+    advertise: advertisedToPeers(config),
     join: config.join.map((text) => peerAddress(text, 'join')),
     partitions: config.partitions,
     host: config.machine,

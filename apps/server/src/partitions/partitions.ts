@@ -148,6 +148,7 @@ export class Partitions {
 
   /** The next records of the whole cluster in key order. There may be none, although others follow. */
   async page(range: ListedRange): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
+    if (range.partitions?.size === 0) return { entries: [], last: undefined }
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))

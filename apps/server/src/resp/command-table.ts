@@ -4,6 +4,7 @@ import { subscribeCommands } from '../pubsub/subscribe-commands.js'
 import { scriptCommands } from '../scripts/script-commands.js'
 import { backupCommands } from './backup-commands.js'
 import { bitsCommands } from './bits-commands.js'
+import { clusterCommands } from './cluster/cluster-commands.js'
 import { type Command, CommandIndex, type CommandSpec } from './command.js'
 import { lowerCase } from './command-arguments.js'
 import { connectionCommands } from './connection-commands.js'
@@ -40,6 +41,7 @@ export class CommandTable extends CommandIndex {
       ['server', '', backupCommands],
       ['transactions', '@transaction', transactionCommands],
       ['scripting', '@scripting', scriptCommands],
+      ['cluster', '', clusterCommands],
     ]
     const place = (spec: CommandSpec, parent: string, group: string, category: string): Command => {
       const flagNames = spec.flags?.split(' ') ?? []

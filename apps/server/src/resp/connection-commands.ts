@@ -114,7 +114,7 @@ function hello(session: Session, args: CommandArguments, out: ReplyWriter): void
   out.bulkText('id')
   out.integer(session.id)
   out.bulkText('mode')
-  out.bulkText('standalone')
+  out.bulkText(session.isClusterClient ? 'cluster' : 'standalone')
   out.bulkText('role')
   out.bulkText('master')
   out.bulkText('modules')

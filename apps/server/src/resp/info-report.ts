@@ -1,5 +1,5 @@
 import { databaseSizes } from './databases/database-sizes.js'
-import type { RespNode } from './session.js'
+import type { RespNode, Session } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
 export const redisVersion = '7.0.15'
@@ -20,12 +20,12 @@ function humanBytes(bytes: number): string {
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
 /** In the order of the report. */
-const sections: Record<string, (node: RespNode, isNamed: boolean) => Fields> = {
-  server: (node) => {
+const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClient: boolean) => Fields> = {
+  server: (node, _isNamed, isClusterClient) => {
     const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
     return {
       redis_version: redisVersion,
-      redis_mode: 'standalone',
+      redis_mode: isClusterClient ? 'cluster' : 'standalone',
       server_name: 'caskade',
       os: `${process.platform} ${process.arch}`,
       arch_bits: 64,
@@ -121,7 +121,7 @@ const sections: Record<string, (node: RespNode, isNamed: boolean) => Fields> = {
   },
   errorstats: ({ errorCounts }) =>
     Object.fromEntries([...errorCounts].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])),
-  cluster: () => ({ cluster_enabled: 0 }),
+  cluster: (_node, _isNamed, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
   keyspace: (node, isNamed) => {
     const { store, partitions } = node
     // Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable.
@@ -141,7 +141,7 @@ const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
 /** `asked`: names of sections, in any case. Empty: the default sections. */
-export function infoReport(node: RespNode, asked: readonly string[]): string {
+export function infoReport({ node, isClusterClient }: Session, asked: readonly string[]): string {
   const names = asked.map((name) => name.toLowerCase())
   const all = names.includes('all') || names.includes('everything')
   const usual = names.length === 0 || names.includes('default')
@@ -149,7 +149,7 @@ export function infoReport(node: RespNode, asked: readonly string[]): string {
   for (const [name, read] of Object.entries(sections)) {
     if (!(all || names.includes(name) || (usual && !onlyOnRequest.includes(name)))) continue
     const title = titles[name] ?? name[0]!.toUpperCase() + name.slice(1)
-    const lines = Object.entries(read(node, names.includes(name))).map(([field, value]) =>
+    const lines = Object.entries(read(node, names.includes(name), isClusterClient)).map(([field, value]) =>
       `${field}:${value}`.replace(/[\r\n]/g, ' '),
     )
     parts.push([`# ${title}`, ...lines, ''].join('\r\n'))

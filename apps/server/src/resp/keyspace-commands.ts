@@ -10,9 +10,9 @@ import { Glob } from './glob.js'
 import { readInteger } from './integer-text.js'
 import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
-import { ReplyWriter } from './reply-writer.js'
+import type { ReplyWriter } from './reply-writer.js'
 import type { RespNode, Session } from './session.js'
-import { scanKeys } from './sliced-scan.js'
+import { countKeys, findKeys, scanKeys } from './sliced-scan.js'
 
 const sameKey = 'ERR source and destination objects are the same'
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
@@ -77,31 +77,7 @@ function keysNow({ node, database }: Session, args: CommandArguments, out: Reply
 function keysSliced(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return undefined
-  return findKeys(session, glob)
-}
-
-async function findKeys(session: Session, glob: Glob): Promise<Reply> {
-  const { node, database } = session
-  const found = new ReplyWriter(node.limits.outputBytesMax)
-  let count = 0
-  try {
-    await scanKeys(node, database, (entry) => {
-      if (session.closed) return false
-      const key = plainKey(database, entry.key)
-      if (glob.matches(key)) {
-        found.bulkBytes(key)
-        count++
-        if (found.bytes.length !== session.gatheredBytes) session.gather(found.bytes.length)
-      }
-      return true
-    })
-  } finally {
-    session.gather(0)
-  }
-  return (out) => {
-    out.array(count)
-    out.raw(found.bytes.subarray(0, found.length))
-  }
+  return findKeys(session, { partitions: session.listedPartitions(), matches: (key) => glob.matches(key) })
 }
 
 interface ScanOptions {
@@ -211,7 +187,12 @@ function scanInCluster(session: Session, args: CommandArguments, out: ReplyWrite
 
 async function scanPartitions(session: Session, partitions: Partitions, start: ScanOptions & { after: Uint8Array }) {
   const limit = Math.min(start.count, scannedMax)
-  const { entries, last } = await partitions.page({ database: session.database, after: start.after, limit })
+  const { entries, last } = await partitions.page({
+    database: session.database,
+    after: start.after,
+    limit,
+    partitions: session.listedPartitions(),
+  })
   return (out: ReplyWriter) => scanReply(session, start, entries, last, out)
 }
 
@@ -222,18 +203,21 @@ function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWr
 }
 
 /** Counts the keys. Clients that ask at the same time share one count, and it is reused until the next write. */
-async function dbsize({ node, database }: Session): Promise<Reply> {
+async function dbsize(session: Session): Promise<Reply> {
+  const listed = session.listedPartitions()
+  if (listed !== undefined) return countKeys(session, { partitions: listed, matches: () => true })
+  const { node, database } = session
   const { store, counting, partitions } = node
   const counted = node.counted.get(database)
   if (counted?.sequence === store.stats().sequence && partitions?.areShared !== true)
     return (out) => out.integer(counted.keys)
-  const count = counting.get(database) ?? countKeys(node, database).finally(() => counting.delete(database))
+  const count = counting.get(database) ?? countAllKeys(node, database).finally(() => counting.delete(database))
   counting.set(database, count)
   const keys = await count
   return (out) => out.integer(keys)
 }
 
-async function countKeys(node: RespNode, database: number): Promise<number> {
+async function countAllKeys(node: RespNode, database: number): Promise<number> {
   const { sequence } = node.store.stats()
   let keys = 0
   let expiring = false

@@ -77,7 +77,9 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
     const partition = partitions.of(args.bytes, args.start(at), args.end(at))
     const bytes = encodeRedisCommand(protocol, database, passed)
     if (command.isWrite) session.writeStates[partition] = writeState.answered
-    partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
+    if (!isSilent && session.redirects?.wants(command, partition))
+      session.redirects.hold(args, at, partition, bytes, replies)
+    else partitions.submit(replies, replies.add(bytes.length, isSilent), partition, bytes, command.isWrite)
     return true
   }
   if (isWhole) submitWhole(session, { command, args: args.own(), database }, replies, isSilent)

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { kind } from '../live/update.js'
+import { Redirects } from './cluster/redirects.js'
 import type { Reply } from './command.js'
 import { CommandBatch } from './command-batch.js'
 import { dispatch } from './command-run.js'
@@ -66,7 +67,7 @@ export class RespConnection implements SessionLink, Replier {
   #submittedAt = 0
   #submittedWrites = 0
 
-  constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter) {
+  constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
     this.#node = node
     this.#socket = socket
     this.#out = out
@@ -77,6 +78,7 @@ export class RespConnection implements SessionLink, Replier {
     this.address = formatAddress(socket.remoteAddress, socket.remotePort)
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.session = new Session(id, node, this)
+    if (isClusterClient) this.session.redirects = new Redirects(this.session, this.#received)
     receiveInto(socket, shared, (bytes, length) => this.#receive(bytes, length))
     // The client sends nothing more, but may still read.
     socket.on('end', () => this.shutDown())
@@ -153,6 +155,7 @@ export class RespConnection implements SessionLink, Replier {
     const now = this.#node.monotonic()
     this.#node.mark = now
     this.session.lastSeenAt = now
+    this.session.redirects?.noteChunk(length, !this.#waiting && this.#received.end === 0)
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
     // After a full read more bytes are ready. They would be read before those of other connections.
@@ -274,6 +277,7 @@ export class RespConnection implements SessionLink, Replier {
       const hasRoom = replies.count < this.#submittedMax && !replies.isClosed
       const parsed = hasRoom ? parser.next(bytes, end) : 'more'
       if (parsed === 'more') break
+      if (session.redirects !== undefined) session.redirects.commandBytes = parser.frameStart - start
       if (parsed === 'command' && submitCommand(session, parser.args, replies)) {
         if (session.lastCommand!.isWrite) this.#submittedWrites++
         if (this.#ended) return

@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { createServer, type Server, type Socket } from 'node:net'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { setImmediate, setTimeout } from 'node:timers/promises'
+import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import { Backups } from '../backups.js'
 import { Traffic } from '../live/traffic.js'
@@ -9,6 +11,7 @@ import { kind } from '../live/update.js'
 import { Effects } from '../partitions/effects.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { Observe } from '../partitions/record-operations.js'
+import { currentSlotMap } from '../partitions/slot-map.js'
 import { answerAboutCopies, type CopiesQuestion, type SyncQuestion } from '../partitions/write-copies.js'
 import { answerAboutChannels, type ChannelQuestion } from '../pubsub/channel-commands.js'
 import { invalidClasses, readEventClasses } from '../pubsub/keyspace/event-classes.js'
@@ -76,8 +79,10 @@ export interface CommandFigures {
 
 /** Serves a store over the Redis protocol. */
 export class RespServer {
+  /** Where clients reach this node. Absent: at the port of `listen`. */
+  addresses: ClientAddresses | undefined
   readonly #node: RespNode
-  readonly #server: Server
+  readonly #servers: Server[] = []
   readonly #out: ReplyWriter
   readonly #connections = new Map<number, RespConnection>()
   #nextId = 1
@@ -135,6 +140,7 @@ export class RespServer {
       mark: performance.now(),
       clientBytes: 0,
       evict: () => this.#evict(),
+      slotMap: () => currentSlotMap(options.partitions, this.addresses ?? this.#listenedAddresses()),
       counting: new Map(),
       counted: new Map(),
       mayHaveDatabases: true,
@@ -142,10 +148,11 @@ export class RespServer {
     if (options.partitions !== undefined) this.#serveOtherNodes(options.partitions)
     notifications.adopt({ classes, setAt: 0 })
     this.#out = new ReplyWriter(limits.outputBytesMax)
-    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#connected(socket))
-    this.#server.on('error', (error) => {
-      this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message })
-    })
+  }
+
+  #listenedAddresses(): ClientAddresses {
+    const address = addressText(this.#node)
+    return { resp: address, http: address, clusterClient: address }
   }
 
   #serveOtherNodes(partitions: Partitions): void {
@@ -212,19 +219,26 @@ export class RespServer {
 
   /** Port 0 takes a free one. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
   async listen(port: number, host: string): Promise<{ port: number; host: string }> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen({ port, host, backlog: 511 }, () => {
-        this.#server.off('error', reject)
-        resolve()
-      })
-    })
-    const address = this.#server.address()
-    this.#node.port = typeof address === 'object' && address !== null ? address.port : port
+    this.#node.port = await this.#listen(port, host, false)
     this.#node.host = host
     this.#sweeper = setInterval(() => this.#sweep(), sweepMs)
     this.#sweeper.unref()
     return { port: this.#node.port, host }
+  }
+
+  /** After `listen`, on the same host. Returns the port. */
+  listenForClusterClients(port: number): Promise<number> {
+    return this.#listen(port, this.#node.host, true)
+  }
+
+  async #listen(port: number, host: string, isClusterClient: boolean): Promise<number> {
+    const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
+      this.#connected(socket, isClusterClient),
+    )
+    await once(server.listen({ port, host, backlog: 511 }), 'listening')
+    server.on('error', (error) => this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message }))
+    this.#servers.push(server)
+    return (server.address() as AddressInfo).port
   }
 
   /**
@@ -234,13 +248,11 @@ export class RespServer {
   async close(drainMs: number = defaultDrainMs): Promise<void> {
     clearInterval(this.#sweeper)
     this.#node.notifications.stopExpiries()
-    if (!this.#server.listening) {
+    if (this.#servers.length === 0) {
       if (drainMs === 0) for (const connection of [...this.#connections.values()]) connection.kill()
       return
     }
-    const closed = new Promise<void>((resolve) => {
-      this.#server.close(() => resolve())
-    })
+    const closed = Promise.all(this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve))))
     // Reads what the kernel has already received.
     await setImmediate()
     await setImmediate()
@@ -257,7 +269,7 @@ export class RespServer {
     await late
   }
 
-  #connected(socket: Socket): void {
+  #connected(socket: Socket, isClusterClient: boolean): void {
     const { limits, counters, sessions } = this.#node
     counters.connectionsAccepted++
     if (sessions.size >= limits.clientsMax) {
@@ -275,7 +287,7 @@ export class RespServer {
     }
     if (limits.keepAliveMs > 0) socket.setKeepAlive(true, limits.keepAliveMs)
     const id = this.#nextId++
-    const connection = new RespConnection(id, this.#node, socket, this.#out)
+    const connection = new RespConnection(id, this.#node, socket, this.#out, isClusterClient)
     sessions.set(id, connection.session)
     this.#connections.set(id, connection)
     socket.once('close', () => this.#connections.delete(id))

@@ -18,7 +18,7 @@ function time({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
 function info(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const asked: string[] = []
   for (let i = 1; i < args.count; i++) asked.push(args.text(i))
-  out.verbatim(infoReport(session.node, asked))
+  out.verbatim(infoReport(session, asked))
 }
 
 /** `name`: `get` or `client|list`. */

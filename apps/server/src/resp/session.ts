@@ -3,9 +3,11 @@ import type { Backups } from '../backups.js'
 import type { Traffic } from '../live/traffic.js'
 import type { Effects } from '../partitions/effects.js'
 import type { Partitions } from '../partitions/partitions.js'
+import type { SlotMap } from '../partitions/slot-map.js'
 import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifications.js'
 import type { PubSub } from '../pubsub/pubsub.js'
 import type { Subscriber } from '../pubsub/subscriber.js'
+import type { Redirects } from './cluster/redirects.js'
 import type { Command, CommandContext } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import type { CommandStatistics } from './command-statistics.js'
@@ -58,6 +60,7 @@ export interface RespNode extends CommandContext {
   clientBytes: number
   /** Closes the connections with the most memory until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
+  slotMap(): SlotMap
   /** By database: the DBSIZE count that runs now. */
   readonly counting: Map<number, Promise<number>>
   /** By database: the latest count, and the sequence for which it is correct. */
@@ -143,6 +146,8 @@ export class Session {
   lastCommand: Command | undefined
   /** Since its first subscription. */
   subscriber: Subscriber | undefined
+  /** Only on the cluster client port. */
+  redirects: Redirects | undefined
   readonly #beganAlone: boolean
   #writeStates: Uint8Array | undefined
 
@@ -154,6 +159,17 @@ export class Session {
     this.authenticated = node.password === undefined
     this.createdAt = node.clock()
     this.lastSeenAt = node.monotonic()
+  }
+
+  get isClusterClient(): boolean {
+    return this.redirects !== undefined
+  }
+
+  /** What KEYS, SCAN and DBSIZE are about; `undefined`: all. A cluster client asks each node, and adds up the replies. */
+  listedPartitions(): ReadonlySet<number> | undefined {
+    if (!this.isClusterClient || this.node.partitions?.areShared !== true) return undefined
+    const { self, byPartition } = this.node.slotMap()
+    return new Set([...byPartition.keys()].filter((partition) => byPartition[partition] === self))
   }
 
   get isSubscribed(): boolean {

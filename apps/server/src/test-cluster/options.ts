@@ -6,6 +6,7 @@ const ownSettings = [
   'dataDir',
   'respHost',
   'respPort',
+  'clusterClientPort',
   'httpHost',
   'httpPort',
   'peerHost',

@@ -7,6 +7,8 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
   const { epoch, rows, target } = nodes[0]!.topology!
   if (nodes.some(({ topology }) => topology!.epoch !== epoch)) return 'the topology is changing'
   const members = new Map(nodes.map(({ strong }) => [strong!.self, strong!]))
+  if (nodes[0]!.topology!.members.some(({ number, clientAddresses }) => members.has(number) && !clientAddresses))
+    return 'a node has not told its addresses'
   for (const [number, { livingOthers }] of members) {
     const missed = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
     if (missed !== undefined) return `node ${number} takes node ${missed} for dead`

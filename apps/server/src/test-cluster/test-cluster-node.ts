@@ -27,6 +27,7 @@ export class NodeRunner implements TestClusterNode {
   port = 0
   peerPort = 0
   #httpPort = 0
+  #clusterClientPort = 0
   readonly #config: Partial<NodeConfig>
   readonly #network: Network
   #server: Node | undefined
@@ -63,12 +64,14 @@ export class NodeRunner implements TestClusterNode {
         ...this.#config,
         respPort: this.port,
         httpPort: this.#httpPort,
+        clusterClientPort: this.#clusterClientPort,
         peerPort: this.peerPort,
         testCluster: { ...this.#config.testCluster, connect: (address) => this.#network.connect(this, address) },
       })
       this.#server = server
       this.port = server.resp.port
       this.#httpPort = server.http.port
+      this.#clusterClientPort = server.clusterClientPort
       this.peerPort = server.peers?.port ?? 0
     })
   }

@@ -107,7 +107,8 @@ test.each([1, 3])('advance lets keys of %i nodes expire, and changes no leader',
   for (const query of ['', '?consistency=eventual'])
     expect((await fetch(`${cluster.url}/api/v1/kv/day${query}`)).status).toBe(404)
   expect(await last('MSET a 1 b 2', 'SET new 1 EX 3600', 'EXISTS a b new ever')).toBe(':4')
-  expect(cluster.node(1).server.partitions!.node.topology?.epoch ?? 1).toBe(1)
+  // Each node has told its addresses, and nothing else has changed.
+  expect(cluster.node(1).server.partitions!.node.topology?.epoch).toBe(nodes === 1 ? undefined : 1 + nodes)
 })
 
 test('a node alone gets two more, and is then not needed', async () => {

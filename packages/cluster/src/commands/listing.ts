@@ -84,7 +84,8 @@ export class Listing {
   next(range: PageRange, deadlineMs: number, listed: Wish['listed'], { monotonicMs }: Now): void {
     this.#nowMs = monotonicMs
     const missing = noPartitions(this.#partitions)
-    for (let partition = 0; partition < this.#partitions; partition++) addPartition(missing, partition)
+    for (let partition = 0; partition < this.#partitions; partition++)
+      if (range.partitions?.has(partition) !== false) addPartition(missing, partition)
     this.#wishes.add({ range, deadlineMs, listed, missing, pages: [], asked: new Map(), retryAtMs: 0 })
   }
 

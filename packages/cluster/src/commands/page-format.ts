@@ -14,6 +14,8 @@ export interface PageRange {
   /** About so many bytes of keys and values, but at least one record. */
   readonly bytesMax: number
   readonly keysOnly: boolean
+  /** Only these, at least one. Leaders get them in `PageRequest.partitions`. Absent: all. */
+  readonly partitions?: ReadonlySet<number>
 }
 
 /** A question to a leader of some partitions. */

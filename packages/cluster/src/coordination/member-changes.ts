@@ -67,12 +67,24 @@ export function replace(topology: Topology, number: MemberNumber, node: NewNode,
   return join({ ...topology, members: withState(topology.members, [number], 'leaving') }, node, life)
 }
 
-/** A node has restarted with another address. */
-export function readdress(topology: Topology, number: MemberNumber, address: string): Topology {
-  if (memberOf(topology, number).address === address) return topology
+type Addresses = Pick<Member, 'address' | 'clientAddresses'>
+
+/** Absent `clientAddresses` are not compared. */
+export function hasAddresses(member: Member, { address, clientAddresses: wanted }: Addresses): boolean {
+  const known = member.clientAddresses
+  if (member.address !== address) return false
+  if (wanted === undefined) return true
+  return known?.resp === wanted.resp && known.http === wanted.http && known.clusterClient === wanted.clusterClient
+}
+
+/** A node tells its addresses for the first time, or has restarted with others. */
+export function readdress(topology: Topology, number: MemberNumber, addresses: Addresses): Topology {
+  if (hasAddresses(memberOf(topology, number), addresses)) return topology
+  const { address, clientAddresses } = addresses
+  const changed = { address, ...(clientAddresses !== undefined && { clientAddresses }) }
   return {
     ...topology,
-    members: topology.members.map((each) => (each.number === number ? { ...each, address } : each)),
+    members: topology.members.map((each) => (each.number === number ? { ...each, ...changed } : each)),
   }
 }
 

@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../port/identity.js'
-import type { ChangeId, Settings, Topology } from '../port/topology.js'
+import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topology.js'
 import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
@@ -19,7 +19,12 @@ export type TopologyChange =
   /** The member is dead and will not return with its data. */
   | { readonly type: 'remove'; readonly member: MemberNumber }
   | { readonly type: 'replace'; readonly member: MemberNumber; readonly node: NewNode; readonly life: string }
-  | { readonly type: 'readdress'; readonly member: MemberNumber; readonly address: string }
+  | {
+      readonly type: 'readdress'
+      readonly member: MemberNumber
+      readonly address: string
+      readonly clientAddresses?: ClientAddresses
+    }
   | { readonly type: 'createBucket'; readonly name: string; readonly options: BucketOptions }
   | { readonly type: 'alterBucket'; readonly name: string; readonly options: Partial<BucketOptions> }
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
@@ -66,8 +71,9 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       checkNode(change.node, change.life)
       return replace(topology, change.member, change.node, change.life)
     case 'readdress':
-      checkLabel('address', change.address)
-      return readdress(topology, change.member, change.address)
+      for (const address of [change.address, ...Object.values(change.clientAddresses ?? {})])
+        checkLabel('address', address)
+      return readdress(topology, change.member, change)
     case 'createBucket':
       return createBucket(topology, change.name, change.options)
     case 'alterBucket':

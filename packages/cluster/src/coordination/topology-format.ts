@@ -22,6 +22,8 @@ export const topologyMagic = 0x31545043
 export const topologyBytesMax = 4 << 20
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed']
+/** Added to the state of a member. */
+const withClientAddresses = 128
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
 /*
@@ -153,22 +155,32 @@ function writeMember(writer: ByteWriter, member: Member): void {
   writeHex(writer, member.id)
   writer.u32(member.incarnation)
   writeHex(writer, member.life)
-  writer.u8(states.indexOf(member.state))
+  const clients = member.clientAddresses
+  writer.u8(states.indexOf(member.state) + (clients === undefined ? 0 : withClientAddresses))
   writeText(writer, member.host)
   writeText(writer, member.zone)
   writeText(writer, member.address)
+  if (clients !== undefined)
+    for (const text of [clients.resp, clients.http, clients.clusterClient]) writeText(writer, text)
 }
 
 function readMember(reader: ByteReader): Member {
-  return {
+  const identity = {
     number: atMost(reader, reader.u32(), memberNumberMax, 'member'),
     id: readHex(reader),
     incarnation: reader.u32(),
     life: readHex(reader),
-    state: states[atMost(reader, reader.u8(), states.length - 1, 'state')]!,
+  }
+  const state = reader.u8()
+  return {
+    ...identity,
+    state: states[atMost(reader, state % withClientAddresses, states.length - 1, 'state')]!,
     host: readText(reader),
     zone: readText(reader),
     address: readText(reader),
+    ...(state >= withClientAddresses && {
+      clientAddresses: { resp: readText(reader), http: readText(reader), clusterClient: readText(reader) },
+    }),
   }
 }
 

@@ -2,6 +2,7 @@ import { strongType } from '../commands/command-format.js'
 import { type StrongOptions, StrongPartitions } from '../commands/strong-partitions.js'
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
+import { hasAddresses } from '../coordination/member-changes.js'
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
@@ -13,7 +14,7 @@ import type { NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import type { Topology } from '../port/topology.js'
+import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { MergeFunction } from '../replication/answer.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
@@ -68,6 +69,7 @@ export interface CoordinatedNodeOptions {
 /** Delay before the next try to store the number of this start, for example after the disk was full. */
 const bootRetryMs = 500
 const readdressMs = 30_000
+const readdressRetryMs = 500
 /** After this time without success, the topology is read again. */
 const readMs = 2000
 
@@ -90,6 +92,8 @@ export class CoordinatedNode {
   #boot = 0
   #bootTicket = 0
   #bootAtMs = 0
+  #clientAddresses: ClientAddresses | undefined
+  #readdressAtMs = Number.POSITIVE_INFINITY
   readonly #early: TopologyChangeRequest[] = []
   #halted: string | undefined
 
@@ -132,6 +136,17 @@ export class CoordinatedNode {
    */
   get halted(): string | undefined {
     return this.#halted
+  }
+
+  /** 0 until this node is a member. */
+  get member(): number {
+    return this.#identity.member
+  }
+
+  /** They get into the topology, so that all nodes know them, also while this one is away. */
+  set clientAddresses(addresses: ClientAddresses) {
+    this.#clientAddresses = addresses
+    this.#readdressAtMs = 0
   }
 
   /** The address that the node itself has announced, or else the one in the topology. */
@@ -210,6 +225,7 @@ export class CoordinatedNode {
     }
     if (this.#halted === undefined) {
       if (this.#coordination === undefined) this.#takePart(now)
+      else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
       this.#membership?.onTimer(now)
       this.#coordination?.onTimer(now)
       this.#coordination?.onDurable(now)
@@ -416,18 +432,20 @@ export class CoordinatedNode {
     if (newest.get(this.#identity.id)?.number !== this.#identity.member) this.#halt('removed')
   }
 
-  /** Updates this node's address in the topology if it has changed. */
+  /** Updates this node's addresses in the topology if they have changed. */
   #readdress(now: Now): void {
-    const { address } = this.#options
     const { member } = this.#identity
-    if (this.#node!.topology.members.some((each) => each.number === member && each.address !== address))
-      this.#coordination!.change(
-        { type: 'readdress', member, address },
-        this.#draw(),
-        now.monotonicMs + readdressMs,
-        () => {},
-        now,
-      )
+    const { address } = this.#options
+    const change = { type: 'readdress', member, address, clientAddresses: this.#clientAddresses } as const
+    const { members, epoch } = this.#node!.topology
+    // Members that found a cluster together take turns: changes at the same time delay each other.
+    if (this.#clientAddresses !== undefined && epoch < member) return
+    this.#readdressAtMs = Number.POSITIVE_INFINITY
+    if (!members.some((each) => each.number === member && !hasAddresses(each, change))) return
+    const ended = ({ status }: ChangeResult) => {
+      if (status !== 'ok') this.#readdressAtMs = now.monotonicMs + readdressRetryMs
+    }
+    this.#coordination!.change(change, this.#draw(), now.monotonicMs + readdressMs, ended, now)
   }
 
   /**

@@ -64,7 +64,16 @@ export interface Member {
   readonly host: string
   readonly zone: string
   readonly address: string
+  /** Absent until the node has told them. */
+  readonly clientAddresses?: ClientAddresses
   readonly state: MemberState
+}
+
+/** Where clients reach a node, each as HOST:PORT. */
+export interface ClientAddresses {
+  readonly resp: string
+  readonly http: string
+  readonly clusterClient: string
 }
 
 /**

@@ -15,7 +15,7 @@ import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
 import type { Now } from '../port/now.js'
-import type { Topology } from '../port/topology.js'
+import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { RecordListener } from './engine-strong-store.js'
@@ -33,7 +33,7 @@ export interface RunningNodeOptions {
   /** All nodes of a cluster have the same one. */
   readonly secret: string
   readonly listen: Address
-  /** Where other nodes reach this one. Absent: where it listens. */
+  /** Where other nodes reach this one. Absent, or port 0: where it listens. */
   readonly advertise?: Address
   /** Members of a cluster. A node without records joins it. */
   readonly join: readonly Address[]
@@ -96,6 +96,7 @@ export class RunningNode {
   #disk: StrongDisk | undefined
   #node: CoordinatedNode | undefined
   #onRecord: RecordListener | undefined
+  #clientAddresses: ClientAddresses | undefined
   #isAlone = false
   #leavingAlone: Promise<void> | undefined
   /** From before this node takes part in the partitions. */
@@ -167,7 +168,19 @@ export class RunningNode {
   /** Where other nodes reach this one. */
   get address(): string {
     const { listen, advertise } = this.#options
-    return addressText(advertise ?? { host: listen.host, port: this.port })
+    return addressText({ host: (advertise ?? listen).host, port: advertise?.port || this.port })
+  }
+
+  /** Its number. 0 while it is alone. */
+  get member(): MemberNumber {
+    return this.#node?.member ?? 0
+  }
+
+  /** See `CoordinatedNode.clientAddresses`. */
+  set clientAddresses(addresses: ClientAddresses) {
+    this.#clientAddresses = addresses
+    if (this.#node !== undefined) this.#node.clientAddresses = addresses
+    this.#wake()
   }
 
   get port(): number {
@@ -340,6 +353,7 @@ export class RunningNode {
         told: (id, answer) => this.#questions.get(id)?.end(Uint8Array.from(answer)),
       },
     })
+    if (this.#clientAddresses !== undefined) this.#node.clientAddresses = this.#clientAddresses
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     this.#wake()
   }
