@@ -83,7 +83,7 @@ function growing(plan: Plan): Plan {
  */
 function hinting(plan: Plan): Plan {
   const down = [0, 1, 2, 3]
-  const noise = { loss: 0.5, duplicate: 0, reorder: 0, delay: 0, delayMs: 0 }
+  const noise = { loss: 0.5, reorder: 0, delay: 0, delayMs: 0 }
   const faults = [
     { kind: 'crash-many', atMs: 500, durationMs: 18_000, details: { nodes: down } },
     { kind: 'loss', atMs: 17_000, durationMs: 7000, details: { nodes: down, noise } },

@@ -1,13 +1,6 @@
 import type { Operation } from '@caskade/cluster/checking'
 import { answersNeeded } from '@caskade/cluster/checking'
-import {
-  type ClientRequest,
-  defaultNodeConfig,
-  joinContexts,
-  type KeyResult,
-  type RequestId,
-  type Result,
-} from '@caskade/cluster/testing'
+import { type ClientRequest, joinContexts, type KeyResult, type RequestId, type Result } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { OperationLog } from './operation-log.js'
 import type { PlannedOperation } from './plan.js'
@@ -37,9 +30,6 @@ interface Running {
 
 /** How long after the deadline a node may take to report the failure. */
 const replyGraceMs = 300
-
-/** Timers may fire this much too late. */
-const lateMs = 10
 
 /** Errors after which a client retries. */
 const retriedCodes = new Set(['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED', 'refused'])
@@ -242,13 +232,10 @@ export class Client {
     this.#sessionContexts.set(name, before === undefined ? result.context : joinContexts(before, result.context))
   }
 
-  #end({ operations, planned, attemptsLeft }: Running): void {
+  #end({ operations, planned, attemptsLeft, mayHaveHappened }: Running): void {
     const { trace, nowMs } = this.#world
     for (const operation of operations) {
-      operation.contested =
-        attemptsLeft < planned.attempts - 1 ||
-        (nowMs - operation.beganAtMs) * (1 + (this.#world.options.clockDrift ?? 0)) >=
-          defaultNodeConfig.resendIntervalMs - lateMs
+      operation.contested = mayHaveHappened && attemptsLeft < planned.attempts - 1
       if (operation.outcome !== 'uncertain') operation.endedAtMs = nowMs
       trace.number(operation.id)
     }

@@ -12,7 +12,6 @@ export const linkOf = (from: number, to: number): Link => from * nodesMax + to
 /** The faults of an unreliable link. All but `delayMs` are probabilities for each frame. */
 export interface Noise {
   loss: number
-  duplicate: number
   /** A frame may overtake earlier ones. */
   reorder: number
   /** A delayed frame takes up to this much longer. */
@@ -25,7 +24,6 @@ export interface NetworkCounts {
   /** Lost because the link was cut. */
   cut: number
   lost: number
-  duplicated: number
   reordered: number
   delayed: number
 }
@@ -35,7 +33,7 @@ export interface NetworkCounts {
  * frame arrives; the caller delivers it.
  */
 export class Network {
-  readonly counts: NetworkCounts = { frames: 0, cut: 0, lost: 0, duplicated: 0, reordered: 0, delayed: 0 }
+  readonly counts: NetworkCounts = { frames: 0, cut: 0, lost: 0, reordered: 0, delayed: 0 }
   readonly #seed: number
   readonly #latencyMs: readonly [min: number, max: number]
   /** How many faults cut each link at present. */
@@ -69,39 +67,32 @@ export class Network {
     return this.#cuts[link]! > 0
   }
 
-  /** The times at which a frame sent now arrives: none if it is lost, several if it is duplicated. */
-  arrivals(link: Link, nowMs: number): number[] {
+  /** When a frame sent now arrives. `undefined`: it is lost. As over TCP, none arrives twice. */
+  arrival(link: Link, nowMs: number): number | undefined {
     this.counts.frames++
     const random = this.#random(link)
     if (this.isCut(link)) {
       this.counts.cut++
-      return []
+      return undefined
     }
     let arrivesAtMs = nowMs + this.#latency(random)
     let inOrder = true
-    let copies = 1
     for (const { links, noise } of this.#noises) {
       if (!links.has(link)) continue
       if (random.chance(noise.loss)) {
         this.counts.lost++
-        return []
+        return undefined
       }
       if (random.chance(noise.delay)) {
         this.counts.delayed++
         arrivesAtMs += random.next() * noise.delayMs
       }
       if (random.chance(noise.reorder)) inOrder = false
-      if (random.chance(noise.duplicate)) copies++
     }
     if (inOrder) arrivesAtMs = Math.max(arrivesAtMs, this.#lastArrivalMs[link]!)
     else if (arrivesAtMs < this.#lastArrivalMs[link]!) this.counts.reordered++
     this.#lastArrivalMs[link] = Math.max(arrivesAtMs, this.#lastArrivalMs[link]!)
-    const arrivals = [arrivesAtMs]
-    for (; copies > 1; copies--) {
-      this.counts.duplicated++
-      arrivals.push(arrivesAtMs + random.next() * 50)
-    }
-    return arrivals
+    return arrivesAtMs
   }
 
   #latency(random: SeededRandom): number {

@@ -19,6 +19,7 @@ export interface NodeProcess {
   onDurable(now: Now): void
   tick(now: Now): void
   request(request: ClientRequest, now: Now): void
+  readonly node?: { disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void } | undefined
   /** For the checkers. */
   readonly topology?: Topology | undefined
   /** Absent if the cluster has no topology changes. */

@@ -41,6 +41,8 @@ export interface Plan {
   readonly seed: number
   readonly nodes: number
   readonly latencyMs: readonly [min: number, max: number]
+  /** Nodes hear at once of lost frames and ended processes. Otherwise they only miss the answers. */
+  readonly reportsDisconnects: boolean
   /** The duration of a sync. */
   readonly syncMs: readonly [min: number, max: number]
   /** The initial error of each node's wall clock, in milliseconds. */

@@ -26,7 +26,7 @@ export interface Surroundings {
   readonly after: After
   readonly trace: Trace
   /** The node's process has ended. */
-  readonly ended: () => void
+  readonly ended: (node: SimulatedNode) => void
   /** Sends a frame to another node. */
   readonly send: (from: SimulatedNode, to: NodeId, frame: Uint8Array) => void
   /** The node has thrown an error, which is a violation. */
@@ -189,6 +189,10 @@ export class SimulatedNode {
     this.#input((process) => process.receive(from, frame, this.#now()))
   }
 
+  disconnected(from: NodeId, mayHaveArrived: boolean): void {
+    this.#input((process) => process.node?.disconnected(from, mayHaveArrived, this.#now()))
+  }
+
   /**
    * Sends a client's request. Returns false if the node is down. Otherwise `reply` is called at most once, with
    * `undefined` if the node goes down before it answers.
@@ -341,7 +345,7 @@ export class SimulatedNode {
     this.#on = false
     this.#starts++
     this.#disturbed()
-    this.#around.ended()
+    this.#around.ended(this)
     this.process = undefined
     this.#waiting = []
     this.#turnScheduled = false

@@ -75,6 +75,7 @@ class SimulationRun {
       owners,
       makeDisk: options.makeDisk ?? modelDisk,
       clockDrift: plan.clockDrift,
+      reportsDisconnects: plan.reportsDisconnects,
       losesDisks: plan.faults.some(({ kind }) => kind === diskLost.name),
       trace: this.#trace,
     })
@@ -245,11 +246,6 @@ class SimulationRun {
   #result(nemesis: Nemesis, after: Pick<History, 'probes' | 'finalReads' | 'copies'>): RunResult {
     const plan = this.#plan
     const world = this.#world
-    for (const operation of this.#log.operations) {
-      // A frame to the ended process may still reach the next one.
-      const untilMs = operation.endedAtMs + 100
-      if (world.processEnds.some((atMs) => atMs >= operation.beganAtMs && atMs <= untilMs)) operation.contested = true
-    }
     const history: History = {
       operations: this.#log.operations,
       ...after,

@@ -93,6 +93,7 @@ export function drawPlan(options: SwarmOptions): Plan {
     ] as const),
     clockErrorsMs: drawClockErrors(random, nodes),
     clockDrift,
+    reportsDisconnects: randomStream(seed, 'disconnects').chance(0.5),
     replicas,
     buckets,
     operations: buckets.length === 0 ? [] : drawOperations(random, { buckets, nodes, untilMs: healAtMs }),

@@ -3,7 +3,7 @@ import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caska
 import { encodeTopology, type NodeId, type Topology, type TopologyChange } from '@caskade/cluster/testing'
 import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
-import { linkOf, Network } from './network.js'
+import { type Link, linkOf, Network } from './network.js'
 import type { NodeFactory } from './node-process.js'
 import { randomStream } from './random-stream.js'
 import { SimulatedNode, type Surroundings } from './simulated-node.js'
@@ -30,6 +30,8 @@ export interface WorldOptions {
   readonly makeDisk: MakeDisk
   /** Each node's monotonic clock runs faster or slower by up to this part. Absent: 0. */
   readonly clockDrift?: number
+  /** See `Plan`. */
+  readonly reportsDisconnects?: boolean
   /** The plan contains the loss of a disk. */
   readonly losesDisks?: boolean
   readonly trace: Trace
@@ -56,8 +58,6 @@ export class World {
   readonly nodes: SimulatedNode[] = []
   /** Errors that nodes have thrown. Each is a violation. */
   readonly failures: string[] = []
-  /** The times at which processes ended. */
-  readonly processEnds: number[] = []
   /** Numbers of events that nodes have reported, by name. */
   readonly events: Record<string, number> = {}
   readonly strongLog = new StrongLog()
@@ -77,6 +77,8 @@ export class World {
   readonly #digests = new WeakMap<Topology, string>()
   readonly #queue = new TaskQueue()
   readonly #byId = new Map<NodeId, SimulatedNode>()
+  /** Links that have carried a frame since their sender last heard `disconnected`. */
+  readonly #connected = new Set<Link>()
   #nowMs = 0
 
   constructor(options: WorldOptions) {
@@ -199,7 +201,9 @@ export class World {
       nowMs: () => this.#nowMs,
       after: (delayMs, task) => this.after(delayMs, task),
       trace,
-      ended: () => this.processEnds.push(this.#nowMs),
+      ended: (node) => {
+        for (const other of this.nodes) if (other !== node) this.#disconnect(other, node)
+      },
       send: (from, to, frame) => this.#send(from, to, frame),
       failed: (node, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
@@ -239,15 +243,24 @@ export class World {
     this.onFrame?.(frame)
     if (target === undefined) return
     const link = linkOf(from.index, target.index)
-    const arrivals = this.network.arrivals(link, this.#nowMs)
+    const isRefused = this.options.reportsDisconnects && !target.isUp
+    const atMs = isRefused ? undefined : this.network.arrival(link, this.#nowMs)
     if (trace.isLogged) {
-      const times = arrivals.map((atMs) => atMs.toFixed(3)).join(' and ')
-      const fate = times === '' ? 'lost' : `arrives at ${times}`
+      const fate = atMs === undefined ? 'lost' : `arrives at ${atMs.toFixed(3)}`
       trace.log(this.#nowMs, `${from.index} -> ${target.index}: ${frame.length} bytes, ${fate}`)
     }
-    for (const arrivesAtMs of arrivals)
-      this.#queue.add(arrivesAtMs, () => {
+    if (!isRefused) this.#connected.add(link)
+    if (atMs === undefined) this.#disconnect(from, target)
+    else
+      this.#queue.add(atMs, () => {
         if (!this.network.isCut(link)) target.receive(from.identity.id, frame)
       })
+  }
+
+  /** Tells a node that its connection has ended, as the transport does. Through a cut link it hears nothing. */
+  #disconnect(node: SimulatedNode, peer: SimulatedNode): void {
+    const link = linkOf(node.index, peer.index)
+    if (this.options.reportsDisconnects && !this.network.isCut(link))
+      this.after(0, () => node.disconnected(peer.identity.id, this.#connected.delete(link)))
   }
 }

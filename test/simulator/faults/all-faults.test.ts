@@ -44,12 +44,13 @@ function stateOf(world: World) {
   }
 }
 
-/** The total delay of each of 40 frames on every link. */
+/** The delay of each of 40 frames on every link. */
 function arrivals(world: World): number[] {
   return world.nodes.flatMap((_, from) =>
     world.nodes.flatMap((_, to) =>
-      Array.from({ length: 40 }, () => world.network.arrivals(linkOf(from, to), world.nowMs)).map(
-        (times) => times.reduce((sum, atMs) => sum + atMs, 0) - times.length * world.nowMs,
+      Array.from(
+        { length: 40 },
+        () => (world.network.arrival(linkOf(from, to), world.nowMs) ?? world.nowMs) - world.nowMs,
       ),
     ),
   )

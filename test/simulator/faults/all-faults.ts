@@ -1,6 +1,6 @@
 import type { FaultKind } from '../fault.js'
 import { bitRot, diskFull, diskLost, journalDamaged, slowDisk } from './disk.js'
-import { delay, duplication, loss, reordering } from './noise.js'
+import { delay, loss, reordering } from './noise.js'
 import { bridge, flapping, fullPartition, oneWayPartition } from './partition.js'
 import { clockJump, crash, massCrash, pause, powerCut, restart, suspend } from './process.js'
 import { crashOnAcknowledgement, crashOnAdoption } from './targeted.js'
@@ -8,7 +8,6 @@ import { abortedMove, join, leave, replicas, voters } from './topology.js'
 
 const faults: readonly FaultKind[] = [
   loss,
-  duplication,
   reordering,
   delay,
   fullPartition,

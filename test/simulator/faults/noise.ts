@@ -2,7 +2,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { defineFault, type FaultKind, type FaultOptions, someNodes } from '../fault.js'
 import { linkOf, type Noise } from '../network.js'
 
-const quiet: Noise = { loss: 0, duplicate: 0, reorder: 0, delay: 0, delayMs: 0 }
+const quiet: Noise = { loss: 0, reorder: 0, delay: 0, delayMs: 0 }
 
 /** All links of some nodes become unreliable in one way. */
 function noise(name: string, draw: (random: SeededRandom, options: FaultOptions) => Partial<Noise>): FaultKind {
@@ -21,9 +21,6 @@ function noise(name: string, draw: (random: SeededRandom, options: FaultOptions)
 }
 
 export const loss = noise('loss', (random, { intensity }) => ({ loss: random.next() * 0.4 * intensity }))
-export const duplication = noise('duplication', (random, { intensity }) => ({
-  duplicate: random.next() * 0.5 * intensity,
-}))
 export const reordering = noise('reordering', (random, { intensity }) => ({
   reorder: random.next() * 0.8,
   delay: random.next() * 0.5,

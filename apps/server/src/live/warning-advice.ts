@@ -46,6 +46,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.',
   ],
   [
+    /^records-corrupt$/,
+    'Two different writes in a multi-master bucket have the same identity. Only the later one is kept.',
+    'Check whether a node runs on a copy of a data directory. If none does, report this as a bug.',
+  ],
+  [
     /^writes-may-be-lost$/,
     'The latest writes of a partition may be lost.',
     'Check the latest writes of your application. With --durability sync they survive a power cut of several machines.',

@@ -11,16 +11,7 @@ import {
   vectorOrder,
   writeVector,
 } from './vector-bytes.js'
-import {
-  counterOf,
-  covers,
-  descends,
-  emptyVector,
-  joinVectors,
-  type VersionVector,
-  versionOf,
-  withDot,
-} from './version-vector.js'
+import { counterOf, covers, descends, emptyVector, joinVectors, type VersionVector, withDot } from './version-vector.js'
 
 const actors = [actorOf(1, 0), actorOf(1, 1), actorOf(2, mintingEpochMax), actorOf(memberNumberMax, mintingEpochMax)]
 const vectors: fc.Arbitrary<VersionVector> = fc
@@ -74,14 +65,13 @@ describe('laws', () => {
     )
   })
 
-  test('adding a dot covers it and raises the version by one', () => {
+  test('adding a dot covers it', () => {
     fc.assert(
       fc.property(vectors, fc.constantFrom(...actors), (vector, actor) => {
         const counter = counterOf(vector, actor) + 1
         expect(covers(vector, actor, counter)).toBe(false)
         const next = withDot(vector, actor, counter)
         expect(covers(next, actor, counter)).toBe(true)
-        expect(versionOf(next)).toBe(versionOf(vector) + 1)
         expect(withDot(next, actor, counter)).toBe(next)
       }),
     )

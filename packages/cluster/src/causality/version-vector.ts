@@ -51,10 +51,3 @@ export function joinVectors(a: VersionVector, b: VersionVector): VersionVector {
 
 export const withDot = (vector: VersionVector, actor: Actor, counter: number): VersionVector =>
   covers(vector, actor, counter) ? vector : joinVectors(vector, [actor, counter])
-
-/** The `version` of the HTTP API: the number of writes seen. Grows with every write that descends from earlier ones. */
-export function versionOf(vector: VersionVector): number {
-  let sum = 0
-  for (let i = 1; i < vector.length; i += 2) sum += vector[i]!
-  return sum
-}

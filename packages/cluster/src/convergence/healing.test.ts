@@ -53,7 +53,7 @@ test('healing waits until all other owners have answered', () => {
   const of = cluster()
   of.put(1, 'key', 'old', { level: 'all' })
   of.link = (from, to) => from !== 1 && to !== 1
-  of.put(2, 'key', 'new')
+  of.put(2, 'key', 'new', { level: 'eventual' })
   of.link = (from, to) => from !== 3 && to !== 3
   damage(of, 2, 'key')
   of.start(2)
@@ -69,7 +69,7 @@ test('a damaged key that no other owner has stays damaged, and is not reported a
   const of = cluster()
   of.put(1, 'other', 'value', { level: 'all' })
   of.link = () => false
-  of.answer(of.ask(2, { type: 'put', key: text('key'), value: text('alone'), level: 'one' }))
+  of.answer(of.ask(2, { type: 'put', key: text('key'), value: text('alone'), level: 'eventual', w: 1 }))
   of.run(1500)
   damage(of, 2, 'key')
   of.start(2)

@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest'
-import { SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
+import { SmallCluster, succeeded, text, valuesOf } from '../testing/small-cluster.js'
 
 test('a write is read through any node, with its version and context', () => {
   const cluster = new SmallCluster({ nodes: 5 })
   for (let member = 1; member <= 5; member++) {
     const written = cluster.put(member, `k${member}`, `v${member}`)
-    expect(written).toMatchObject({ status: 'ok', version: 1 })
+    const { version, context } = succeeded(written)
     for (let reader = 1; reader <= 5; reader++) {
       const read = cluster.get(reader, `k${member}`)
       expect(valuesOf(read)).toEqual([`v${member}`])
-      expect(read).toMatchObject({ version: 1 })
+      expect(read).toMatchObject({ version, context })
     }
   }
 })
@@ -18,8 +18,8 @@ test('deleted and unknown keys are not found, and getMany answers in the order o
   const cluster = new SmallCluster()
   cluster.put(1, 'a', '1')
   cluster.put(2, 'b', '2')
-  expect(cluster.answer(cluster.ask(3, { type: 'delete', key: text('a') }))).toMatchObject({ status: 'ok', version: 2 })
-  expect(cluster.get(1, 'a')).toMatchObject({ status: 'notFound', version: 2 })
+  expect(cluster.answer(cluster.ask(3, { type: 'delete', key: text('a') }))).toMatchObject({ status: 'ok', version: 0 })
+  expect(cluster.get(1, 'a')).toMatchObject({ status: 'notFound', version: 0 })
   expect(cluster.get(1, 'never')).toMatchObject({ status: 'notFound', version: 0 })
   const many = cluster.answer(cluster.ask(2, { type: 'getMany', keys: ['b', 'a', 'b'].map(text) }))
   expect(many.status === 'many' && many.results.map((each) => valuesOf(each)[0] ?? each.status)).toEqual([

@@ -1,6 +1,4 @@
 import { HybridClock } from '../causality/hybrid-clock.js'
-import { HintReplay } from '../convergence/hint-replay.js'
-import { HintStore } from '../convergence/hint-store.js'
 import { Repair } from '../convergence/repair.js'
 import { repairType } from '../convergence/repair-format.js'
 import { RepairStamps } from '../convergence/repair-stamps.js'
@@ -10,17 +8,21 @@ import type { NodeId, NodeIdentity } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
-import type { Now } from '../port/now.js'
+import { inWholeMs, type Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 import { moveType } from '../rebalance/move-format.js'
 import { PartitionDrop } from '../rebalance/partition-drop.js'
 import { Rebalance } from '../rebalance/rebalance.js'
 import type { MergeFunction } from '../replication/answer.js'
+import { Forwarder } from '../replication/forwarder.js'
 import { GetCoordinator } from '../replication/get-coordinator.js'
+import { HintReplay } from '../replication/hint-replay.js'
+import { HintStore } from '../replication/hint-store.js'
 import { LocalReplica } from '../replication/local-replica.js'
+import { Messenger } from '../replication/messenger.js'
+import { Minter } from '../replication/minter.js'
 import { MintingEpoch } from '../replication/minting-epoch.js'
 import { Peers } from '../replication/peers.js'
-import { PutCoordinator } from '../replication/put-coordinator.js'
 import { Replica } from '../replication/replica.js'
 import { RoutingTable } from '../replication/route.js'
 import type { SharedParts } from '../replication/shared-parts.js'
@@ -52,7 +54,9 @@ export interface ClusterNodeOptions {
  */
 export class ClusterNode {
   readonly gets: GetCoordinator
-  readonly puts: PutCoordinator
+  readonly forwarder: Forwarder
+  readonly minter: Minter
+  readonly messenger: Messenger
   readonly replica: Replica
   readonly hints: HintStore
   readonly hintReplay: HintReplay
@@ -79,14 +83,12 @@ export class ClusterNode {
     this.#store = store
     this.epoch = new MintingEpoch(store, identity.member)
     const clock = new HybridClock(config.clockSkewMaxMs)
-    this.local = new LocalReplica(store, this.epoch, clock)
+    this.local = new LocalReplica(store, this.epoch, clock, sink)
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
       member: identity.member,
       incarnation: identity.incarnation,
-      run: Math.floor(random() * 2 ** 32),
-      number: 0,
       epoch: topology.epoch,
     }
     this.outbox = new Outbox(this.#header, config.peerBytesMax)
@@ -103,17 +105,19 @@ export class ClusterNode {
       outbox: this.outbox,
       peers,
       sink,
+      merges: options.merges ?? new Map(),
       random,
       routes,
     }
-    this.hints = new HintStore(store, config.hintBytesMax)
-    const merges = options.merges ?? new Map()
-    this.gets = new GetCoordinator(this.#parts, merges)
-    this.puts = new PutCoordinator(this.#parts, this.epoch, this.hints, merges)
+    this.hints = new HintStore(this.#parts)
+    this.messenger = new Messenger(this.#parts, this.epoch)
+    this.gets = new GetCoordinator(this.#parts, this.messenger)
+    this.minter = new Minter(this.#parts, this.messenger, this.hints)
+    this.forwarder = new Forwarder(this.#parts, this.messenger, this.minter)
     const stamps = new RepairStamps(store, topology.partitions)
     this.local.stamps = stamps
-    this.replica = new Replica(this.#parts, this.hints, stamps)
-    this.hintReplay = new HintReplay(this.#parts, this.hints, this.epoch)
+    this.replica = new Replica(this.#parts, this.messenger, this.hints, stamps)
+    this.hintReplay = new HintReplay(this.#parts, this.messenger, this.hints)
     this.#frames = new FrameReceiver(this.#parts, this.#header, this)
     this.repair = new Repair(this.#parts, stamps, this.hints, this.epoch, this.send)
     this.local.observer = this.repair.trees
@@ -122,7 +126,7 @@ export class ClusterNode {
     this.repair.healing.gone = () => this.rebalance.lostMembers()
     this.#drop = new PartitionDrop(this.#parts, this.repair.trees, stamps, this.epoch)
     this.register(Object.values(moveType), this.rebalance)
-    this.#intake = new RequestIntake(this.#parts, this.gets, this.puts)
+    this.#intake = new RequestIntake(this.#parts, this.gets, this.forwarder)
   }
 
   get topology(): Topology {
@@ -137,9 +141,8 @@ export class ClusterNode {
     this.#parts.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
     this.#parts.peers.adopt(this.#parts.routes)
-    this.#frames.adopt(this.#parts.routes)
     this.gets.onTopology(now)
-    this.puts.onTopology(now)
+    this.minter.onTopology(inWholeMs(now))
     this.repair.adopt()
     this.rebalance.adopt()
     this.#drop.adopt()
@@ -172,12 +175,27 @@ export class ClusterNode {
 
   /** The node keeps references into the frame. The caller must not change it. */
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
-    this.#frames.receive(from, frame, now)
+    this.#frames.receive(from, frame, inWholeMs(now))
   }
 
   /** The answer is given to `NodeSink.reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
-    this.#intake.request(request, now)
+    this.#intake.request(request, inWholeMs(now))
+  }
+
+  /**
+   * The connection to a node has ended, or could not be made: requests ask others at once. `mayHaveArrived` is false if
+   * none of the frames sent since the last such call has left this process.
+   */
+  disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
+    const peer = this.#parts.peers.of(this.#parts.routes.memberOf(id)?.number ?? 0)
+    if (peer === undefined) return
+    if (!peer.isSilent) {
+      peer.isSilent = true
+      this.gets.onDisconnected(peer.member, now)
+      this.minter.onDisconnected(peer.member, now)
+    }
+    this.forwarder.onDisconnected(peer, mayHaveArrived, inWholeMs(now))
   }
 
   /** Call this when the store's `durableTicket` has risen. */
@@ -186,21 +204,23 @@ export class ClusterNode {
     if (durableTicket === this.#seenDurable) return
     this.#seenDurable = durableTicket
     this.gets.onDurable(now)
-    this.puts.onDurable(now)
+    this.minter.onDurable(inWholeMs(now))
   }
 
   /**
    * Ends a turn of the event loop: runs due timers, asks for one sync, and sends one frame to each peer that has
    * messages.
    */
-  tick(now: Now): void {
-    if (now.monotonicMs >= this.gets.wakeAtMs) this.gets.onTimer(now)
-    if (now.monotonicMs >= this.puts.wakeAtMs) this.puts.onTimer(now)
+  tick(exactly: Now): void {
+    const now = inWholeMs(exactly)
+    if (now.monotonicMs >= this.gets.table.wakeAtMs) this.gets.onTimer(now)
+    if (now.monotonicMs >= this.minter.table.wakeAtMs) this.minter.onTimer(now)
+    if (now.monotonicMs >= this.forwarder.table.wakeAtMs) this.forwarder.onTimer(now)
     this.hintReplay.onTimer(now)
     this.repair.onTimer(now)
     this.rebalance.onTimer(now)
     this.#drop.onTimer(now)
-    this.#parts.peers.fade(now.monotonicMs)
+    this.messenger.onTimer(now)
     const { ticket } = this.#store
     if (ticket !== this.#syncedTicket) {
       this.#syncedTicket = ticket
@@ -214,8 +234,9 @@ export class ClusterNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     return Math.min(
-      this.gets.wakeAtMs,
-      this.puts.wakeAtMs,
+      this.gets.table.wakeAtMs,
+      this.minter.table.wakeAtMs,
+      this.forwarder.table.wakeAtMs,
       this.hintReplay.wakeAtMs,
       this.repair.wakeAtMs,
       this.rebalance.wakeAtMs,

@@ -1,32 +1,28 @@
-import type { HintReplay } from '../convergence/hint-replay.js'
 import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { RecordError } from '../record/record-error.js'
+import { checkRecord } from '../record/record-format.js'
+import type { Forwarder } from '../replication/forwarder.js'
 import type { GetCoordinator } from '../replication/get-coordinator.js'
-import type { PutCoordinator } from '../replication/put-coordinator.js'
+import type { HintReplay } from '../replication/hint-replay.js'
+import type { Messenger } from '../replication/messenger.js'
+import type { Minter } from '../replication/minter.js'
 import type { Replica } from '../replication/replica.js'
-import type { RoutingTable } from '../replication/route.js'
+import { replyStatus } from '../replication/reply-status.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
-import { FrameWindow } from '../wire/frame-window.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageType } from '../wire/message-type.js'
-import {
-  asker,
-  ForwardMessage,
-  ForwardReplyMessage,
-  GetMessage,
-  GetReplyMessage,
-  ReplicateMessage,
-  ReplicateReplyMessage,
-} from '../wire/replication-messages.js'
+import { asker, type Reply, readCopy, readKeyMessage, readReply, readWrite } from '../wire/replication-messages.js'
 
 /** The state machines that receive messages of client requests. */
 export interface Receivers {
   readonly gets: GetCoordinator
-  readonly puts: PutCoordinator
+  readonly forwarder: Forwarder
+  readonly minter: Minter
+  readonly messenger: Messenger
   readonly replica: Replica
   readonly hintReplay: HintReplay
 }
@@ -38,23 +34,14 @@ export class FrameReceiver {
   readonly #own: FrameHeader
   readonly #to: Receivers
   readonly #cold = new Map<number, ColdReceiver>()
-  readonly #windows = new Map<NodeId, FrameWindow>()
   readonly #header: FrameHeader = {
     clusterLow: 0,
     clusterHigh: 0,
     member: 0,
     incarnation: 0,
-    run: 0,
-    number: 0,
     epoch: 0,
   }
   readonly #reader = new ByteReader()
-  readonly #get = new GetMessage()
-  readonly #getReply = new GetReplyMessage()
-  readonly #replicate = new ReplicateMessage()
-  readonly #replicateReply = new ReplicateReplyMessage()
-  readonly #forward = new ForwardMessage()
-  readonly #forwardReply = new ForwardReplyMessage()
 
   constructor(parts: SharedParts, own: FrameHeader, to: Receivers) {
     this.#parts = parts
@@ -64,11 +51,6 @@ export class FrameReceiver {
 
   register(types: readonly number[], receiver: ColdReceiver): void {
     for (const type of types) this.#cold.set(type, receiver)
-  }
-
-  /** Forgets the frame numbers of nodes that are no longer members. */
-  adopt(routes: RoutingTable): void {
-    for (const id of this.#windows.keys()) if (routes.memberOf(id) === undefined) this.#windows.delete(id)
   }
 
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
@@ -86,7 +68,6 @@ export class FrameReceiver {
     readFrameHeader(frame, reader, header)
     if (header.clusterLow !== this.#own.clusterLow || header.clusterHigh !== this.#own.clusterHigh)
       throw new MalformedFrameError(8, 'a frame of another cluster')
-    if (header.number !== 0 && !this.#windowOf(from).admit(header.run, header.number)) return
     if (header.epoch > this.#own.epoch) this.newerEpoch?.(from, header.epoch, now)
     const member = this.#memberOf(from, header)
     const end = frame.length
@@ -111,57 +92,36 @@ export class FrameReceiver {
       : 0
   }
 
-  #windowOf(from: NodeId): FrameWindow {
-    let window = this.#windows.get(from)
-    if (window === undefined) {
-      window = new FrameWindow()
-      this.#windows.set(from, window)
-    }
-    return window
-  }
-
+  /** Other types are from a node with a newer version, and are skipped. */
   #hot(type: number, from: MemberNumber, now: Now): void {
     const reader = this.#reader
-    switch (type) {
-      case messageType.get:
-        this.#get.read(reader)
-        reader.expectEnd()
-        this.#to.replica.onGet(from, this.#get)
-        return
-      case messageType.getReply:
-        this.#getReply.read(reader)
-        reader.expectEnd()
-        this.#to.gets.onReply(from, this.#getReply, now)
-        return
-      case messageType.replicate:
-        this.#replicate.read(reader)
-        reader.expectEnd()
-        this.#to.replica.onReplicate(from, this.#replicate, now)
-        return
-      case messageType.replicateReply:
-        this.#replicateReply.read(reader)
-        reader.expectEnd()
-        this.#replicated(from, now)
-        return
-      case messageType.forward:
-        this.#forward.read(reader)
-        reader.expectEnd()
-        this.#to.puts.onForward(from, this.#forward, now)
-        return
-      case messageType.forwardReply:
-        this.#forwardReply.read(reader)
-        reader.expectEnd()
-        this.#to.puts.onForwardReply(from, this.#forwardReply, now)
-        return
-      default:
-      // Sent by a node with a newer version.
-    }
+    const { replica, minter, messenger } = this.#to
+    if (type === messageType.reply) this.#onReply(from, this.#checked(readReply(reader)), now)
+    else if (type === messageType.get) replica.onGet(from, this.#last(readKeyMessage(reader)))
+    else if (type === messageType.replicate)
+      replica.onReplicate(from, readKeyMessage(reader), this.#checked(readCopy(reader)), now)
+    else if (type === messageType.forward)
+      minter.onForward(from, readKeyMessage(reader), reader.u32(), this.#last(readWrite(reader)), now)
+    else if (type === messageType.ping) messenger.reply(from, { asker: asker.ping, id: 0 }, replyStatus.ok)
   }
 
-  #replicated(from: MemberNumber, now: Now): void {
-    const message = this.#replicateReply
-    if (message.asker === asker.put) this.#to.puts.onReplicateReply(from, message, now)
-    else if (message.asker === asker.get) this.#to.gets.onReplicateReply(from, message, now)
-    else if (message.asker === asker.hints) this.#to.hintReplay.onReply(from, message)
+  /** Returns the last part of a message, and throws if bytes follow it. */
+  #last<Part>(part: Part): Part {
+    this.#reader.expectEnd()
+    return part
+  }
+
+  /** As `last`, and throws if its record is not valid. */
+  #checked<Part extends Pick<Reply, 'record'>>(part: Part): Part {
+    if (part.record !== undefined) checkRecord(part.record)
+    return this.#last(part)
+  }
+
+  #onReply(from: MemberNumber, reply: Reply, now: Now): void {
+    this.#parts.peers.of(from)?.replied(now.monotonicMs)
+    if (reply.asker === asker.reads) this.#to.gets.onReply(from, reply, now)
+    else if (reply.asker === asker.minter) this.#to.minter.onReply(from, reply, now)
+    else if (reply.asker === asker.forwarder) this.#to.forwarder.onReply(reply, now)
+    else if (reply.asker === asker.hints) this.#to.hintReplay.onReply(reply)
   }
 }

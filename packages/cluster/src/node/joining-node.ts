@@ -51,8 +51,6 @@ export class JoiningNode {
       clusterHigh: Number.parseInt(clusterId.slice(0, 8), 16),
       member: 0,
       incarnation: 0,
-      run: Math.floor(parts.random() * 2 ** 32),
-      number: 0,
       epoch: 0,
     }
     this.#outbox = new Outbox(this.#header, 1 << 20)

@@ -8,13 +8,12 @@ export interface NodeConfig {
   readonly peerBytesMax: number
   /** Most keys of one `getMany`. */
   readonly batchKeysMax: number
-  /** A read asks further replicas when the first ones take longer than the recent p95, limited to this range. */
+  /** A read asks further replicas when the first ones take three times as long as usual, limited to this range. */
   readonly hedgeDelayMinMs: number
   readonly hedgeDelayMaxMs: number
   /** Time after which a write is sent again to owners that have not answered. Doubles with each repetition. */
   readonly resendIntervalMs: number
-  /** Limits on the hints that this node keeps for other nodes. Beyond them, repair brings the missing writes. */
-  readonly hintAgeMaxMs: number
+  /** Limit on the hints that this node keeps for other nodes. Beyond it, repair brings the missing writes. */
   readonly hintBytesMax: number
   /** Bytes of hints sent per second, to all nodes together. */
   readonly hintReplayBytesPerSecond: number
@@ -39,7 +38,6 @@ export const defaultNodeConfig: NodeConfig = {
   hedgeDelayMinMs: 2,
   hedgeDelayMaxMs: 200,
   resendIntervalMs: 200,
-  hintAgeMaxMs: 3 * 3600 * 1000,
   hintBytesMax: 256 << 20,
   hintReplayBytesPerSecond: 8 << 20,
   repairIntervalMs: 600_000,

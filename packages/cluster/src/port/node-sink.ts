@@ -3,7 +3,7 @@ import type { Result } from './result.js'
 
 /** Receives the effects of a node. The calls must return at once and must not call the node. */
 export interface NodeSink {
-  /** The receiver may keep the frame. The network may lose, delay or duplicate it. */
+  /** The receiver may keep the frame. The network may lose or delay it, but must not deliver it twice. */
   send(peer: NodeId, frame: Uint8Array): void
   /** The same for snapshots, on a connection of their own. Absent: they are part of the other frames. */
   sendBulk?(peer: NodeId, frame: Uint8Array): void

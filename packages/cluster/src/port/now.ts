@@ -4,7 +4,11 @@ export interface Now {
   monotonicMs: number
   /**
    * Milliseconds since 1970. May jump. Used only for the hybrid logical clock, for expiry, and for the age of forwarded
-   * writes and hints.
+   * writes.
    */
   wallMs: number
 }
+
+/** Stamps are stored as whole milliseconds. With fractions, their order in memory would differ from the stored one. */
+export const inWholeMs = (now: Now): Now =>
+  Number.isInteger(now.wallMs) ? now : { monotonicMs: now.monotonicMs, wallMs: Math.floor(now.wallMs) }

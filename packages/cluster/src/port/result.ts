@@ -11,14 +11,16 @@ export interface ResultValue {
  * - CASKADE_UNCERTAIN: the write may have happened, or may still happen. Retry it with the same request id, or read.
  * - CASKADE_UNAVAILABLE: too few owners answered. A write did not happen.
  * - CASKADE_CONDITION: the condition does not hold. The write did not happen.
+ * - CASKADE_TOO_MANY_SIBLINGS: the write would leave more than `siblingsMax` values. It did not happen.
  * - CASKADE_OVERLOADED: too many requests are open. Nothing happened.
  * - CASKADE_DISK_FULL, CASKADE_READ_ONLY: no owner could store the write. It did not happen.
- * - CASKADE_BAD_REQUEST: unknown bucket, impossible r or w, or malformed context. Nothing happened.
+ * - CASKADE_BAD_REQUEST: unknown bucket, impossible r or w, a malformed context or that of another key. Nothing happened.
  */
 export type ResultCode =
   | 'CASKADE_UNCERTAIN'
   | 'CASKADE_UNAVAILABLE'
   | 'CASKADE_CONDITION'
+  | 'CASKADE_TOO_MANY_SIBLINGS'
   | 'CASKADE_OVERLOADED'
   | 'CASKADE_DISK_FULL'
   | 'CASKADE_READ_ONLY'
@@ -31,7 +33,7 @@ export interface ValueResult {
    * all values, because the returned context covers them too, and the client's next write would replace them.
    */
   readonly values: readonly ResultValue[]
-  /** The number of writes that this record has seen, which rises with each write. */
+  /** Identifies the values, for `ifVersion`. It is a hash, so versions have no order. 0: there is no value. */
   readonly version: number
   /** To be passed with the next write of this key. */
   readonly context: Uint8Array

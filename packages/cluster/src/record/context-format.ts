@@ -1,19 +1,25 @@
+import { crc32 } from 'node:zlib'
 import { compareStamps } from '../causality/hybrid-clock.js'
 import {
   copyEntries,
+  readU32,
   readU48,
   readVector,
   vectorEntryBytes,
   vectorFault,
+  writeU32,
   writeU48,
   writeVector,
 } from '../causality/vector-bytes.js'
 import { descends, joinVectors, type VersionVector } from '../causality/version-vector.js'
+import { latestSiblingAt } from './read-record.js'
 import { RecordError } from './record-error.js'
-import { flagsAt, historyAt, historyCountAt, siblingsAt, stampMsAt } from './record-format.js'
+import { decodeRecord, flagsAt, historyAt, historyCountAt, siblingsAt, stampMsAt } from './record-format.js'
 
 /** What a client has seen of a key. Format: docs/cluster/context-format.md. */
 export interface Context {
+  /** CRC-32 of the stored key. For another key the history would cover writes that the client has never seen. */
+  keyHash: number
   history: VersionVector
   /**
    * The latest stamp that the client has seen. A write with this context gets a later one, even if the node's clock is
@@ -29,8 +35,9 @@ export const sessionMagic = 0xc5
 const sessionContextsMax = 8
 
 const stampAt = 1
-const entriesAt = 9
-const vectorAt = 11
+const keyHashAt = 9
+const entriesAt = 13
+const vectorAt = 15
 
 export function encodeContext(context: Context): Uint8Array {
   const entries = context.history.length / 2
@@ -39,21 +46,21 @@ export function encodeContext(context: Context): Uint8Array {
   writeU48(bytes, stampAt, context.stampMs)
   bytes[stampAt + 6] = context.stampLogical >>> 8
   bytes[stampAt + 7] = context.stampLogical
+  writeU32(bytes, keyHashAt, context.keyHash)
   bytes[entriesAt] = entries >>> 8
   bytes[entriesAt + 1] = entries
   writeVector(bytes, vectorAt, context.history)
   return bytes
 }
 
-/**
- * The context for a reader of the record. `latestSibling` is the offset of the sibling with the latest stamp. The
- * history is copied: its bytes are the same in both formats.
- */
-export function encodeContextOf(record: Uint8Array, latestSibling: number): Uint8Array {
+/** The context for a reader of the record. The history is copied: its bytes are the same in both formats. */
+export function contextOf(key: Uint8Array, record: Uint8Array): Uint8Array {
+  const latestSibling = latestSiblingAt(record)
   const vectorEnd = siblingsAt(record)
   const bytes = Buffer.allocUnsafe(vectorAt + vectorEnd - historyAt)
   bytes[0] = contextMagic
   copyEntries(record, latestSibling + stampMsAt, latestSibling + flagsAt, bytes, stampAt)
+  writeU32(bytes, keyHashAt, crc32(key))
   copyEntries(record, historyCountAt, historyCountAt + 2, bytes, entriesAt)
   copyEntries(record, historyAt, vectorEnd, bytes, vectorAt)
   return bytes
@@ -79,10 +86,29 @@ export function decodeContext(bytes: Uint8Array): Context {
   const fault = vectorFault(bytes, vectorAt, entries)
   if (fault !== undefined) throw badContext(`it has ${fault}`)
   return {
+    keyHash: readU32(bytes, keyHashAt),
     history: readVector(bytes, vectorAt, entries),
     stampMs: readU48(bytes, stampAt),
     stampLogical: (bytes[stampAt + 6]! << 8) | bytes[stampAt + 7]!,
   }
+}
+
+/** Throws CASKADE_BAD_CONTEXT for the context of another key. */
+export function checkContextKey({ keyHash }: Context, key: Uint8Array): void {
+  if (keyHash !== crc32(key)) throw badContext('it belongs to another key')
+}
+
+/**
+ * Whether everything that the session has seen is in the record, or was deleted or expired and then collected. The
+ * second is certain if a context is not later than `repairedMs`, because then every owner has had what it has seen.
+ */
+export function coversSession(
+  record: Uint8Array | undefined,
+  session: readonly Context[],
+  repairedMs: number,
+): boolean {
+  const history = record === undefined ? [] : decodeRecord(record).history
+  return session.every((context) => context.stampMs <= repairedMs || descends(history, context.history))
 }
 
 /**
@@ -106,6 +132,7 @@ export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
 
 /** Adds a context. If one of two contexts covers the other, they become one, with the later stamp. */
 function add(contexts: Context[], more: Context): void {
+  if (contexts.some(({ keyHash }) => keyHash !== more.keyHash)) throw badContext('it belongs to another key')
   const at = contexts.findIndex(({ history }) => descends(history, more.history) || descends(more.history, history))
   if (at < 0) contexts.push(more)
   else add(contexts, joined(contexts.splice(at, 1)[0]!, more))
@@ -134,5 +161,5 @@ export function decodeSession(bytes: Uint8Array): Context[] {
 const badContext = (why: string) =>
   new RecordError(
     'CASKADE_BAD_CONTEXT',
-    `this is not a context of this cluster (${why}): pass the context of an earlier answer unchanged`,
+    `the context is not valid (${why}): pass that of an earlier answer for this key, unchanged`,
   )

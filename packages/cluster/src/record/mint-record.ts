@@ -3,8 +3,7 @@ import { copyEntries, readActor, readCounter, vectorEntryBytes, writeEntry } fro
 import { counterOf, covers, descends, emptyVector, joinVectors, withDot } from '../causality/version-vector.js'
 import type { Actor } from '../port/identity.js'
 import { type Context, decodeContext, hasSeenRecord } from './context-format.js'
-import { boundSiblings } from './merge-policy.js'
-import { latestSiblingAt } from './read-record.js'
+import { isVisible, latestSiblingAt } from './read-record.js'
 import { RecordError } from './record-error.js'
 import {
   checkMintable,
@@ -24,7 +23,7 @@ import {
   writeSibling,
 } from './record-format.js'
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
-import type { Resolution, ResolutionCounters } from './resolution.js'
+import type { Resolution } from './resolution.js'
 
 /** A write as the client requested it. */
 export interface NewWrite {
@@ -45,7 +44,6 @@ export interface Mint {
   actor: Actor
   clock: HybridClock
   resolution: Resolution
-  counters: ResolutionCounters
 }
 
 /**
@@ -53,7 +51,7 @@ export interface Mint {
  * what the context covers (under `lww`: everything) and stays beside the rest. If the record already contains this
  * request, the write is a retry, and `existing` itself is returned.
  *
- * Throws CASKADE_BAD_CONTEXT, and CASKADE_CLOCK_SKEW if the context's stamp is too far ahead of the clock.
+ * Throws CASKADE_TOO_MANY_SIBLINGS, CASKADE_BAD_CONTEXT, and CASKADE_CLOCK_SKEW if the context's stamp is too far ahead.
  */
 export function mintRecord(
   existing: Uint8Array | undefined,
@@ -101,7 +99,7 @@ export function mintState(
   before: RecordState,
   context: Context | undefined,
   write: NewWrite,
-  { actor, clock, resolution, counters }: Mint,
+  { actor, clock, resolution }: Mint,
   wallMs: number,
 ): RecordState {
   // The new stamp must be later than all stamps in the record, even if the write does not replace them. Otherwise
@@ -116,11 +114,13 @@ export function mintState(
   const history = withDot(seen, actor, counter)
   checkMintable(counter, history.length / 2)
   if (resolution.rule === 'lww') return { history, siblings: [sibling] }
-  const kept = before.siblings.filter(
+  let kept = before.siblings.filter(
     (each) => context === undefined || !covers(context.history, each.actor, each.counter),
   )
-  const siblings = [...kept, sibling].sort(compareDots)
-  return { history, siblings: boundSiblings(siblings, resolution.siblingsMax, counters) }
+  if (kept.length >= resolution.siblingsMax) kept = kept.filter((each) => isVisible(each, wallMs))
+  if (kept.length >= resolution.siblingsMax)
+    throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
+  return { history, siblings: [...kept, sibling].sort(compareDots) }
 }
 
 function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: HybridClock): Sibling {

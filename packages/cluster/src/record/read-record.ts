@@ -1,7 +1,7 @@
-import { readCounter, vectorEntryBytes } from '../causality/vector-bytes.js'
-import { encodeContextOf } from './context-format.js'
 import {
-  historyAt,
+  decodeRecord,
+  encodeRecord,
+  flagsAt,
   readSibling,
   readSiblingEnd,
   readStampLogical,
@@ -9,7 +9,7 @@ import {
   siblingCountOf,
   siblingsAt,
 } from './record-format.js'
-import { compareWinners, type Sibling } from './record-state.js'
+import { compareWinners, type Sibling, sameRequest } from './record-state.js'
 
 /**
  * The siblings that are neither deleted nor expired, the latest first. If there are none, the key is not found. Values
@@ -22,21 +22,28 @@ export function visibleSiblings(record: Uint8Array, wallMs: number): Sibling[] {
     const sibling = readSibling(record, at)
     if (isVisible(sibling, wallMs)) visible.push(sibling)
   }
-  return visible.length > 1 ? visible.sort((a, b) => compareWinners(b, a)) : visible
+  if (visible.length < 2) return visible
+  visible.sort((a, b) => compareWinners(b, a))
+  // A client's retry may have been minted by another owner than its first try.
+  return visible.filter((each, i) => !visible.some((other, j) => j < i && sameRequest(other, each)))
 }
 
 export const isVisible = ({ tombstone, expiresAt }: Sibling, wallMs: number): boolean =>
   !tombstone && (expiresAt === 0 || expiresAt > wallMs)
 
 /**
- * The `version` of an answer: the sum of the history's counters, which is the number of writes that the record has
- * seen.
+ * The `version` of an answer: 48 bits of a hash over the dots and stamps of the visible siblings, or 0 if there are
+ * none. It tells whether two answers have the same writes, not which one is newer.
  */
-export function recordVersion(record: Uint8Array): number {
-  let sum = 0
-  for (let entry = historyAt, end = siblingsAt(record); entry < end; entry += vectorEntryBytes)
-    sum += readCounter(record, entry)
-  return sum
+export function recordVersion(record: Uint8Array, wallMs: number): number {
+  let high = 0
+  let low = 0
+  for (const { actor, counter, stampMs, stampLogical } of visibleSiblings(record, wallMs))
+    for (const word of [actor / 2 ** 32, actor, counter, stampMs, stampLogical]) {
+      high = Math.imul(high ^ (high >>> 15) ^ word, 0x85ebca6b)
+      low = Math.imul(low ^ (low >>> 13) ^ word, 0xc2b2ae35)
+    }
+  return (high >>> 16) * 2 ** 32 + (low >>> 0)
 }
 
 /** The offset of the sibling with the latest stamp, which last-writer-wins chooses. */
@@ -55,5 +62,17 @@ export function latestSiblingAt(record: Uint8Array): number {
 /** The latest stamp in the record, in milliseconds. */
 export const recordTimestampMs = (record: Uint8Array): number => readStampMs(record, latestSiblingAt(record))
 
-/** The context for a reader of the record. Costs a copy of the history. */
-export const contextOf = (record: Uint8Array): Uint8Array => encodeContextOf(record, latestSiblingAt(record))
+/** Whether the latest siblings of both records have the same dot and stamp. */
+export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
+  if (a === b) return true
+  const aAt = latestSiblingAt(a)
+  const bAt = latestSiblingAt(b)
+  return Buffer.compare(a.subarray(aAt, aAt + flagsAt), b.subarray(bAt, bAt + flagsAt)) === 0
+}
+
+/** For the answer to a write, which does not repeat the only value. A small one costs less to send than to remove. */
+export function withoutLargeValue(record: Uint8Array): Uint8Array {
+  if (record.length < 512 || siblingCountOf(record) > 1) return record
+  const { history, siblings } = decodeRecord(record)
+  return encodeRecord({ history, siblings: [{ ...siblings[0]!, value: new Uint8Array(0) }] })
+}

@@ -5,6 +5,8 @@ export type RecordErrorCode =
   | 'CASKADE_BAD_CONTEXT'
   /** The context's stamp is too far ahead of this node's clock. */
   | 'CASKADE_CLOCK_SKEW'
+  /** The write would leave more siblings than the bucket allows. */
+  | 'CASKADE_TOO_MANY_SIBLINGS'
 
 export class RecordError extends Error {
   override readonly name = 'RecordError'

@@ -24,7 +24,7 @@ const golden: [string, RecordState, string][] = [
         },
       ],
     },
-    'c1000101000001000000020000000000030000010000000200000000000301 8bcfe5687b0004 00 00000003 726564',
+    'c100010001000001000000020000000000030000010000000200000000000301 8bcfe5687b0004 00 00000003 726564',
   ],
   [
     'a tombstone, and a sibling with the maximum in every field',
@@ -55,7 +55,7 @@ const golden: [string, RecordState, string][] = [
         },
       ],
     },
-    'c1000202 00000700000000 00000000012c 1fffffffffffff ffffffffffff ' +
+    'c100020002 00000700000000 00000000012c 1fffffffffffff ffffffffffff ' +
       '0000070000000000000000012b 000000000002 0000 05 0000000000000001 00000000 ' +
       '1fffffffffffffffffffffffff ffffffffffff ffff 06 ffffffffffff fffffffffffffffe 00000002 00ff',
   ],
@@ -95,7 +95,7 @@ describe('record format', () => {
   test('the check of random bytes either accepts a canonical record or throws CASKADE_CORRUPTION', () => {
     const anything = fc.oneof(
       fc.uint8Array({ maxLength: 100 }),
-      fc.uint8Array({ maxLength: 100 }).map((tail) => Uint8Array.from([0xc1, 0, 1, 1, ...tail])),
+      fc.uint8Array({ maxLength: 100 }).map((tail) => Uint8Array.from([0xc1, 0, 1, 0, 1, ...tail])),
     )
     fc.assert(
       fc.property(anything, (bytes) => {

@@ -1,5 +1,6 @@
 import {
   counterMax,
+  findCounter,
   readActor,
   readCounter,
   readU32,
@@ -12,9 +13,8 @@ import {
   writeU48,
   writeVector,
 } from '../causality/vector-bytes.js'
-import { counterOf } from '../causality/version-vector.js'
 import { RecordError } from './record-error.js'
-import { compareDots, type RecordState, type Sibling } from './record-state.js'
+import type { RecordState, Sibling } from './record-state.js'
 
 /** Format: docs/cluster/record-format.md. It is canonical: equal states have equal bytes. */
 export const recordMagic = 0xc1
@@ -22,7 +22,7 @@ export const recordMagic = 0xc1
 /** Offsets from the start of a record. */
 export const historyCountAt = 1
 export const siblingCountAt = 3
-export const historyAt = 4
+export const historyAt = 5
 
 /** Offsets from the start of a sibling. Its dot is at offset 0. */
 export const stampMsAt = 13
@@ -34,8 +34,6 @@ export const tombstoneFlag = 1
 export const expiresFlag = 2
 export const requestFlag = 4
 
-/** Most siblings of a record, whatever the bucket allows. */
-export const siblingsMaxLimit = 255
 /** The latest expiry that fits into 48 bits. */
 export const expiresAtMax = 2 ** 48 - 1
 const historyEntriesMax = 0xffff
@@ -50,7 +48,8 @@ const requestBytes = 8
 
 export const historyEntriesOf = (record: Uint8Array): number =>
   (record[historyCountAt]! << 8) | record[historyCountAt + 1]!
-export const siblingCountOf = (record: Uint8Array): number => record[siblingCountAt]!
+export const siblingCountOf = (record: Uint8Array): number =>
+  (record[siblingCountAt]! << 8) | record[siblingCountAt + 1]!
 /** Offset of the first sibling. */
 export const siblingsAt = (record: Uint8Array): number => historyAt + historyEntriesOf(record) * vectorEntryBytes
 
@@ -117,7 +116,8 @@ export function writeRecordHead(bytes: Uint8Array, historyEntries: number, sibli
   bytes[0] = recordMagic
   bytes[historyCountAt] = historyEntries >>> 8
   bytes[historyCountAt + 1] = historyEntries
-  bytes[siblingCountAt] = siblings
+  bytes[siblingCountAt] = siblings >>> 8
+  bytes[siblingCountAt + 1] = siblings
 }
 
 /** Writes a sibling and returns the offset of its end. */
@@ -197,19 +197,24 @@ function recordFault(bytes: Uint8Array): string | undefined {
   const fault = vectorFault(bytes, historyAt, historyEntriesOf(bytes))
   if (fault !== undefined) return `a history with ${fault}`
   let at = first
-  let before: Sibling | undefined
-  const history = readVector(bytes, historyAt, historyEntriesOf(bytes))
+  let actorBefore = 0
+  let counterBefore = 0
   for (let i = 0; i < siblings; i++) {
     const flags = bytes[at + flagsAt] ?? 0
     if (at + headBytes(flags) > bytes.length || readSiblingEnd(bytes, at) > bytes.length)
       return 'a sibling is cut short'
     if (flags > 7) return `unknown flags ${flags}`
-    const sibling = readSibling(bytes, at)
-    if (flagsOf(sibling) !== flags) return 'flags that do not match the fields'
-    if (sibling.tombstone && sibling.value.length > 0) return 'a tombstone with a value'
-    if (sibling.counter === 0 || counterOf(history, sibling.actor) < sibling.counter) return 'a dot outside the history'
-    if (before !== undefined && compareDots(before, sibling) >= 0) return 'siblings out of order'
-    before = sibling
+    if (flags & expiresFlag && readExpiresAt(bytes, at) === 0) return 'an expiry of 0'
+    if (isRequest(bytes, at, 0, 0)) return 'a request id of 0'
+    if (flags & tombstoneFlag && readSiblingEnd(bytes, at) > readValueStart(bytes, at))
+      return 'a tombstone with a value'
+    const actor = readActor(bytes, at)
+    const counter = readCounter(bytes, at)
+    if (counter === 0 || findCounter(bytes, historyAt, historyEntriesOf(bytes), actor) < counter)
+      return 'a dot outside the history'
+    if ((actor - actorBefore || counter - counterBefore) <= 0) return 'siblings out of order'
+    actorBefore = actor
+    counterBefore = counter
     at = readSiblingEnd(bytes, at)
   }
   return at === bytes.length ? undefined : 'bytes after the last sibling'

@@ -2,11 +2,12 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
-import { decodeContext } from './context-format.js'
+import { descends } from '../causality/version-vector.js'
+import { contextOf, decodeContext } from './context-format.js'
 import { mergeByRule } from './merge-policy.js'
-import { compareRecords, mergeRecords, sameBytes } from './merge-records.js'
+import { mergeRecords, sameBytes } from './merge-records.js'
 import { type Mint, mintRecord } from './mint-record.js'
-import { contextOf } from './read-record.js'
+import { visibleSiblings } from './read-record.js'
 import { checkRecord, decodeRecord, encodeRecord } from './record-format.js'
 import { winnerOf } from './record-state.js'
 import type { Resolution } from './resolution.js'
@@ -23,6 +24,7 @@ type Step =
 
 const replicas = 4
 const replica = fc.nat(replicas - 1)
+const key = Buffer.from('k')
 const wallMs = fc.integer({ min: 1000, max: 1010 })
 const write = fc.record({
   type: fc.constant('write' as const),
@@ -83,7 +85,6 @@ class KeyWorld {
         actor: actorOf(i + 1, 0),
         clock: new HybridClock(60_000),
         resolution,
-        counters: { lwwLosses: 0, siblingOverflows: 0 },
       },
     }))
   }
@@ -112,7 +113,7 @@ class KeyWorld {
     } else {
       const reader = this.replicas[step.reader]!
       const seen = step.blind || reader.record === undefined ? nothing : reader
-      const context = seen === nothing ? undefined : contextOf(reader.record!)
+      const context = seen === nothing ? undefined : contextOf(key, reader.record!)
       const number = this.#requests.length
       const value = step.tombstone ? new Uint8Array() : Uint8Array.of(number)
       this.#requests.push({ context, value, seen: { known: seen.known, overwritten: seen.overwritten } })
@@ -133,12 +134,9 @@ class KeyWorld {
     if (at.record === before) return
     this.records.push(at.record)
     const { siblings } = decodeRecord(at.record)
-    const mine = siblings.find(({ requestLow, actor }) => requestLow === number + 1 && actor === at.mint.actor)
-    // It is missing if the bound on siblings has dropped it at once.
-    if (mine !== undefined) {
-      this.dots.push(`${mine.actor}.${mine.counter}`)
-      this.stamps[number] = [mine.stampMs, mine.stampLogical, mine.actor]
-    }
+    const mine = siblings.find(({ requestLow, actor }) => requestLow === number + 1 && actor === at.mint.actor)!
+    this.dots.push(`${mine.actor}.${mine.counter}`)
+    this.stamps[number] = [mine.stampMs, mine.stampLogical, mine.actor]
     const lww = this.#resolution.rule === 'lww'
     const overwrites = lww ? new Set([...at.known, ...seen.known]) : seen.known
     const all = union(at, seen)
@@ -150,8 +148,7 @@ class KeyWorld {
     const to = this.replicas[i]!
     const from = this.replicas[j]!
     if (from.record === undefined) return
-    to.record =
-      to.record === undefined ? from.record : mergeRecords(to.record, from.record, this.#resolution, to.mint.counters)
+    to.record = to.record === undefined ? from.record : mergeRecords(to.record, from.record, this.#resolution)
     this.records.push(to.record)
     const all = union(to, from)
     to.known = all.known
@@ -203,7 +200,7 @@ describe.each(rules)('%s', (_, resolution) => {
       fc.property(threeRecords, ([a, b]) => {
         const merged = join(a, b)
         for (const part of [a, b]) {
-          expect(['equal', 'newer']).toContain(compareRecords(merged, part))
+          expect(descends(decodeRecord(merged).history, decodeRecord(part).history)).toBe(true)
           if (sameBytes(merged, part)) expect(merged === a || merged === b).toBe(true)
         }
       }),
@@ -223,19 +220,6 @@ describe.each(rules)('%s', (_, resolution) => {
     )
   })
 
-  test('compareRecords is a partial order', () => {
-    const mirrored = { equal: 'equal', older: 'newer', newer: 'older', concurrent: 'concurrent' }
-    fc.assert(
-      fc.property(threeRecords, ([a, b, c]) => {
-        expect(compareRecords(a, a)).toBe('equal')
-        expect(compareRecords(b, a)).toBe(mirrored[compareRecords(a, b)])
-        if (compareRecords(a, b) === 'newer' && compareRecords(b, c) === 'newer')
-          expect(compareRecords(a, c)).toBe('newer')
-      }),
-      { numRuns: 300 },
-    )
-  })
-
   test('a dot is never minted twice', () => {
     fc.assert(
       fc.property(steps, (script) => {
@@ -248,7 +232,7 @@ describe.each(rules)('%s', (_, resolution) => {
   test('a context has the history and the latest stamp of its record', () => {
     fc.assert(
       fc.property(threeRecords, ([record]) => {
-        const { history, stampMs, stampLogical } = decodeContext(contextOf(record))
+        const { history, stampMs, stampLogical } = decodeContext(contextOf(key, record))
         const state = decodeRecord(record)
         expect(history).toEqual(state.history)
         expect({ stampMs, stampLogical }).toMatchObject({
@@ -293,15 +277,13 @@ test('lww: the write with the latest stamp of all known writes remains, and it w
 
 const compareTriples = (a: readonly number[], b: readonly number[]) => a[0]! - b[0]! || a[1]! - b[1]! || a[2]! - b[2]!
 
-test('with retries and a bound on siblings, replicas that exchange their records converge', () => {
+test('with retries, replicas that exchange their records converge', () => {
   fc.assert(
-    fc.property(stepsWithRetries, fc.integer({ min: 1, max: 3 }), (script, siblingsMax) => {
-      const world = new KeyWorld({ rule: 'siblings', siblingsMax }).run(script)
+    fc.property(stepsWithRetries, (script) => {
+      const world = new KeyWorld(keepAll).run(script)
       if (world.replicas.every(({ record }) => record === undefined)) return
       expect(world.exchange()).toBeLessThan(4)
-      const { siblings } = decodeRecord(world.replicas[0]!.record!)
-      expect(siblings.length).toBeGreaterThan(0)
-      expect(siblings.length).toBeLessThanOrEqual(siblingsMax)
+      const siblings = visibleSiblings(world.replicas[0]!.record!, 0)
       expect(new Set(siblings.map(({ requestLow }) => requestLow)).size, 'one sibling per request').toBe(
         siblings.length,
       )

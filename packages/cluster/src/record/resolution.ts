@@ -2,7 +2,7 @@
 export type Resolution =
   /** The write with the latest stamp stays. The others are lost, and counted in `ResolutionCounters`. */
   | { readonly rule: 'lww' }
-  /** All are kept for the client to merge, up to `siblingsMax` (1 to 255). */
+  /** All are kept for the client to merge. A write that would leave more than `siblingsMax` (1 to 255) is refused. */
   | { readonly rule: 'siblings'; readonly siblingsMax: number }
   /** As `siblings`, but the merge function with this name combines the values in every answer. */
   | { readonly rule: 'merge'; readonly name: string; readonly siblingsMax: number }
@@ -13,6 +13,6 @@ export const lww: Resolution = { rule: 'lww' }
 export interface ResolutionCounters {
   /** Concurrent values that were dropped by last-writer-wins. */
   lwwLosses: number
-  /** Siblings that were dropped because there were more than `siblingsMax`. */
-  siblingOverflows: number
+  /** Merges that found two different writes with the same dot, which means that data is corrupt. */
+  reusedDots: number
 }

@@ -1,15 +1,18 @@
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import { isCollectable, isStampedBy } from '../convergence/collectable.js'
 import type { RepairStamps } from '../convergence/repair-stamps.js'
+import type { NodeSink } from '../port/node-sink.js'
 import type { Bucket } from '../port/topology.js'
-import { type Mint, mintRecord, type NewWrite } from '../record/mint-record.js'
+import { mergeRecords } from '../record/merge-records.js'
+import { type Mint, mintRecord } from '../record/mint-record.js'
+import { recordVersion } from '../record/read-record.js'
+import { RecordError } from '../record/record-error.js'
 import { lww, type ResolutionCounters } from '../record/resolution.js'
 import type { KeyedRecord, KeyStretch, ReplicaStore } from '../store/replica-store.js'
-import { storeErrorCode } from '../store/store-error.js'
-import { mergeWithoutDuplicates, rememberRequests } from './duplicate-writes.js'
+import { recordBytesMax } from '../wire/frame-format.js'
+import type { Write } from '../wire/replication-messages.js'
 import type { MintingEpoch } from './minting-epoch.js'
-import { RecentRequests } from './recent-requests.js'
-import { type ReplyStatus, replyStatus } from './reply-status.js'
+import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 
 /** Is notified of every change in the store. Keeps hash trees up to date. */
 export interface RecordObserver {
@@ -25,18 +28,18 @@ export class LocalReplica {
   observer: RecordObserver | undefined
   /** Which deletions have been collected here: see `absorb`. */
   stamps: RepairStamps | undefined
-  readonly counters: ResolutionCounters = { lwwLosses: 0, siblingOverflows: 0 }
-  /** The latest writes that this node has minted or received. */
-  readonly requests = new RecentRequests()
+  readonly counters: ResolutionCounters = { lwwLosses: 0, reusedDots: 0 }
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
   readonly #undurable = new UndurableKeys()
   readonly #mint: Mint
+  readonly #sink: NodeSink
 
-  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock) {
+  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock, sink: NodeSink) {
+    this.#sink = sink
     this.#store = store
     this.#epoch = epoch
-    this.#mint = { actor: epoch.actor, clock, resolution: lww, counters: this.counters }
+    this.#mint = { actor: epoch.actor, clock, resolution: lww }
   }
 
   /** Reads a record into `record`. Returns `ok`, `absent` or `damaged`. */
@@ -65,7 +68,6 @@ export class LocalReplica {
    * If the record contains only a deletion that was collected here, the result is `ok` and nothing is stored.
    */
   absorb(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket, complete: boolean): ReplyStatus {
-    rememberRequests(record, this.requests)
     let status = this.read(partition, key)
     if (status === replyStatus.damaged && complete) {
       // This node forgets the dots in the damaged record, and must not mint them again.
@@ -82,6 +84,12 @@ export class LocalReplica {
     return merged === before ? replyStatus.ok : this.put(partition, key, before, merged)
   }
 
+  /** As `absorb`, for a record that was in an owner's store before, and may have been delayed for any time. */
+  absorbCopy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket, complete = false): ReplyStatus {
+    if (this.isObsolete(partition, key, record, bucket)) return replyStatus.ok
+    return this.absorb(partition, key, record, bucket, complete)
+  }
+
   /** Whether the record contains only deletions and expired values that this node would have collected. */
   hasCollected(partition: number, record: Uint8Array): boolean {
     return this.stamps !== undefined && isCollectable(record, this.stamps.repairedMs[partition]!)
@@ -93,41 +101,53 @@ export class LocalReplica {
    * back.
    */
   isObsolete(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): boolean {
-    if (this.stamps === undefined || !isStampedBy(record, this.stamps.repairedMsFor(partition, bucket))) return false
-    return this.read(partition, key) === replyStatus.absent
+    return this.isRepaired(partition, record, bucket) && this.read(partition, key) === replyStatus.absent
+  }
+
+  /** Whether a repair round has shown that every owner has had all writes of the record. */
+  isRepaired(partition: number, record: Uint8Array, bucket: Bucket): boolean {
+    return this.stamps !== undefined && isStampedBy(record, this.stamps.repairedMsFor(partition, bucket))
   }
 
   /** Merges two records without storing the result. */
   merge(a: Uint8Array, b: Uint8Array, bucket: Bucket): Uint8Array {
-    return mergeWithoutDuplicates(a, b, bucket.resolution, this.counters, this.requests)
-  }
-
-  /** Prepares minting. Returns `ok`, or the reason why the store prevents it. */
-  mayMint(): ReplyStatus {
-    try {
-      this.#epoch.ensure()
-    } catch (error) {
-      return statusOf(error)
-    }
-    return replyStatus.ok
+    const { reusedDots } = this.counters
+    const merged = mergeRecords(a, b, bucket.resolution, this.counters)
+    if (this.counters.reusedDots > reusedDots)
+      this.#sink.event('records-corrupt', { bucket: bucket.name, reason: 'two different writes have the same dot' })
+    return merged
   }
 
   /**
-   * Mints a write on top of `before`, which the caller has read, without storing the result. `mayMint` must have
-   * returned `ok`.
-   *
-   * @throws RecordError for an invalid context
+   * Mints a write on top of the own record, and of `other` if there is one, and stores the result, which is then in
+   * `record`. Nothing has changed unless it returns `ok`.
    */
-  minted(
-    before: Uint8Array | undefined,
-    context: Uint8Array | undefined,
-    write: NewWrite,
+  mint(
+    partition: number,
+    key: Uint8Array,
+    write: Write,
     bucket: Bucket,
     wallMs: number,
-  ): Uint8Array {
-    this.#mint.actor = this.#epoch.actor
-    this.#mint.resolution = bucket.resolution
-    return mintRecord(before, context, write, this.#mint, wallMs)
+    other?: Uint8Array,
+  ): ReplyStatus {
+    if (this.read(partition, key) === replyStatus.damaged) return replyStatus.damaged
+    const before = this.record
+    const known = before && other ? this.merge(before, other, bucket) : (before ?? other)
+    let record: Uint8Array
+    try {
+      this.#epoch.ensure()
+      this.#mint.actor = this.#epoch.actor
+      this.#mint.resolution = bucket.resolution
+      record = mintRecord(known, write.context, write, this.#mint, wallMs)
+    } catch (error) {
+      if (!(error instanceof RecordError)) return statusOf(error)
+      return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
+    }
+    // A retry of a write that is in the record. Its condition held when it was minted.
+    if (record === before) return replyStatus.ok
+    if (write.ifVersion >= 0 && write.ifVersion !== (known ? recordVersion(known, wallMs) : 0))
+      return replyStatus.condition
+    return record.length > recordBytesMax ? replyStatus.tooLarge : this.put(partition, key, before, record)
   }
 
   /** Stores a record in place of `before`, which the caller has read in the same turn. */
@@ -141,11 +161,6 @@ export class LocalReplica {
     this.#undurable.note(partition, key, this.#store.ticket)
     this.observer?.changed(partition, key, before, record)
     return replyStatus.ok
-  }
-
-  /** The same as `ticketOf` for the key of the last `put`. */
-  get lastTicket(): number {
-    return this.#store.ticket
   }
 
   /**
@@ -171,8 +186,7 @@ export class LocalReplica {
     } catch (error) {
       return statusOf(error)
     }
-    for (const { key, record } of records) {
-      rememberRequests(record, this.requests)
+    for (const { key } of records) {
       this.#undurable.note(partition, key, this.#store.ticket)
     }
     this.observer?.damaged(partition)
@@ -186,21 +200,6 @@ export class LocalReplica {
       return statusOf(error)
     }
     return replyStatus.ok
-  }
-}
-
-/** The status for a store's error. Other errors are thrown on. */
-function statusOf(error: unknown): ReplyStatus {
-  switch (storeErrorCode(error)) {
-    case 'CASKADE_CORRUPTION':
-    case 'CASKADE_IO':
-      return replyStatus.damaged
-    case 'CASKADE_DISK_FULL':
-      return replyStatus.diskFull
-    case 'CASKADE_READ_ONLY':
-      return replyStatus.readOnly
-    default:
-      throw error
   }
 }
 

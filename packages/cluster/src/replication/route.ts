@@ -21,10 +21,19 @@ export interface Route {
    */
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
-  /** The owners that may mint: those in the read set, because they have the whole partition. */
-  readonly minters: number
+  /**
+   * The places in `members` of those that may mint: the read set, which has the whole partition. The usual minter is
+   * first. It is the leader of the strong partition if possible, because clients send their requests there.
+   */
+  readonly minters: readonly number[]
   /** The members that keep hints for unreachable owners, in order of preference. */
   readonly fallbacks: readonly MemberNumber[]
+}
+
+/** The mask of one member. 0 if it is not an owner. */
+export function bitOf({ members }: Route, member: MemberNumber): number {
+  for (let i = 0; i < members.length; i++) if (members[i] === member) return 1 << i
+  return 0
 }
 
 /** An index of one topology for fast access by every request. Built for each epoch. */
@@ -94,16 +103,19 @@ function routeOf(topology: Topology, partition: number, n: number): Route {
     throw new RangeError(`partition ${partition} has ${members.length} owners, at most ${membersMax} are possible`)
   const mask = (owners: readonly MemberNumber[]) => owners.reduce((set, each) => set | (1 << members.indexOf(each)), 0)
   const writeSets = next === undefined ? [mask(now)] : [mask(now), mask(next)]
-  const readSets = [mask(move?.phase === 'readNew' ? next! : now)]
+  const readers = move?.phase === 'readNew' ? next! : now
+  const leader = topology.rows[partition]?.at(-1)?.leader
   return {
     partition,
     since: topology.changedAt?.[partition] ?? 1,
     n: now.length,
     members,
     everyone: 2 ** members.length - 1,
-    readSets,
+    readSets: [mask(readers)],
     writeSets,
-    minters: readSets[0]!,
+    minters: readers
+      .toSorted((a, b) => Number(b === leader) - Number(a === leader))
+      .map((each) => members.indexOf(each)),
     fallbacks: fallbacksOf(topology, partition, members),
   }
 }

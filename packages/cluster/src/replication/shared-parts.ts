@@ -4,6 +4,7 @@ import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { Outbox } from '../wire/outbox.js'
+import type { Merges } from './answer.js'
 import type { LocalReplica } from './local-replica.js'
 import type { Peers } from './peers.js'
 import type { RoutingTable } from './route.js'
@@ -18,6 +19,7 @@ export interface SharedParts {
   readonly outbox: Outbox
   readonly peers: Peers
   readonly sink: NodeSink
+  readonly merges: Merges
   /** In [0, 1). */
   readonly random: () => number
   routes: RoutingTable

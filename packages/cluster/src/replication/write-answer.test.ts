@@ -19,12 +19,12 @@ test.each([1, 4])(
   },
 )
 
-test.each([1, 4])('a retry through member %i after its write was replaced returns the new value', (member) => {
+test.each([1, 4])('a retry through member %i after its write was replaced does not replace the new value', (member) => {
   const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
   const retried = { ...siblings, requestId: { high: 1, low: 2 } }
   const context = contextOf(cluster.put(member, 'k', 'a', retried))
   cluster.put(member, 'k', 'b', { ...siblings, context })
-  expect(valuesOf(cluster.put(member, 'k', 'a', retried))).toEqual(['b'])
+  expect(valuesOf(cluster.put(member, 'k', 'a', retried))).toEqual(['a', 'b'])
 })
 
 test.each([1, 4])('the answer to a deletion through member %i lists the values that remain', (member) => {
@@ -47,7 +47,7 @@ test('an owner that had no room for a write does not acknowledge its retry witho
   const tried = cluster.answer(cluster.ask(1, { ...retried, deadlineMs: cluster.nowMs + 300 }))
   expect(tried).toMatchObject({ status: 'error', code: 'CASKADE_UNCERTAIN' })
   cluster.stores[2]!.full = false
-  cluster.link = (from, to) => from !== 1 && to !== 1
+  cluster.away(1)
   expect(cluster.answer(cluster.ask(2, retried))).toMatchObject({ status: 'ok' })
   expect(valuesOf(cluster.get(3, 'k'))).toEqual(['v'])
 })

@@ -264,6 +264,7 @@ export class RunningNode {
         received: (from, frame) => this.#receive(from, frame),
         disconnected: (from, hasLeft) => {
           this.strong?.disconnected(from, hasLeft)
+          this.#node?.node?.disconnected(from, hasLeft, this.now)
           this.#wake()
         },
         absent: (id) => {

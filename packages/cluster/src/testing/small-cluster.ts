@@ -7,7 +7,7 @@ import type { Verdict } from '../port/liveness.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import type { KeyResult, Result } from '../port/result.js'
+import type { KeyResult, Result, ValueResult } from '../port/result.js'
 import type { Bucket, Topology } from '../port/topology.js'
 import { lww } from '../record/resolution.js'
 import { ModelReplicaStore } from './model-replica-store.js'
@@ -43,6 +43,11 @@ export const text = (value: string) => new TextEncoder().encode(value)
 export const valuesOf = (result: Result | undefined): string[] =>
   result?.status === 'ok' ? result.values.map(({ value }) => new TextDecoder().decode(value)) : []
 
+export function succeeded(result: Result): ValueResult {
+  if (result.status !== 'ok') throw new Error(`expected ok, not ${JSON.stringify(result)}`)
+  return result
+}
+
 /**
  * A few nodes, members 1 and up, for tests with exact sequences of messages. Frames take 1 ms, and are lost if `link`
  * returns false. There is only one partition, so that the owners of all keys are known.
@@ -54,6 +59,8 @@ export class SmallCluster {
   readonly results = new Map<number, Result>()
   readonly verdicts = new Map<number, Verdict>()
   readonly sent: InFlight[] = []
+  /** By how much the wall clock of a member is ahead. */
+  readonly clockErrorsMs = new Map<number, number>()
   frames = 0
   nowMs = 1000
   wallMs = 1_700_000_000_000
@@ -87,8 +94,15 @@ export class SmallCluster {
     }
   }
 
-  now(): Now {
-    return { monotonicMs: this.nowMs, wallMs: this.wallMs }
+  now(member = 0): Now {
+    return { monotonicMs: this.nowMs, wallMs: this.wallMs + (this.clockErrorsMs.get(member) ?? 0) }
+  }
+
+  /** From now on exactly these members are cut off, and considered dead. */
+  away(...members: number[]): void {
+    this.link = (from, to) => !members.includes(from) && !members.includes(to)
+    this.verdicts.clear()
+    for (const member of members) this.verdicts.set(member, 'dead')
   }
 
   /** Starts a process on the member's store. */
@@ -131,8 +145,8 @@ export class SmallCluster {
   ask(member: number, request: Partial<ClientRequest> & { type: ClientRequest['type'] }): number {
     const id = ++this.#ids
     const whole = { id, bucket: 'b', deadlineMs: this.nowMs + 1000, ...request } as ClientRequest
-    this.nodes[member]!.request(whole, this.now())
-    this.nodes[member]!.tick(this.now())
+    this.nodes[member]!.request(whole, this.now(member))
+    this.nodes[member]!.tick(this.now(member))
     return id
   }
 
@@ -158,8 +172,8 @@ export class SmallCluster {
       this.wallMs++
       const due = this.sent.filter(({ atMs }) => atMs <= this.nowMs)
       this.sent.splice(0, this.sent.length, ...this.sent.filter(({ atMs }) => atMs > this.nowMs))
-      for (const { from, to, frame } of due) this.nodes[to]?.receive(idOf(from), frame, this.now())
-      for (const node of this.nodes) node?.tick(this.now())
+      for (const { from, to, frame } of due) this.nodes[to]?.receive(idOf(from), frame, this.now(to))
+      for (const [member, node] of this.nodes.entries()) node?.tick(this.now(member))
     }
   }
 

@@ -12,17 +12,14 @@ import {
 import { messageType } from './message-type.js'
 import {
   asker,
-  ForwardMessage,
-  ForwardReplyMessage,
-  GetMessage,
-  GetReplyMessage,
-  ReplicateMessage,
-  ReplicateReplyMessage,
-  writeForwardReply,
-  writeGet,
-  writeGetReply,
-  writeReplicate,
-  writeReplicateReply,
+  readCopy,
+  readKeyMessage,
+  readReply,
+  readWrite,
+  writeCopy,
+  writeKeyMessage,
+  writeReply,
+  writeWrite,
 } from './replication-messages.js'
 
 const header = {
@@ -30,64 +27,32 @@ const header = {
   clusterHigh: 0xa0b0c0d0,
   member: 7,
   incarnation: 2,
-  run: 0xdead,
-  number: 9,
   epoch: 5,
 }
 const key = Uint8Array.of(0, 1, 0x6b)
 const record = Uint8Array.of(0xc1, 1, 2)
-const forward = Object.assign(new ForwardMessage(), {
-  index: 1,
-  generation: 2,
-  attempt: 3,
-  since: 4,
-  partition: 5,
-  flags: 6,
-  w: 2,
-  budgetMs: 900,
+const head = { asker: asker.minter, id: 2, since: 3, partition: 4, key }
+const copy = { hintFor: 6, complete: true, record }
+const reply = { asker: asker.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
+const write = {
   endsAtMs: 1_700_000_000_900,
-  requestHigh: 0x11,
-  requestLow: 0x22,
+  w: 2,
+  sloppy: true,
+  tombstone: false,
   expiresAt: 1_700_000_000_000,
-  ifVersion: 8,
-  key,
+  requestHigh: 0x11,
+  requestLow: 0xffff_ffff,
+  ifVersion: 2 ** 47,
   context: Uint8Array.of(0xc2),
   value: Uint8Array.of(0x76),
-})
+}
 
-/** One message of each type: [type, function that writes it, class that reads it, expected fields]. */
-const messages: [number, (writer: ByteWriter) => void, { read(reader: ByteReader): void }, object][] = [
-  [
-    messageType.get,
-    (to) => writeGet(to, 1, 2, 3, 4, key),
-    new GetMessage(),
-    { index: 1, generation: 2, since: 3, partition: 4, key },
-  ],
-  [
-    messageType.getReply,
-    (to) => writeGetReply(to, 1, 2, 0, 1_700_000_000_123, record),
-    new GetReplyMessage(),
-    { index: 1, generation: 2, status: 0, repairedMs: 1_700_000_000_123, record },
-  ],
-  [
-    messageType.replicate,
-    (to) => writeReplicate(to, asker.put, 1, 2, 3, 4, 6, true, key, record),
-    new ReplicateMessage(),
-    { asker: 1, index: 1, generation: 2, since: 3, partition: 4, hintFor: 6, complete: true, key, record },
-  ],
-  [
-    messageType.replicateReply,
-    (to) => writeReplicateReply(to, asker.get, 1, 2, 5, 6),
-    new ReplicateReplyMessage(),
-    { asker: 0, index: 1, generation: 2, status: 5, hintFor: 6 },
-  ],
-  [messageType.forward, (to) => forward.write(to), new ForwardMessage(), { ...forward }],
-  [
-    messageType.forwardReply,
-    (to) => writeForwardReply(to, 1, 2, 3, 0, 41, 1_700_000_000_000, Uint8Array.of(0xc2)),
-    new ForwardReplyMessage(),
-    { index: 1, generation: 2, attempt: 3, status: 0, version: 41, timestampMs: 1_700_000_000_000 },
-  ],
+/** What is particular to each type of message: [type, how it is written, how it is read, its fields]. */
+const messages: [number, (writer: ByteWriter) => void, (reader: ByteReader) => object, object][] = [
+  [messageType.get, (to) => writeKeyMessage(to, head), readKeyMessage, head],
+  [messageType.replicate, (to) => writeCopy(to, copy), readCopy, copy],
+  [messageType.forward, (to) => writeWrite(to, write), readWrite, write],
+  [messageType.reply, (to) => writeReply(to, reply), readReply, reply],
 ]
 
 function frame(): Uint8Array {
@@ -104,7 +69,7 @@ function frame(): Uint8Array {
 }
 
 const golden =
-  '43504631f5a1a3f904030201d0c0b0a00700000002000000adde00000900000000000000050000000000000001130000000100000002000000030000000400030000016b02180000000100000002000000007b68e5cf8b01000003000000c1010203200000000101000000020000000300000004000600000001030000016b03000000c10102040e00000000010000000200000005060000000542000000010000000200000003040000000500060284030000846be5cf8b01000011000000220000000068e5cf8b0100000800000000000000030000016b0100c2010000007606210000000100000002000000030029000000000000000068e5cf8b0100000100c200000000'
+  '43504632ba12d36404030201d0c0b0a00700000002000000050000000000000001100000000102000000030000000400030000016b0209000000060103000000c101020328000000846be5cf8b01000002010080d095ffbc3111ffffffff0f8180808080802001000000c201000000760513000000000200000005fbd095ffbc3103000000c10102'
 
 test('the encoding of a frame with one message of each type is unchanged', () => {
   expect(Buffer.from(frame()).toString('hex')).toBe(golden)
@@ -117,17 +82,13 @@ test('every message is read as it was written', () => {
   expect(reader.position).toBe(frameHeaderBytes)
   expect(into).toEqual(header)
   const end = reader.end
-  for (const [type, , message, expected] of messages) {
+  for (const [type, , read, expected] of messages) {
     expect(reader.u8()).toBe(type)
     const length = reader.u32()
     reader.end = reader.position + length
-    message.read(reader)
+    expect(read(reader)).toEqual(expected)
     reader.expectEnd()
     reader.end = end
-    for (const [name, value] of Object.entries(expected)) {
-      const read = message[name as keyof typeof message] as unknown
-      expect(read instanceof Uint8Array ? [...read] : read).toEqual(value instanceof Uint8Array ? [...value] : value)
-    }
   }
   expect(reader.remaining).toBe(0)
 })

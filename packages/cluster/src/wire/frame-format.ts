@@ -7,11 +7,11 @@ import { MalformedFrameError } from './malformed-frame-error.js'
 /*
  * docs/cluster/frame-format.md
  *
- * u32 magic "CPF1" | u32 crc of everything after it | u32 cluster id low, u32 high | u32 member | u32 incarnation |
- * u32 run | u53 frame number | u53 topology epoch | messages: (u8 type | u32 body length | body)*
+ * u32 magic "CPF2" | u32 crc of everything after it | u32 cluster id low, u32 high | u32 member | u32 incarnation |
+ * u53 topology epoch | messages: (u8 type | u32 body length | body)*
  */
-export const frameMagic = 0x31465043
-export const frameHeaderBytes = 44
+export const frameMagic = 0x32465043
+export const frameHeaderBytes = 32
 export const messageHeaderBytes = 5
 /** The largest frame that is sent or accepted. */
 export const frameBytesMax = 32 << 20
@@ -24,10 +24,6 @@ export interface FrameHeader {
   clusterHigh: number
   member: MemberNumber
   incarnation: number
-  /** Random, chosen at the start of the process. Each run numbers its frames from 1. */
-  run: number
-  /** Starts with 1 and rises with each frame to the same peer. 0: bulk, which may be accepted twice. */
-  number: number
   epoch: number
 }
 
@@ -38,8 +34,6 @@ export function writeFrameHeader(writer: ByteWriter, header: FrameHeader): void 
   writer.u32(header.clusterHigh)
   writer.u32(header.member)
   writer.u32(header.incarnation)
-  writer.u32(header.run)
-  writer.u53(header.number)
   writer.u53(header.epoch)
 }
 
@@ -70,8 +64,6 @@ export function readFrameHeader(frame: Uint8Array, reader: ByteReader, into: Fra
   into.clusterHigh = reader.u32()
   into.member = reader.u32()
   into.incarnation = reader.u32()
-  into.run = reader.u32()
-  into.number = reader.u53()
   into.epoch = reader.u53()
 }
 

@@ -1,11 +1,10 @@
-/** The first byte of every message. All numbers are assigned here, and none is ever reused. */
+/** The first byte of every message. All numbers are assigned here, and none is reused within a version of frames. */
 export const messageType = {
   get: 1,
-  getReply: 2,
-  replicate: 3,
-  replicateReply: 4,
-  forward: 5,
-  forwardReply: 6,
+  replicate: 2,
+  forward: 3,
+  ping: 4,
+  reply: 5,
   // 32-47 membership, 48-63 coordination, 64-79 convergence, 80-95 rebalance, 96-111 strong partitions. Each of these has
   // its own list in its *-format.ts.
 } as const

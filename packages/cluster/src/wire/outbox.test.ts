@@ -4,7 +4,7 @@ import { type FrameHeader, frameHeaderBytes, messageHeaderBytes, readFrameHeader
 import { MalformedFrameError } from './malformed-frame-error.js'
 import { Outbox, PeerQueue } from './outbox.js'
 
-const header: FrameHeader = { clusterLow: 1, clusterHigh: 2, member: 3, incarnation: 4, run: 5, number: 0, epoch: 6 }
+const header: FrameHeader = { clusterLow: 1, clusterHigh: 2, member: 3, incarnation: 4, epoch: 6 }
 
 function setUp(bytesMax = 10_000) {
   const frames: Uint8Array[] = []
@@ -28,7 +28,7 @@ function valuesIn(frame: Uint8Array): number[] {
   const reader = new ByteReader()
   const into = { ...header }
   readFrameHeader(frame, reader, into)
-  expect(into).toMatchObject({ clusterLow: 1, clusterHigh: 2, member: 3, incarnation: 4, run: 5, epoch: 6 })
+  expect(into).toMatchObject({ clusterLow: 1, clusterHigh: 2, member: 3, incarnation: 4, epoch: 6 })
   const values: number[] = []
   while (reader.remaining > 0) {
     expect(reader.u8()).toBe(40)
@@ -67,37 +67,6 @@ test('a message that can wait is refused while much waits, and leaves room for o
   expect(add(4000, true)).toBe(true)
   expect(add(1, true)).toBe(false)
   expect(add(4000, false)).toBe(true)
-})
-
-test('the frames to a peer are numbered from 1', () => {
-  const { push, flush, frames } = setUp()
-  const numbers: number[] = []
-  for (let i = 0; i < 3; i++) {
-    push(i, false)
-    flush(0)
-    const into = { ...header }
-    readFrameHeader(frames[0]!, new ByteReader(), into)
-    numbers.push(into.number)
-  }
-  expect(numbers).toEqual([1, 2, 3])
-})
-
-test('a queue that was removed and created again continues with higher frame numbers', () => {
-  const outbox = new Outbox({ ...header }, 10_000)
-  const numbers: number[] = []
-  for (const queue of [new PeerQueue('00'), new PeerQueue('11'), new PeerQueue('00')])
-    for (let i = 0; i < 3; i++) {
-      outbox.begin(queue, 40, 0, false)
-      outbox.end()
-      outbox.flush(0, {
-        send: (peer, frame) => {
-          const into = { ...header }
-          readFrameHeader(frame, new ByteReader(), into)
-          if (peer === '00') numbers.push(into.number)
-        },
-      })
-    }
-  expect(numbers).toEqual([1, 2, 3, 7, 8, 9])
 })
 
 test('messages for a peer that takes nothing wait, and are one frame when it does', () => {

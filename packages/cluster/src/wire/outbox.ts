@@ -27,8 +27,8 @@ export class PeerQueue {
    */
   readonly marks: number[] = []
   listed = false
-  /** The number of the last frame. 0 before the first. */
-  number = 0
+  /** How many frames were sent. */
+  frames = 0
 
   constructor(id: NodeId) {
     this.id = id
@@ -52,7 +52,6 @@ export class Outbox {
   readonly #busy: PeerQueue[] = []
   #writer = new ByteWriter(16)
   #start = 0
-  #frames = 0
 
   /** The caller may change `header.epoch` between turns. */
   constructor(header: FrameHeader, bytesMax: number) {
@@ -76,7 +75,7 @@ export class Outbox {
       this.#busy.push(queue)
     }
     const writer = afterSync ? queue.unsynced : queue.ready
-    if (!afterSync && writer.length === 0) this.#beginFrame(queue)
+    if (!afterSync && writer.length === 0) writeFrameHeader(queue.ready, this.#header)
     this.#writer = writer
     this.#start = beginMessage(writer, type)
     return writer
@@ -86,10 +85,10 @@ export class Outbox {
     endMessage(this.#writer, this.#start)
   }
 
-  /** A frame with one message, outside of all queues. It has no number, because any number of others may overtake it. */
+  /** A frame with one message, outside of all queues. */
   bulkFrame(type: number, body: Uint8Array): Uint8Array {
     const writer = new ByteWriter(frameHeaderBytes + messageHeaderBytes + body.length)
-    writeFrameHeader(writer, { ...this.#header, number: 0 })
+    writeFrameHeader(writer, this.#header)
     const start = beginMessage(writer, type)
     writer.bytes(body)
     endMessage(writer, start)
@@ -125,24 +124,13 @@ export class Outbox {
         const frame = ready.copy()
         sealFrame(frame)
         ready.clear()
+        queue.frames++
         sink.send(queue.id, frame)
       }
       if (queue.unsynced.length > 0) this.#busy[kept++] = queue
       else queue.listed = false
     }
     this.#busy.length = kept
-  }
-
-  /**
-   * Receivers accept each frame number only once. An earlier queue to the same node may have been removed, and its last
-   * number forgotten. A new queue therefore starts after the number of all frames sent so far, which is at least as
-   * high.
-   */
-  #beginFrame(queue: PeerQueue): void {
-    if (queue.number === 0) queue.number = this.#frames
-    this.#frames++
-    this.#header.number = ++queue.number
-    writeFrameHeader(queue.ready, this.#header)
   }
 
   #release(queue: PeerQueue, durableTicket: number): void {
@@ -154,7 +142,7 @@ export class Outbox {
       passed += 2
     }
     if (released === 0) return
-    if (ready.length === 0) this.#beginFrame(queue)
+    if (ready.length === 0) writeFrameHeader(queue.ready, this.#header)
     ready.bytes(unsynced.buffer.subarray(0, released))
     marks.splice(0, passed)
     for (let i = 1; i < marks.length; i += 2) marks[i] = marks[i]! - released

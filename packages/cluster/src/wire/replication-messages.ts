@@ -2,272 +2,139 @@ import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 
-/*
- * The messages of client requests: docs/cluster/frame-format.md. Each is a class with one reused instance per node.
- * Decoding a message allocates nothing but views of its key and record.
- *
- * The answer to a message returns `asker`, `index` and `generation` unchanged: the module of the asking node that sent
- * the message, and its request. `since` is the epoch in which the present owners of the partition, as the asking node
- * knows them, became its owners.
- */
+// The messages of multi-master requests: docs/cluster/frame-format.md. Decoded bytes are views into the frame.
 
-export const asker = { get: 0, put: 1, hints: 2, convergence: 3, nobody: 255 } as const
+/** The state machines that send requests to other nodes. */
+export const asker = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4 } as const
 
-/** The most bytes of a message without its variable-length fields. */
+/** The most bytes of a message without its key, context, value and record. */
 export const fixedBytesMax = 96
 
-export class GetMessage {
-  index = 0
-  generation = 0
-  since = 0
-  partition = 0
-  key: Uint8Array = new Uint8Array(0)
-
-  read(reader: ByteReader): void {
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.since = reader.u32()
-    this.partition = reader.u16()
-    this.key = reader.shortBytes()
-  }
+/** Identifies a request at the node that has sent it. The reply returns both numbers. */
+export interface Asked {
+  readonly asker: number
+  readonly id: number
 }
 
-export function writeGet(
-  writer: ByteWriter,
-  index: number,
-  generation: number,
-  since: number,
-  partition: number,
-  key: Uint8Array,
-): void {
-  writer.u32(index)
-  writer.u32(generation)
-  writer.u32(since)
-  writer.u16(partition)
-  writer.shortBytes(key)
+/** The beginning of `replicate` and `forward`, and all of `get`. */
+export interface KeyMessage extends Asked {
+  /** The epoch since which the partition has its present owners, as the sender knows them. */
+  readonly since: number
+  readonly partition: number
+  readonly key: Uint8Array
 }
 
-export class GetReplyMessage {
-  index = 0
-  generation = 0
-  status = 0
-  /**
-   * Every owner has had all writes stamped up to this time. Of these, the receiver of the request lacks only what was
-   * deleted or expired, and then collected.
-   */
-  repairedMs = 0
-  /** Empty unless `status` is ok. */
-  record: Uint8Array = new Uint8Array(0)
-
-  read(reader: ByteReader): void {
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.status = reader.u8()
-    this.repairedMs = reader.u53()
-    this.record = reader.longBytes()
-  }
+export function writeKeyMessage(writer: ByteWriter, message: KeyMessage): void {
+  writer.u8(message.asker)
+  writer.u32(message.id)
+  writer.u32(message.since)
+  writer.u16(message.partition)
+  writer.shortBytes(message.key)
 }
 
-const none = new Uint8Array(0)
+export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
+  asker: reader.u8(),
+  id: reader.u32(),
+  since: reader.u32(),
+  partition: reader.u16(),
+  key: reader.shortBytes(),
+})
 
-export function writeGetReply(
-  writer: ByteWriter,
-  index: number,
-  generation: number,
-  status: number,
-  repairedMs: number,
-  record: Uint8Array = none,
-): void {
-  writer.u32(index)
-  writer.u32(generation)
-  writer.u8(status)
-  writer.u53(repairedMs)
-  writer.longBytes(record)
-}
-
-export class ReplicateMessage {
-  asker = 0
-  index = 0
-  generation = 0
-  since = 0
-  partition = 0
+/** The rest of `replicate`. */
+export interface Copy {
   /** The owner for which the receiver shall keep the record as a hint. 0: the receiver itself is the owner. */
-  hintFor: MemberNumber = 0
+  readonly hintFor: MemberNumber
   /** The record was merged from all other owners. It may therefore replace a damaged record of the receiver. */
-  complete = false
-  key: Uint8Array = none
-  record: Uint8Array = none
-
-  read(reader: ByteReader): void {
-    this.asker = reader.u8()
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.since = reader.u32()
-    this.partition = reader.u16()
-    this.hintFor = reader.u32()
-    this.complete = reader.u8() === 1
-    this.key = reader.shortBytes()
-    this.record = reader.longBytes()
-  }
+  readonly complete: boolean
+  readonly record: Uint8Array
 }
 
-export function writeReplicate(
-  writer: ByteWriter,
-  from: number,
-  index: number,
-  generation: number,
-  since: number,
-  partition: number,
-  hintFor: MemberNumber,
-  complete: boolean,
-  key: Uint8Array,
-  record: Uint8Array,
-): void {
-  writer.u8(from)
-  writer.u32(index)
-  writer.u32(generation)
-  writer.u32(since)
-  writer.u16(partition)
-  writer.u32(hintFor)
-  writer.u8(complete ? 1 : 0)
-  writer.shortBytes(key)
-  writer.longBytes(record)
+export function writeCopy(writer: ByteWriter, copy: Copy): void {
+  writer.varint(copy.hintFor)
+  writer.u8(Number(copy.complete))
+  writer.longBytes(copy.record)
 }
 
-export class ReplicateReplyMessage {
-  asker = 0
-  index = 0
-  generation = 0
-  status = 0
-  /** As in the request: 0, or the owner for which a hint is kept. */
-  hintFor: MemberNumber = 0
+export const readCopy = (reader: ByteReader): Copy => ({
+  hintFor: reader.varint(),
+  complete: reader.u8() === 1,
+  record: reader.longBytes(),
+})
 
-  read(reader: ByteReader): void {
-    this.asker = reader.u8()
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.status = reader.u8()
-    this.hintFor = reader.u32()
-  }
+/** A client's write that has been checked. It is the rest of `forward`. */
+export interface Write {
+  /** When the client stops waiting, by the wall clock of the node that it has asked. */
+  readonly endsAtMs: number
+  /** 0: the w of the bucket. */
+  readonly w: number
+  /** Hints on fallbacks count as acknowledgements. */
+  readonly sloppy: boolean
+  readonly tombstone: boolean
+  readonly expiresAt: number
+  readonly requestHigh: number
+  readonly requestLow: number
+  /** The version that the key must have. -1: any. */
+  readonly ifVersion: number
+  readonly context: Uint8Array | undefined
+  readonly value: Uint8Array
 }
 
-export function writeReplicateReply(
-  writer: ByteWriter,
-  to: number,
-  index: number,
-  generation: number,
-  status: number,
-  hintFor: MemberNumber,
-): void {
-  writer.u8(to)
-  writer.u32(index)
-  writer.u32(generation)
-  writer.u8(status)
-  writer.u32(hintFor)
+export function writeWrite(writer: ByteWriter, write: Write): void {
+  writer.u53(write.endsAtMs)
+  writer.u8(write.w)
+  writer.u8(Number(write.sloppy))
+  writer.u8(Number(write.tombstone))
+  writer.varint(write.expiresAt)
+  writer.varint(write.requestHigh)
+  writer.varint(write.requestLow)
+  writer.varint(write.ifVersion + 1)
+  writeOptional(writer, write.context)
+  writer.longBytes(write.value)
 }
 
-export const forwardFlags = { delete: 1, context: 2, ifAbsent: 4, ifVersion: 8, sloppy: 16 } as const
+export const readWrite = (reader: ByteReader): Write => ({
+  endsAtMs: reader.u53(),
+  w: reader.u8(),
+  sloppy: reader.u8() === 1,
+  tombstone: reader.u8() === 1,
+  expiresAt: reader.varint(),
+  requestHigh: reader.varint(),
+  requestLow: reader.varint(),
+  ifVersion: reader.varint() - 1,
+  context: readOptional(reader),
+  value: reader.longBytes(),
+})
 
-export class ForwardMessage {
-  index = 0
-  generation = 0
-  /** The number of this attempt. The answer returns it. */
-  attempt = 0
-  since = 0
-  partition = 0
-  flags = 0
-  w = 0
-  /** For how many more milliseconds the asking node waits. */
-  budgetMs = 0
-  /** When that time ends by the asking node's wall clock, in milliseconds since 1970. */
-  endsAtMs = 0
-  requestHigh = 0
-  requestLow = 0
-  expiresAt = 0
-  ifVersion = 0
-  key: Uint8Array = none
-  context: Uint8Array = none
-  value: Uint8Array = none
-
-  read(reader: ByteReader): void {
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.attempt = reader.u8()
-    this.since = reader.u32()
-    this.partition = reader.u16()
-    this.flags = reader.u8()
-    this.w = reader.u8()
-    this.budgetMs = reader.u32()
-    this.endsAtMs = reader.u53()
-    this.requestHigh = reader.u32()
-    this.requestLow = reader.u32()
-    this.expiresAt = reader.u53()
-    this.ifVersion = reader.u53()
-    this.key = reader.shortBytes()
-    this.context = reader.shortBytes()
-    this.value = reader.longBytes()
-  }
-
-  write(writer: ByteWriter): void {
-    writer.u32(this.index)
-    writer.u32(this.generation)
-    writer.u8(this.attempt)
-    writer.u32(this.since)
-    writer.u16(this.partition)
-    writer.u8(this.flags)
-    writer.u8(this.w)
-    writer.u32(this.budgetMs)
-    writer.u53(this.endsAtMs)
-    writer.u32(this.requestHigh)
-    writer.u32(this.requestLow)
-    writer.u53(this.expiresAt)
-    writer.u53(this.ifVersion)
-    writer.shortBytes(this.key)
-    writer.shortBytes(this.context)
-    writer.longBytes(this.value)
-  }
+export interface Reply extends Asked {
+  readonly status: number
+  /** Only to `get`: every owner has had all writes stamped up to this time. */
+  readonly repairedMs: number
+  /** To `get`: the owner's record. To `forward`: the minted one. To `replicate`: one with a later stamp, which stays. */
+  readonly record: Uint8Array | undefined
 }
 
-export class ForwardReplyMessage {
-  index = 0
-  generation = 0
-  attempt = 0
-  status = 0
-  version = 0
-  timestampMs = 0
-  context: Uint8Array = none
-  /** The whole record if it contains other values, which the client must be told. Empty otherwise. */
-  record: Uint8Array = none
-
-  read(reader: ByteReader): void {
-    this.index = reader.u32()
-    this.generation = reader.u32()
-    this.attempt = reader.u8()
-    this.status = reader.u8()
-    this.version = reader.u53()
-    this.timestampMs = reader.u53()
-    this.context = reader.shortBytes()
-    this.record = reader.longBytes()
-  }
+export function writeReply(writer: ByteWriter, reply: Reply): void {
+  writer.u8(reply.asker)
+  writer.u32(reply.id)
+  writer.u8(reply.status)
+  writer.varint(reply.repairedMs)
+  writeOptional(writer, reply.record)
 }
 
-export function writeForwardReply(
-  writer: ByteWriter,
-  index: number,
-  generation: number,
-  attempt: number,
-  status: number,
-  version = 0,
-  timestampMs = 0,
-  context: Uint8Array = none,
-  record: Uint8Array = none,
-): void {
-  writer.u32(index)
-  writer.u32(generation)
-  writer.u8(attempt)
-  writer.u8(status)
-  writer.u53(version)
-  writer.u53(timestampMs)
-  writer.shortBytes(context)
-  writer.longBytes(record)
+export const readReply = (reader: ByteReader): Reply => ({
+  asker: reader.u8(),
+  id: reader.u32(),
+  status: reader.u8(),
+  repairedMs: reader.varint(),
+  record: readOptional(reader),
+})
+
+function writeOptional(writer: ByteWriter, bytes: Uint8Array | undefined): void {
+  if (bytes === undefined) writer.u32(0)
+  else writer.longBytes(bytes)
+}
+
+function readOptional(reader: ByteReader): Uint8Array | undefined {
+  const size = reader.u32()
+  return size === 0 ? undefined : reader.bytes(size)
 }

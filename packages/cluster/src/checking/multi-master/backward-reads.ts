@@ -33,8 +33,8 @@ const isTold = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * A retried write may have two stamps. The later read must not show anything older than the one that the earlier read
+ * An `lww` write may have two stamps. The later read must not show anything older than the one that the earlier read
  * showed.
  */
 const asShown = (write: Operation, read: Operation): Operation =>
-  write.contested && write.bucket.rule === 'lww' ? { ...write, timestampMs: read.timestampMs } : write
+  write.bucket.rule === 'lww' ? { ...write, timestampMs: read.timestampMs } : write

@@ -53,7 +53,7 @@ export interface Operation {
    */
   timestampMs: number | undefined
   /**
-   * The write may have been minted more than once, because its client or a node retried it, or a node died meanwhile.
+   * The write may have been minted more than once, because its client retried it after an uncertain outcome.
    * Its stamp is then unknown, and it may reappear after it was replaced (see guarantees.md).
    */
   contested: boolean

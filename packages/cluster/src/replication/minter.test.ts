@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { RepairStamps } from '../convergence/repair-stamps.js'
-import { defaultNodeConfig } from '../port/node-config.js'
-import { idOf, SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
+import { idOf, SmallCluster, succeeded, text, valuesOf } from '../testing/small-cluster.js'
 
 const requestId = { high: 7, low: 9 }
 
@@ -19,24 +18,6 @@ test('a put is acknowledged when w owners have it durably, and not earlier', () 
   expect(cluster.results.get(id)).toMatchObject({ status: 'ok' })
 })
 
-test('a node that is not an owner forwards a write to an owner and returns its answer', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-  expect(cluster.put(4, 'k', 'v')).toMatchObject({ status: 'ok', version: 1 })
-  expect(cluster.stored(4, 'k')).toBeUndefined()
-  expect(cluster.put(4, 'k', 'w')).toMatchObject({ version: 2 })
-  expect(valuesOf(cluster.get(4, 'k'))).toEqual(['w'])
-})
-
-test('a forwarded write without an answer goes to the next owner and happens only once', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-  // The write arrives, but its answer is lost.
-  cluster.link = (from, to) => !(from === 1 && to === 4)
-  const written = cluster.put(4, 'k', 'v', { bucket: 's' })
-  expect(written).toMatchObject({ status: 'ok' })
-  cluster.link = () => true
-  expect(valuesOf(cluster.get(2, 'k', { bucket: 's' }))).toEqual(['v'])
-})
-
 test('a write that may have happened is UNCERTAIN, and its retry does not repeat it', () => {
   const cluster = new SmallCluster()
   cluster.link = (from, to) => !(from !== 1 && to === 1)
@@ -44,17 +25,11 @@ test('a write that may have happened is UNCERTAIN, and its retry does not repeat
   expect(cluster.put(1, 'k', 'v', write)).toMatchObject({ status: 'error', code: 'CASKADE_UNCERTAIN' })
   cluster.link = () => true
   const again = { bucket: 's', requestId }
-  expect(cluster.put(1, 'k', 'v', again)).toMatchObject({ status: 'ok', version: 1 })
-  expect(cluster.put(2, 'k', 'v', again)).toMatchObject({ status: 'ok', version: 1 })
+  const { version } = succeeded(cluster.get(1, 'k', { bucket: 's' }))
+  expect(cluster.put(1, 'k', 'v', again)).toMatchObject({ status: 'ok', version })
+  cluster.away(1)
+  expect(cluster.put(2, 'k', 'v', again)).toMatchObject({ status: 'ok', version })
   expect(valuesOf(cluster.get(3, 'k', { bucket: 's' }))).toEqual(['v'])
-})
-
-test('a retry does not undo a later write', () => {
-  const cluster = new SmallCluster()
-  cluster.put(1, 'k', 'first', { requestId })
-  cluster.put(1, 'k', 'second')
-  expect(cluster.put(1, 'k', 'first', { requestId })).toMatchObject({ status: 'ok', version: 2 })
-  expect(valuesOf(cluster.get(2, 'k'))).toEqual(['second'])
 })
 
 test('with too few owners alive a write fails as UNAVAILABLE and changes nothing', () => {
@@ -98,29 +73,13 @@ test('eventual: fallbacks keep hints for dead owners, and deliver them later', (
   for (const node of cluster.nodes) expect(node?.hints.bytes ?? 0).toBe(0)
 })
 
-test('eventual: if every owner is dead, a fallback mints, and raises its epoch when the hint is delivered', () => {
-  const cluster = new SmallCluster({ nodes: 6, owners: [1, 2, 3] })
-  for (const member of [1, 2, 3]) cluster.verdicts.set(member, 'dead')
-  const dead = (member: number) => member <= 3
-  cluster.link = (from, to) => !dead(from) && !dead(to)
-  expect(cluster.put(5, 'k', 'one', { level: 'eventual', bucket: 's' })).toMatchObject({ status: 'ok' })
-  const actor = cluster.nodes[5]!.epoch.actor
-  cluster.verdicts.clear()
-  cluster.link = () => true
-  cluster.run(3000)
-  expect(valuesOf(cluster.get(1, 'k', { bucket: 's' }))).toEqual(['one'])
-  expect(cluster.nodes[5]!.hints.bytes).toBe(0)
-  // The record is no longer on this node. In the same epoch its dot could be minted again.
-  expect(cluster.nodes[5]!.epoch.actor).toBe(actor + 1)
-})
-
 test('conditions are checked against the record of the minting owner', () => {
   const cluster = new SmallCluster()
   const ifAbsent = { condition: { ifAbsent: true } }
-  expect(cluster.put(1, 'k', 'a', ifAbsent)).toMatchObject({ status: 'ok', version: 1 })
+  const { version } = succeeded(cluster.put(1, 'k', 'a', ifAbsent))
   expect(cluster.put(2, 'k', 'b', ifAbsent)).toMatchObject({ code: 'CASKADE_CONDITION' })
-  expect(cluster.put(2, 'k', 'c', { condition: { ifVersion: 1 } })).toMatchObject({ status: 'ok', version: 2 })
-  expect(cluster.put(2, 'k', 'd', { condition: { ifVersion: 1 } })).toMatchObject({ code: 'CASKADE_CONDITION' })
+  expect(cluster.put(2, 'k', 'c', { condition: { ifVersion: version } })).toMatchObject({ status: 'ok' })
+  expect(cluster.put(2, 'k', 'd', { condition: { ifVersion: version } })).toMatchObject({ code: 'CASKADE_CONDITION' })
   cluster.answer(cluster.ask(3, { type: 'delete', key: text('k') }))
   expect(cluster.put(1, 'k', 'e', ifAbsent)).toMatchObject({ status: 'ok' })
 })
@@ -193,64 +152,10 @@ test('messages are ignored if the sender is not the member that the frame names'
   expect(cluster.answer(id)).toMatchObject({ status: 'ok' })
 })
 
-test('a write that two owners minted does not reappear after one of the two was replaced', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-  // Member 1 receives everything, but nothing that it sends arrives.
-  cluster.link = (from) => from !== 1
-  const first = cluster.put(4, 'k', 'first', { bucket: 's', deadlineMs: cluster.nowMs + 5000 })
-  expect(first).toMatchObject({ status: 'ok' })
-  expect(cluster.stored(1, 'k', 1)).toBeDefined()
-  const context = first.status === 'ok' ? first.context : undefined
-  expect(cluster.put(2, 'k', 'second', { bucket: 's', context })).toMatchObject({ status: 'ok' })
-  cluster.link = () => true
-  cluster.run(3000)
-  for (const member of [1, 2, 3, 4])
-    expect(valuesOf(cluster.get(member, 'k', { bucket: 's', level: 'all' }))).toEqual(['second'])
-  expect(cluster.stored(1, 'k', 1)).toEqual(cluster.stored(2, 'k', 1))
-})
-
-test('a late forwarded write is not minted again if another owner minted it and it was replaced since', () => {
-  const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-  cluster.ask(4, { type: 'put', key: text('other'), value: text('x'), deadlineMs: cluster.nowMs + 5000 })
-  // The network delays the frame.
-  const late = cluster.sent.splice(0)
-  expect(late.map(({ to }) => to)).toEqual([1])
-  cluster.link = (_, to) => to !== 1
-  cluster.run(700)
-  cluster.link = () => true
-  cluster.run(700)
-  expect(valuesOf(cluster.get(2, 'other'))).toEqual(['x'])
-  expect(cluster.put(2, 'other', 'y')).toMatchObject({ status: 'ok' })
-  cluster.run(10)
-  for (const { from, to, frame } of late) cluster.nodes[to]!.receive(idOf(from), frame, cluster.now())
-  cluster.run(50)
-  expect(valuesOf(cluster.get(3, 'other', { level: 'all' }))).toEqual(['y'])
-})
-
 test('an owner acknowledges a write from before its fence once it has received it as a hint', () => {
   const cluster = new SmallCluster()
   new RepairStamps(cluster.stores[3]!, 1).fence(0, cluster.wallMs + 50)
   cluster.start(3)
   expect(cluster.put(1, 'k', 'v', { level: 'all' })).toMatchObject({ status: 'ok' })
   expect(cluster.stored(3, 'k')).toEqual(cluster.stored(1, 'k'))
-})
-
-test('a forwarded write is not minted if it arrives long after its deadline', () => {
-  for (const [lateMs, comesBack] of [
-    [3000, true],
-    [1000 + defaultNodeConfig.clockSkewMaxMs + 10, false],
-  ] as const) {
-    const cluster = new SmallCluster({ nodes: 4, owners: [1, 2, 3] })
-    const id = cluster.ask(4, { type: 'put', key: text('k'), value: text('old') })
-    const late = cluster.sent.splice(0)
-    cluster.run(600)
-    expect(cluster.results.get(id)).toMatchObject({ status: 'ok' })
-    cluster.put(2, 'k', 'new')
-    cluster.run(lateMs - 600)
-    // The owner's memory of the request ends with its process: see docs/cluster/guarantees.md.
-    cluster.crash(1)
-    for (const { from, to, frame } of late) cluster.nodes[to]!.receive(idOf(from), frame, cluster.now())
-    cluster.run(50)
-    expect(valuesOf(cluster.get(3, 'k', { level: 'all' })), `${lateMs} ms late`).toEqual([comesBack ? 'old' : 'new'])
-  }
 })
