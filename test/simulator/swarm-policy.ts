@@ -137,6 +137,8 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
     keptBytes: random.pick([0, 20, 1000]),
     checkpointBytes: random.pick([20, 1000]),
     scannedPerTurn: random.pick([1, 1000]),
+    // Pieces are so short here that there are many, and the network loses some.
+    pieceRetryMs: 50,
   }
   return { replicas, strong: { config, owners: Math.min(owners, nodes) } }
 }

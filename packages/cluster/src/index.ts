@@ -2,6 +2,7 @@ export type { Asker, CommandOutcome, RunCommand } from './commands/command-route
 export type { ListedPage } from './commands/listing.js'
 export type { PageRange } from './commands/page-format.js'
 export type { Transaction } from './commands/transactions.js'
+export type { TopologyChange } from './coordination/topology-change.js'
 export { type CommandStore, type PartitionStore, type RecordView, sharedVersionOf } from './journal/command-view.js'
 export { tokenMs } from './journal/locks.js'
 export { WriteCursor, WriteListBuilder } from './journal/write-list.js'

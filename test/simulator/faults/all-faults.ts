@@ -4,7 +4,7 @@ import { delay, loss, reordering } from './noise.js'
 import { bridge, flapping, fullPartition, oneWayPartition } from './partition.js'
 import { clockJump, crash, massCrash, pause, powerCut, restart, suspend } from './process.js'
 import { crashOnAcknowledgement, crashOnAdoption } from './targeted.js'
-import { abortedMove, join, leave, replicas, voters } from './topology.js'
+import { abortedMove, drain, join, leave, replicas, voters } from './topology.js'
 
 const faults: readonly FaultKind[] = [
   loss,
@@ -33,6 +33,7 @@ const faults: readonly FaultKind[] = [
   replicas,
   suspend,
   journalDamaged,
+  drain,
 ]
 
 /** All kinds of faults, by name. A new one must be added to this list. */

@@ -77,6 +77,26 @@ export const leave = defineFault<{ chosen: number; dead: boolean; id: string; th
   },
 })
 
+/** A member gives away its partitions, and gets its share again at the end. */
+export const drain = defineFault<{ chosen: number; ids: string[]; through: number }>({
+  name: 'drain',
+  durationMaxMs: 8000,
+  strong: true,
+  draw: (random, { nodes }) => ({
+    chosen: random.between(0, 1000),
+    ids: [drawId(random), drawId(random)],
+    through: random.between(0, nodes),
+  }),
+  begin(world, { chosen, ids: [first, second], through }) {
+    const up = world.topology?.members.filter(({ state }) => state === 'up') ?? []
+    const least = world.topology?.buckets.length === 0 ? 1 : 5
+    if (up.length <= least || !leavesVoters(world)) return () => {}
+    const member = up[chosen % up.length]!.number
+    change(world, { type: 'drain', member }, first!, through)
+    return () => change(world, { type: 'refill', member }, second!, through + 1)
+  },
+})
+
 /** Changes the voters. Up to three administrators do so at the same time. */
 export const voters = defineFault<{ rivals: { chosen: number[]; id: string; through: number }[] }>({
   name: 'voters',

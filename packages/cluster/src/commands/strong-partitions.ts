@@ -12,8 +12,9 @@ import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-overview.js'
+import type { Copying } from '../rebalance/move-progress.js'
 import type { Propose } from '../rebalance/rebalance.js'
-import { learnersOf, nextRows, type RowView } from '../rebalance/row-policy.js'
+import { isHandingOver, learnersOf, nextRows, type RowView } from '../rebalance/row-policy.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
@@ -87,6 +88,7 @@ export class StrongPartitions implements ColdReceiver {
   #looksAtMs = 0
   #changedAtMs = 0
   #isProposing = false
+  #snapshotBytes = 0
   /** By partition: changes that other members wish. */
   readonly #wishes = new Map<number, RowStep>()
   /** Since when this member has had wishes without an effect. */
@@ -176,7 +178,7 @@ export class StrongPartitions implements ColdReceiver {
 
   #adoptRows(now: Now): void {
     const { self } = this.#options
-    const learners = learnersOf(this.#topology, self, this.#view(now))
+    const learners = learnersOf(this.#topology, this.#view(now))
     for (const [partition, rows] of this.#topology.rows.entries()) {
       const isHere = rows.some(({ owners }) => owners.includes(self)) || learners[partition]!.includes(self)
       if (isHere || this.#node.status(partition) !== undefined)
@@ -287,6 +289,7 @@ export class StrongPartitions implements ColdReceiver {
     for (const message of messages) {
       const start = writer.length
       writeStrong(writer, message)
+      if (message.kind === 'piece') this.#snapshotBytes += message.writes.length
       if (sendBulk === undefined || (message.kind !== 'piece' && message.kind !== 'taken')) continue
       sendBulk(id, strongType.partitions, writer.buffer.subarray(start, writer.length))
       writer.length = start
@@ -424,7 +427,36 @@ export class StrongPartitions implements ColdReceiver {
   /** What this node knows of all partitions and members. */
   overview(now: Now): ClusterOverview {
     const { self } = this.#options
-    return clusterOverview(this.#topology, self, this.#view(now), (partition) => this.status(partition)?.leads === true)
+    return clusterOverview(
+      this.#topology,
+      self,
+      this.#view(now),
+      (partition) => this.status(partition)?.leads === true,
+      this.#isCopied,
+    )
+  }
+
+  /** Only the leader and the learner know it. Others assume that it is so. */
+  readonly #isCopied = (partition: number, learner: MemberNumber): boolean => {
+    const status = this.status(partition)
+    if (learner === this.self) return status !== undefined && status.applied > 0
+    return status?.leads !== true || this.#node.copiedPart(partition, learner, Number.POSITIVE_INFINITY) === 1
+  }
+
+  /** How far this node is with the copies that it makes for learners, if its store has so many records. */
+  copying(records: number): Copying {
+    const copied: Copying['copied'] = {}
+    for (const [partition, learners] of learnersOf(this.#topology, this.#view(this.#now)).entries())
+      for (const learner of learners)
+        copied[learner] = (copied[learner] ?? 0) + this.#node.copiedPart(partition, learner, records)
+    return { copied, sentBytes: this.#snapshotBytes }
+  }
+
+  /** This node is about to stop, and others should lead. Call it until it returns true: there is nothing to wait for. */
+  handOver(now: Now): boolean {
+    this.#node.isStopping = true
+    this.#changed(now)
+    return !isHandingOver(this.#topology, this.#view(now))
   }
 
   /** The other members. */

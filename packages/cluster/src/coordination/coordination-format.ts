@@ -60,6 +60,8 @@ export interface JoinMessage {
   readonly host: string
   readonly zone: string
   readonly address: string
+  /** The member whose place this node takes. */
+  readonly replaces?: number | undefined
 }
 
 /** Refuses a node that wants to join. It should not ask again, unless `incarnation` is newer than the one it knew. */
@@ -121,11 +123,12 @@ export const decodePromise = (body: Uint8Array): PromiseMessage =>
 export const encodeFetch = (epoch: number): Uint8Array => written((writer) => writer.u53(epoch))
 export const decodeFetch = (body: Uint8Array): number => read(body, (reader) => reader.u53())
 
-export const encodeJoin = ({ life, after, host, zone, address }: JoinMessage): Uint8Array =>
+export const encodeJoin = ({ life, after, host, zone, address, replaces }: JoinMessage): Uint8Array =>
   written((writer) => {
     writer.bytes(Buffer.from(life, 'hex'))
     writer.u32(after)
     for (const text of [host, zone, address]) writer.shortBytes(Buffer.from(text, 'utf8'))
+    if (replaces !== undefined) writer.u32(replaces)
   })
 
 export const decodeJoin = (body: Uint8Array): JoinMessage =>
@@ -135,6 +138,7 @@ export const decodeJoin = (body: Uint8Array): JoinMessage =>
     host: readText(reader, topologyLimits.name),
     zone: readText(reader, topologyLimits.name),
     address: readText(reader, topologyLimits.name),
+    ...(reader.remaining > 0 && { replaces: reader.u32() }),
   }))
 
 export const encodeJoinRefused = ({ code, message, incarnation }: JoinRefusedMessage): Uint8Array =>

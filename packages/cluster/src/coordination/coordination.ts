@@ -219,7 +219,7 @@ export class Coordination implements ColdReceiver {
    * one member.
    */
   #join(from: NodeId, body: Uint8Array, now: Now): void {
-    const { life, after, host, zone, address } = decodeJoin(body)
+    const { life, after, host, zone, address, replaces } = decodeJoin(body)
     const id = `${from}${life}`
     if (this.#joining.has(id) || this.#joining.size >= changesMax) return
     this.#joining.add(id)
@@ -229,7 +229,9 @@ export class Coordination implements ColdReceiver {
       else if (result.code !== 'CASKADE_UNCERTAIN' && result.code !== 'CASKADE_UNAVAILABLE') this.#refuse(from, result)
     }
     const node = { id: from, host, zone, address }
-    this.change({ type: 'join', node, life, after }, life, now.monotonicMs + joinMs, done, now)
+    const change: TopologyChange =
+      replaces === undefined ? { type: 'join', node, life, after } : { type: 'replace', member: replaces, node, life }
+    this.change(change, life, now.monotonicMs + joinMs, done, now)
   }
 
   #refuse(node: NodeId, { code, message }: { readonly code: string; readonly message: string }): void {

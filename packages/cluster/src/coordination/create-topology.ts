@@ -2,6 +2,7 @@ import { claimPartitions } from '../placement/claim-policy.js'
 import type { NodeId } from '../port/identity.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { firstRows } from './row-changes.js'
+import { pairOf, wantedOwners } from './two-nodes.js'
 import { chooseVoters } from './voter-policy.js'
 
 /** What a node says about itself when it asks to join. */
@@ -49,7 +50,7 @@ export function createTopology({
   )
   const claim = claimPartitions(members, partitions, settings.replicas)
   const voters = chooseVoters(members, [])
-  return {
+  const topology: Topology = {
     epoch: 1,
     members,
     nextMember: members.length + 1,
@@ -65,4 +66,5 @@ export function createTopology({
     previousVoters: voters,
     recentChanges: [],
   }
+  return pairOf(topology) === undefined ? topology : { ...topology, rows: firstRows(wantedOwners(topology)) }
 }

@@ -4,6 +4,7 @@ import type { Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { topologyLimits } from './topology-limits.js'
+import { pairOf } from './two-nodes.js'
 import { candidates, chooseVoters } from './voter-policy.js'
 
 /**
@@ -49,12 +50,20 @@ export function newestIncarnation({ members }: Topology, id: NodeId): number {
  * Moves the member's partitions to others, whether it is alive or dead. Until they have moved, it counts as their
  * owner.
  */
-export function leave(topology: Topology, number: MemberNumber): Topology {
-  if (memberOf(topology, number).state === 'leaving') return topology
-  const left = { ...topology, members: withState(topology.members, [number], 'leaving') }
-  if (!left.members.some(({ state }) => state === 'up'))
+export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 'drained' = 'leaving'): Topology {
+  if (['leaving', as].includes(memberOf(topology, number).state)) return topology
+  const left = { ...topology, members: withState(topology.members, [number], as) }
+  if (!left.members.some(({ state }) => state === 'up') && pairOf(topology) === undefined)
     throw new ChangeRefusal('CASKADE_LAST_MEMBER', `member ${number} is the only one that is up: add another one first`)
   return retarget(left)
+}
+
+/** A drained member gets its share of the partitions again. */
+export function refill(topology: Topology, number: MemberNumber): Topology {
+  const { state } = memberOf(topology, number)
+  if (state === 'leaving') throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${number} is being removed`)
+  if (state !== 'drained') return topology
+  return retarget({ ...topology, members: withState(topology.members, [number], 'joining') })
 }
 
 /**
@@ -91,10 +100,12 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
 /** Computes anew which members should own which partitions. Moves that are under way continue. */
 export function retarget(topology: Topology): Topology {
   const placed = topology.members.filter(({ state }) => state === 'joining' || state === 'up')
-  return {
-    ...topology,
-    target: claimPartitions(placed, topology.partitions, topology.settings.replicas, topology.target),
-  }
+  const { partitions, settings, claim, rows, buckets, moves, epoch } = topology
+  const target = claimPartitions(placed, partitions, settings.replicas, topology.target)
+  if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
+  // There are no records of multi-master buckets, so the claim needs no moves.
+  const changedAt = target.map((owners, i) => (same(owners, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1))
+  return { ...topology, target, claim: target, changedAt }
 }
 
 /** Joining members that own all they should become `up`. */
@@ -103,7 +114,8 @@ export function promote(topology: Topology): Topology {
   for (const [partition, wanted] of topology.target.entries()) {
     const owners = topology.claim[partition]!
     const strongOwners = topology.rows[partition]?.at(-1)?.owners ?? owners
-    for (const number of wanted) if (!owners.includes(number) || !strongOwners.includes(number)) waiting.add(number)
+    for (const number of wanted)
+      if (!owners.includes(number) || !strongOwners.includes(number)) waiting.add(number)
   }
   const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waiting.has(number))
   const numbers = ready.map(({ number }) => number)
@@ -115,7 +127,9 @@ export function promote(topology: Topology): Topology {
  * administrator.
  */
 export function renewVoters(topology: Topology): Topology {
-  const voters = chooseVoters(candidates(topology), topology.voters)
+  const copy = pairOf(topology)?.copy
+  const eligible = candidates(topology).filter(({ number }) => number !== copy)
+  const voters = chooseVoters(eligible, topology.voters)
   // No member is up if all of them are being replaced. Then the old voters stay.
   return voters.length === 0 ? topology : { ...topology, voters }
 }

@@ -3,7 +3,18 @@ import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topo
 import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
-import { dismiss, join, leave, memberOf, promote, readdress, renewVoters, replace, retarget } from './member-changes.js'
+import {
+  dismiss,
+  join,
+  leave,
+  memberOf,
+  promote,
+  readdress,
+  refill,
+  renewVoters,
+  replace,
+  retarget,
+} from './member-changes.js'
 import { type MoveStep, stepMoves } from './move-changes.js'
 import { type RowStep, stepRows } from './row-changes.js'
 import { topologyLimits } from './topology-limits.js'
@@ -16,6 +27,8 @@ export type TopologyChange =
    */
   | { readonly type: 'join'; readonly node: NewNode; readonly life: string; readonly after?: number }
   | { readonly type: 'leave'; readonly member: MemberNumber }
+  /** The member gives away its partitions but stays, or gets its share again. */
+  | { readonly type: 'drain' | 'refill'; readonly member: MemberNumber }
   /** The member is dead and will not return with its data. */
   | { readonly type: 'remove'; readonly member: MemberNumber }
   | { readonly type: 'replace'; readonly member: MemberNumber; readonly node: NewNode; readonly life: string }
@@ -67,6 +80,10 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'leave':
     case 'remove':
       return leave(topology, change.member)
+    case 'drain':
+      return leave(topology, change.member, 'drained')
+    case 'refill':
+      return refill(topology, change.member)
     case 'replace':
       checkNode(change.node, change.life)
       return replace(topology, change.member, change.node, change.life)

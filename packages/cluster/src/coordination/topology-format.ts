@@ -21,7 +21,7 @@ import { topologyLimits } from './topology-limits.js'
 export const topologyMagic = 0x31545043
 export const topologyBytesMax = 4 << 20
 
-const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed']
+const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained']
 /** Added to the state of a member. */
 const withClientAddresses = 128
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']

@@ -113,7 +113,7 @@ export class Following {
   erase(owner: Owner): void {
     const { store } = this.#parts
     owner.receipt = undefined
-    if (owner.eraser !== undefined) owner.eraser.isGone = true
+    if (owner.eraser !== undefined) this.#pass.leave(owner.eraser)
     owner.eraser = new Eraser(owner.partition, store, () => {
       owner.eraser = undefined
       owner.storeTicket = store.ticket

@@ -14,7 +14,7 @@ import { judgingMs, type StrongParts } from './strong-parts.js'
 import { serves } from './taking-office.js'
 import { noWrites } from './write-list.js'
 
-/** A receiver that has taken nothing for so many times `retryMs` gets no more of a snapshot. */
+/** A receiver that has not taken a piece for so many times `retryMs` gets no more of a snapshot. */
 const snapshotPatience = 100
 
 /** After so many times `retryMs`, followers hear that an entry is committed, if no other entry follows it. */
@@ -29,6 +29,9 @@ const silencePatience = 20
 /** A node gets the pieces of at most so many snapshots at the same time. */
 const sharesMax = 16
 
+/** A learner without records gets a snapshot rather than more entries than these: many of them may be overwritten. */
+const learnedEntriesMax = 16
+
 /** What a leader does: runs commands, has the other owners follow, and answers. */
 export class Leading {
   readonly #parts: StrongParts
@@ -41,7 +44,7 @@ export class Leading {
   readonly #boots = new Map<MemberNumber, number>()
   #snapshots: number
   readonly #flows = new Map<MemberNumber, Flow>()
-  /** So much may always be under way to a node for one partition. Also the length of the pieces of a snapshot. */
+  /** So much may always be under way to a node for one partition. A piece of a snapshot has half of it. */
   readonly #shareBytes: number
 
   constructor(parts: StrongParts, data: OwnerData, pass: StorePass) {
@@ -133,7 +136,7 @@ export class Leading {
   #progressOf({ journal }: Owner, { progress }: Office, member: MemberNumber): Progress {
     let known = progress.get(member)
     if (known === undefined) {
-      const flow = this.#flows.get(member) ?? { bytes: 0, sending: new Set() }
+      const flow = this.#flows.get(member) ?? { bytes: 0, takenAtMs: 0, sending: new Set() }
       this.#flows.set(member, flow)
       known = {
         flow,
@@ -176,9 +179,9 @@ export class Leading {
       if (isSilent) progress.next = journal.last + 1
       else progress.next = asks ? Math.max(journal.last, journal.base + 1) : progress.has + 1
     }
-    if (progress.next <= journal.base) {
-      progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes, now.monotonicMs)
-      this.#pass.join(progress.snapshot)
+    const isNewLearner = progress.next === 1 && commit > learnedEntriesMax && !office.row.owners.includes(member)
+    if (progress.next <= journal.base || isNewLearner) {
+      progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 2, this.#pass)
       return false
     }
     // A slow owner is not sent more than it can take. Each partition has its share, so that none waits for another one.
@@ -224,28 +227,26 @@ export class Leading {
 
   #sendPiece(owner: Owner, { term }: Office, to: MemberNumber, progress: Progress, snapshot: SnapshotSender): void {
     const { now, config } = this.#parts
-    const isStuck = now.monotonicMs - snapshot.takenAtMs > snapshotPatience * config.retryMs
+    const { sending, takenAtMs } = progress.flow
+    const isQueued = snapshot.hasBegun && !sending.has(snapshot) && sending.size >= sharesMax
+    const isStuck = now.monotonicMs - (isQueued ? takenAtMs : snapshot.waitsSinceMs) > snapshotPatience * config.retryMs
     if (isStuck || !snapshot.follow(owner)) {
       this.#endSnapshot(progress)
       // Asks what it has.
       progress.has = -1
       return
     }
-    const { sending } = progress.flow
-    if (!sending.has(snapshot) && sending.size >= sharesMax) {
-      snapshot.takenAtMs = now.monotonicMs
-      return
-    }
-    const piece = snapshot.next(now.monotonicMs, config.retryMs)
+    const piece = isQueued ? undefined : snapshot.next(now.monotonicMs, config.pieceRetryMs)
     if (piece === undefined) return
-    sending.add(snapshot)
+    if (sending.size === 0) progress.flow.takenAtMs = now.monotonicMs
+    if (snapshot.hasBegun) sending.add(snapshot)
     const { partition, time, journal } = owner
     this.#parts.send(owner, to, { kind: 'piece', partition, term, time, last: journal.last, ...piece })
   }
 
   #endSnapshot(progress: Progress): void {
     if (progress.snapshot === undefined) return
-    progress.snapshot.isGone = true
+    this.#pass.leave(progress.snapshot)
     progress.flow.sending.delete(progress.snapshot)
     progress.snapshot = undefined
   }
@@ -255,7 +256,10 @@ export class Leading {
     const { office } = owner
     if (office === undefined || !office.leads || office.term !== term) return false
     const progress = this.#progressOf(owner, office, from)
-    if (progress.snapshot !== undefined && has >= progress.snapshot.from.number) this.#endSnapshot(progress)
+    if (progress.snapshot !== undefined && has >= progress.snapshot.from.number) {
+      progress.flow.takenAtMs = this.#parts.now.monotonicMs
+      this.#endSnapshot(progress)
+    }
     progress.has = Math.max(progress.has, has)
     progress.applied = Math.max(progress.applied, applied)
     progress.losses = 0
@@ -281,7 +285,8 @@ export class Leading {
     const progress = office.progress.get(from)
     if (progress?.snapshot?.id !== snapshot) return
     progress.flow.sending.delete(progress.snapshot)
-    progress.snapshot.taken(next, this.#parts.now.monotonicMs)
+    progress.flow.takenAtMs = this.#parts.now.monotonicMs
+    progress.snapshot.taken(next)
   }
 
   /** The node has been started again. It may have to apply entries again. */

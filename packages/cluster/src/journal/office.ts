@@ -6,6 +6,8 @@ import type { Promised } from './strong-message.js'
 
 /** What is under way to another node, for all partitions that this node leads. */
 export interface Flow {
+  /** When the node last took a piece of any snapshot, or had none to take. */
+  takenAtMs: number
   /** Of entries. */
   bytes: number
   /** Snapshots of which a piece is under way. */

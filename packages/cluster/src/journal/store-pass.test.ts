@@ -6,7 +6,6 @@ import { type PassReader, StorePass } from './store-pass.js'
 class Reader implements PassReader {
   readonly partition: number
   readonly isReady = true
-  readonly isGone = false
   readonly keys: string[] = []
   hasEnded = false
 
@@ -31,13 +30,13 @@ test('one pass over the store serves all partitions, with so many records and by
     visited++
     return source[start + 1]! % 3
   }
-  const pass = new StorePass({ records, partitionOf } as unknown as StrongStore)
+  const pass = new StorePass({ records, partitionOf } as unknown as StrongStore, Number.POSITIVE_INFINITY)
   const readers = [0, 1, 2, 2].map((partition) => new Reader(partition))
   for (const reader of readers) pass.join(reader)
   const turns: number[] = []
-  while (pass.isBusy) {
+  while (pass.wakeAtMs === 0) {
     const before = visited
-    pass.work(7, 200)
+    pass.work(7, 200, 0)
     turns.push(visited - before)
   }
   expect(visited).toBe(30)
@@ -45,4 +44,29 @@ test('one pass over the store serves all partitions, with so many records and by
   expect(readers.every(({ hasEnded }) => hasEnded)).toBe(true)
   expect(readers.slice(0, 3).flatMap(({ keys }) => keys)).toHaveLength(30)
   expect(readers[3]!.keys).toEqual(readers[2]!.keys)
+})
+
+/** 100 records of partition 0, each of which counts as 100 bytes. */
+function passOverHundred(bytesPerSecond: number): StorePass {
+  const records = new MemoryStore()
+  for (let i = 0; i < 100; i++) records.putSync(Buffer.from(`${100 + i}`), Buffer.alloc(65))
+  return new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, bytesPerSecond)
+}
+
+test('a reader that comes later shares the rest of the pass, and then gets only what it has missed', () => {
+  const pass = passOverHundred(Number.POSITIVE_INFINITY)
+  const [early, late] = [new Reader(0), new Reader(0)]
+  pass.join(early)
+  pass.work(10, 1e6, 0)
+  pass.join(late)
+  while (!late.hasEnded) pass.work(10, 1e6, 0)
+  expect(late.keys.toSorted()).toEqual(early.keys)
+  expect([early.keys.length, pass.visited]).toEqual([100, 110])
+})
+
+test('the pass reads no more bytes per second than it may', () => {
+  const pass = passOverHundred(1000)
+  pass.join(new Reader(0))
+  for (let nowMs = 0; nowMs < 3000; nowMs++) pass.work(10, 1e6, nowMs)
+  expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])
 })

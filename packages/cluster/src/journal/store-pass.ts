@@ -6,8 +6,6 @@ export interface PassReader {
   readonly partition: number
   /** False: it can take no more now, and the pass waits. */
   readonly isReady: boolean
-  /** Nobody needs the records any more. */
-  readonly isGone: boolean
   /** The record is borrowed: copy what is needed. The store must not be changed now, but in `rest`. */
   visit(record: BorrowedEntry): void
   /** The pass stops for this turn. */
@@ -16,64 +14,81 @@ export interface PassReader {
   end(): void
 }
 
+/** A place on the way round the store: in this round, after this key. */
+interface Place {
+  readonly round: number
+  readonly after: Uint8Array
+}
+
+const beginning = new Uint8Array()
+/** A record counts as so many bytes more than it has, for the work that does not depend on its length. */
+const recordOverheadBytes = 32
+
 /**
- * Goes through all records of the store, some of them in each turn, for all who need a partition. Whoever comes while a
- * pass runs waits for the next one. Records that are written meanwhile may be visited or not.
+ * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
+ * the pass is, and ends when the pass is there again. So readers that come at different times share what is read. Records
+ * that are written meanwhile may be visited or not, and those of a reader's first turn may be visited again in its last.
  */
 export class StorePass {
+  /** Records, since the start. */
+  visited = 0
   readonly #store: StrongStore
-  #running: PassReader[] = []
-  #next: PassReader[] = []
-  #after: Uint8Array | undefined
+  readonly #bytesPerMs: number
+  /** Oldest first, with the place at which each has seen everything. */
+  readonly #readers = new Map<PassReader, Place>()
+  readonly #byPartition: PassReader[][] = []
+  #place: Place = { round: 0, after: beginning }
+  #pausesUntilMs = 0
 
-  constructor(store: StrongStore) {
+  constructor(store: StrongStore, bytesPerSecond: number) {
     this.#store = store
+    this.#bytesPerMs = bytesPerSecond / 1000
   }
 
   join(reader: PassReader): void {
-    this.#next.push(reader)
+    if (this.#readers.size === 0) this.#place = { round: 0, after: beginning }
+    this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
+    this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
 
-  /** Whether `work` has anything to do. */
-  get isBusy(): boolean {
-    if (this.#running.length === 0) return this.#next.length > 0
-    return this.#running.every(({ isReady, isGone }) => isReady || isGone)
+  /** The reader needs no more records. */
+  leave(reader: PassReader): void {
+    if (this.#readers.delete(reader))
+      this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
+  }
+
+  /** When `work` has something to do. */
+  get wakeAtMs(): number {
+    if (this.#readers.size === 0) return Number.POSITIVE_INFINITY
+    for (const { isReady } of this.#readers.keys()) if (!isReady) return Number.POSITIVE_INFINITY
+    return this.#pausesUntilMs
   }
 
   /** Visits up to `limit` records, and about so many bytes. */
-  work(limit: number, bytesMax: number): void {
-    this.#running = this.#running.filter(({ isGone }) => !isGone)
-    if (this.#running.length === 0) {
-      this.#running = this.#next.filter(({ isGone }) => !isGone)
-      this.#next = []
-      this.#after = undefined
-      if (this.#running.length === 0) return
-    }
-    if (!this.#running.every(({ isReady }) => isReady)) return
-    const readers = new Map<number, PassReader[]>()
-    for (const reader of this.#running) {
-      const others = readers.get(reader.partition)
-      if (others === undefined) readers.set(reader.partition, [reader])
-      else others.push(reader)
-    }
-    const { records } = this.#store
-    let last: Uint8Array | undefined
+  work(limit: number, bytesMax: number, nowMs: number): void {
+    if (nowMs < this.#pausesUntilMs || nowMs < this.wakeAtMs) return
+    const { round, after } = this.#place
+    let next: Place = { round: round + 1, after: beginning }
     let visited = 0
     let bytes = 0
-    for (const record of records.borrowRange({ limit, ...(this.#after && { after: this.#after }) })) {
+    for (const record of this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })) {
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
-      for (const reader of readers.get(this.#store.partitionOf(keyBytes, keyStart, keyEnd)) ?? []) reader.visit(record)
-      bytes += valueEnd - valueStart
+      const readers = this.#byPartition[this.#store.partitionOf(keyBytes, keyStart, keyEnd)]
+      if (readers !== undefined) for (const reader of readers) reader.visit(record)
+      bytes += keyEnd - keyStart + valueEnd - valueStart
       if (++visited < limit && bytes < bytesMax) continue
-      last = Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
+      next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }
-    this.#after = last
-    for (const reader of this.#running) reader.rest?.()
-    if (last !== undefined) return
-    const ended = this.#running
-    this.#running = []
-    for (const reader of ended) reader.end()
+    this.#place = next
+    this.visited += visited
+    this.#pausesUntilMs = nowMs + (bytes + visited * recordOverheadBytes) / this.#bytesPerMs
+    for (const reader of this.#readers.keys()) reader.rest?.()
+    for (const [reader, end] of this.#readers) {
+      if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break
+      this.leave(reader)
+      reader.end()
+    }
   }
 }
 
@@ -81,10 +96,9 @@ export class StorePass {
 export class Eraser implements PassReader {
   readonly partition: number
   readonly isReady = true
-  isGone = false
   readonly #store: StrongStore
   readonly #ended: () => void
-  #keys: Uint8Array[] = []
+  readonly #keys: Uint8Array[] = []
 
   constructor(partition: number, store: StrongStore, ended: () => void) {
     this.partition = partition
@@ -98,7 +112,7 @@ export class Eraser implements PassReader {
 
   rest(): void {
     for (const key of this.#keys) this.#store.remove(key, 0, key.length)
-    this.#keys = []
+    this.#keys.length = 0
   }
 
   end(): void {

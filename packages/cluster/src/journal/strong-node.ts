@@ -77,6 +77,8 @@ interface Queue {
  * gathered, in one piece to each node.
  */
 export class StrongNode {
+  /** The process is about to end, so this node should not lead. */
+  isStopping = false
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
@@ -116,7 +118,7 @@ export class StrongNode {
       send: (owner, to, message, ticket = 0) => this.#send(to, message, Math.max(owner.promiseTicket, ticket)),
     }
     this.#parts = parts
-    this.#pass = new StorePass(store)
+    this.#pass = new StorePass(store, config.passBytesPerSecond)
     this.#here = new CommandView(store.records)
     this.#data = new OwnerData(parts, this.#owners)
     const leave = (owner: Owner) => this.#leave(owner)
@@ -302,7 +304,7 @@ export class StrongNode {
   }
 
   /**
-   * The other owners that have the entries up to `number`, or with 0 all that are committed. `undefined`: this node does
+   * The followers that have the entries up to `number`, or with 0 all that are committed. `undefined`: this node does
    * not lead the partition.
    */
   copies(partition: number, number: number): { number: number; followers: MemberNumber[] } | undefined {
@@ -311,12 +313,13 @@ export class StrongNode {
     const last = number || commit
     return {
       number: last,
-      followers: office!.row.owners.filter((member) => (office!.progress.get(member)?.has ?? 0) >= last),
+      followers: [...office!.progress].filter(([, { has }]) => has >= last).map(([member]) => member),
     }
   }
 
-  /** Whether the disk of the member refuses writes, as far as this node knows. */
+  /** Whether the disk of the member refuses writes, or it is about to stop, as far as this node knows. */
   refuses(member: MemberNumber): boolean {
+    if (this.isStopping && member === this.#parts.self) return true
     if (this.#refusedAtMs.size === 0) return false
     return this.#parts.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
   }
@@ -336,12 +339,20 @@ export class StrongNode {
     return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.journal.last
   }
 
+  /** From 0 to 1: how much of a partition this node has given to a learner, if its store has about so many records. */
+  copiedPart(partition: number, learner: MemberNumber, records: number): number {
+    const progress = this.#owners[partition]?.office?.progress.get(learner)
+    if (progress?.snapshot !== undefined) return Math.min(0.99, progress.snapshot.visited / (records + 1))
+    return progress !== undefined && progress.has > 0 ? 1 : 0
+  }
+
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     const { retryMs, leaseMs } = this.#parts.config
-    if (this.#touched.length > 0 || this.#read.length > 0 || (this.#pass.isBusy && !this.#isPausing)) return 0
+    if (this.#touched.length > 0 || this.#read.length > 0) return 0
+    const passAtMs = this.#isPausing ? Number.POSITIVE_INFINITY : this.#pass.wakeAtMs
     const looksAtMs = this.#open.size > 0 ? this.#lookedAtMs + retryMs / 4 : Number.POSITIVE_INFINITY
-    return this.#owners.length > 0 ? Math.min(looksAtMs, this.#beatenAtMs + leaseMs / 4) : looksAtMs
+    return this.#owners.length > 0 ? Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4) : looksAtMs
   }
 
   /** `now` must be read after the messages have arrived: a lease is granted from then on. */
@@ -406,7 +417,8 @@ export class StrongNode {
   tick(now: Now): void {
     this.#parts.now = now
     const { config, storage } = this.#parts
-    if (!this.#isPausing) this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes))
+    if (!this.#isPausing)
+      this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes, now.monotonicMs))
     const { syncedTicket } = storage
     if (syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
       const isForAll = syncedTicket > this.#syncedTicket

@@ -12,6 +12,8 @@ export interface StrongConfig extends LeaseConfig {
   readonly durability: 'process' | 'machine'
   /** After this time without an answer, a message is sent again. Longer than an answer usually takes. */
   readonly retryMs: number
+  /** The same for a piece of a snapshot, which is long and may wait behind others. */
+  readonly pieceRetryMs: number
   /** Entries in one message: about so many bytes. Not much more is under way to a node that is behind. */
   readonly messageBytes: number
   /** So much of the log is kept for owners that are behind. */
@@ -22,6 +24,8 @@ export interface StrongConfig extends LeaseConfig {
   readonly pendingBytesMax: number
   /** So many records are read for snapshots in one turn: about a millisecond. */
   readonly scannedPerTurn: number
+  /** So fast the store is read for snapshots, and to remove partitions. */
+  readonly passBytesPerSecond: number
 }
 
 /**
@@ -50,11 +54,13 @@ export const defaultStrongConfig: StrongConfig = {
   leaseMs: 500,
   clockDrift: 0.1,
   retryMs: 50,
+  pieceRetryMs: 1000,
   messageBytes: 1 << 20,
   keptBytes: 64 << 20,
   checkpointBytes: 64 << 20,
   pendingBytesMax: 16 << 20,
   scannedPerTurn: 1000,
+  passBytesPerSecond: 32 << 20,
 }
 
 /** What the parts of a `StrongNode` share. */

@@ -55,6 +55,8 @@ export interface CoordinatedNodeOptions {
   readonly sink: CoordinatedNodeSink
   /** Nodes that may be asked to let this node join. */
   readonly seeds: readonly NodeId[]
+  /** The member whose place this node takes when it joins. */
+  readonly replaces?: number | undefined
   /**
    * The first topology of a new cluster, the same for all of its first nodes. Pass it only at the very first start of a
    * node. A node that has lost its data must join instead, because it has forgotten its votes and writes. Ignored if

@@ -2,6 +2,7 @@ import {
   coordinationType,
   decodeJoinRefused,
   encodeJoin,
+  type JoinMessage,
   type JoinRefusedMessage,
 } from '../coordination/coordination-format.js'
 import { decodeTopology } from '../coordination/topology-format.js'
@@ -23,7 +24,7 @@ const refusedIntervalMs = 10_000
 
 export interface JoiningNodeParts {
   readonly identity: StoredIdentity
-  readonly labels: { readonly host: string; readonly zone: string; readonly address: string }
+  readonly labels: Omit<JoinMessage, 'life' | 'after'>
   readonly seeds: readonly NodeId[]
   readonly store: ReplicaStore
   readonly sink: NodeSink

@@ -16,27 +16,47 @@ export function evenLeaders(
   candidates: readonly (readonly MemberNumber[])[],
   most: number,
 ): HandOver[] {
-  const now = [...leaders]
   const counts = countLeaders(leaders)
   const count = (member: MemberNumber) => counts.get(member) ?? 0
-  const changes: HandOver[] = []
-  while (changes.length < most) {
-    let best: HandOver | undefined
+  const ways = waysOf(leaders, candidates)
+  const changes = new Map<number, HandOver>()
+  while (changes.size < most) {
+    let best: Way | undefined
     let gain = 1
-    for (const [partition, members] of candidates.entries())
-      for (const to of members) {
-        const difference = count(now[partition]!) - count(to)
-        if (difference <= gain) continue
-        gain = difference
-        best = { partition, to }
-      }
+    for (const way of ways) {
+      const difference = count(way.from) - count(way.to)
+      if (difference <= gain || way.partitions.length === 0) continue
+      gain = difference
+      best = way
+    }
     if (best === undefined) break
-    const from = now[best.partition]!
-    counts.set(from, count(from) - 1).set(best.to, count(best.to) + 1)
-    now[best.partition] = best.to
-    changes.push(best)
+    const { from, to } = best
+    const partition = best.partitions.shift()!
+    if (changes.has(partition)) continue
+    counts.set(from, count(from) - 1).set(to, count(to) + 1)
+    changes.set(partition, { partition, to })
   }
-  return changes
+  return [...changes.values()]
+}
+
+/** The partitions that one member can hand over to another one. There are far fewer such pairs than partitions. */
+interface Way {
+  readonly from: MemberNumber
+  readonly to: MemberNumber
+  readonly partitions: number[]
+}
+
+function waysOf(leaders: readonly MemberNumber[], candidates: readonly (readonly MemberNumber[])[]): Way[] {
+  const ways = new Map<MemberNumber, Map<MemberNumber, Way>>()
+  for (const [partition, from] of leaders.entries()) {
+    if (!ways.has(from)) ways.set(from, new Map())
+    const own = ways.get(from)!
+    for (const to of candidates[partition]!) {
+      if (!own.has(to)) own.set(to, { from, to, partitions: [] })
+      own.get(to)!.partitions.push(partition)
+    }
+  }
+  return [...ways.values()].flatMap((own) => [...own.values()])
 }
 
 /** How many partitions each member leads. Members that lead none are absent. */

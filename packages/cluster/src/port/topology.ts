@@ -46,10 +46,11 @@ export type ChangeId = string
 
 /**
  * - `joining`: has not yet received all partitions that it should own.
+ * - `drained`: its partitions are moving to others, or have moved. It stays a member, and passes requests on.
  * - `leaving`: its partitions are moving to others. It may be dead already.
  * - `removed`: owns nothing, and its messages are ignored.
  */
-export type MemberState = 'joining' | 'up' | 'leaving' | 'removed'
+export type MemberState = 'joining' | 'up' | 'drained' | 'leaving' | 'removed'
 
 /** One incarnation of a node. */
 export interface Member {
@@ -110,7 +111,7 @@ export interface Bucket {
 export interface Settings {
   /** Owners of each partition; fewer if the cluster has fewer members. */
   readonly replicas: number
-  /** How many partitions may move at the same time. */
+  /** How many partitions may change their owners at the same time. */
   readonly movesMax: number
 }
 

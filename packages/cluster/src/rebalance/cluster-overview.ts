@@ -1,3 +1,4 @@
+import { type Pair, pairOf } from '../coordination/two-nodes.js'
 import { majorityOf, type Rows } from '../journal/row.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -30,15 +31,22 @@ export interface ClusterOverview {
   readonly copyingTo: readonly MemberNumber[]
   /** Whichever so many nodes end now, the others go on with all partitions. */
   readonly spareNodes: number
+  /** With exactly two nodes: which one votes, and which one only keeps a copy. */
+  readonly pair?: Pair
 }
 
-/** `leads`: whether this member itself takes the commands of a partition that it is to lead. */
+/**
+ * `leads`: whether this member itself takes the commands of a partition that it is to lead. `isCopied`: whether a learner
+ * has all records of a partition.
+ */
 export function clusterOverview(
   topology: Topology,
   self: MemberNumber,
   alive: Alive,
   leads: (partition: number) => boolean,
+  isCopied: (partition: number, learner: MemberNumber) => boolean = () => false,
 ): ClusterOverview {
+  const pair = pairOf(topology)
   const last = topology.rows.map((rows) => rows.at(-1)!)
   const leaders = countLeaders(last.map(({ leader }) => leader))
   const held = new Map<MemberNumber, number>()
@@ -50,15 +58,17 @@ export function clusterOverview(
   let spareNodes = spareOf(topology.voters)
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
   for (const [partition, { owners }] of last.entries()) {
-    for (const owner of owners) held.set(owner, (held.get(owner) ?? 0) + 1)
+    const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
+    const holders = hasCopy ? [...owners, pair.copy] : owners
+    for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     if (!hasLeader(topology.rows[partition]!, self, alive, () => leads(partition))) withoutLeader++
     spareNodes = Math.min(spareNodes, spareOf(owners))
-    const copies = owners.filter((owner) => isAlive(alive, owner)).length
+    const copies = holders.filter((holder) => isAlive(alive, holder)).length
     if (copies >= copiesWanted) continue
     withFewerCopies++
     fewestCopies = Math.min(fewestCopies, copies)
     for (const member of topology.target[partition]!)
-      if (!owners.includes(member) && isAlive(alive, member)) copyingTo.add(member)
+      if (!holders.includes(member) && isAlive(alive, member)) copyingTo.add(member)
   }
   const members = topology.members
     .filter(({ state }) => state !== 'removed')
@@ -67,7 +77,7 @@ export function clusterOverview(
       host,
       zone,
       address,
-      state,
+      state: number === pair?.copy && !copyingTo.has(number) ? 'up' : state,
       deadForMs: alive.deadForMs(number),
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
@@ -82,6 +92,7 @@ export function clusterOverview(
     fewestCopies,
     copyingTo: [...copyingTo].sort((a, b) => a - b),
     spareNodes,
+    ...(pair && { pair }),
   }
 }
 

@@ -59,15 +59,16 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
   return new Set(members.filter((member) => isDeparting(member) && !isAlive(member.number)).map(({ number }) => number))
 }
 
-const isDeparting = ({ state }: Member) => state === 'leaving' || state === 'removed'
+const isDeparting = ({ state }: Member) => state !== 'joining' && state !== 'up'
 
 const sameOwners = (a: readonly number[], b: readonly number[]) =>
   a.length === b.length && a.every((each, i) => each === b[i])
 
 /**
- * The member that proposes the steps: the first that is up and considered alive. Two drivers at the same time do no
- * harm.
+ * The member that proposes the steps: the first that is considered alive, one that is up if possible. Two drivers at the
+ * same time do no harm.
  */
 export function driverOf({ members }: Topology, isAlive: MoveView['isAlive']): MemberNumber | undefined {
-  return members.find(({ number, state }) => state === 'up' && isAlive(number))?.number
+  const living = members.filter(({ number, state }) => state !== 'removed' && isAlive(number))
+  return (living.find(({ state }) => state === 'up') ?? living[0])?.number
 }

@@ -5,6 +5,7 @@ import { createTopology } from '../coordination/create-topology.js'
 import { ascending } from '../coordination/row-changes.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
+import { wantedOwners } from '../coordination/two-nodes.js'
 import { majorityOf, type Row } from '../journal/row.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import type { Topology } from '../port/topology.js'
@@ -19,6 +20,7 @@ interface WorldOptions {
   readonly members: number
   readonly partitions: number
   readonly movesMax: number
+  readonly replicas?: number
 }
 
 /** Members that follow the policy. Nodes take office, learn and restart as `StrongNode` does, but in no time. */
@@ -37,12 +39,12 @@ class World {
   #known: Topology[]
   #nowMs = 0
 
-  constructor({ seed, members, partitions, movesMax }: WorldOptions) {
+  constructor({ seed, members, partitions, movesMax, replicas = 3 }: WorldOptions) {
     this.#random = new SeededRandom(seed)
     this.topology = createTopology({
       nodes: Array.from({ length: members }, (_, i) => node(i + 1)),
       partitions,
-      settings: { replicas: 3, movesMax },
+      settings: { replicas, movesMax },
       strong: true,
     })
     this.#known = [this.topology]
@@ -141,22 +143,19 @@ class World {
 
   /** Followers of a leader get all records, and others drop them. Returns whether all of them are done. */
   #learn(): boolean {
-    const { members, settings } = this.topology
+    const { members } = this.topology
     const alive = members.map(({ number }) => number).filter(this.isAlive)
-    const learners = new Map(alive.map((each) => [each, learnersOf(this.topology, each, this.view(each))]))
-    let learning = 0
+    const learners = new Map(alive.map((each) => [each, learnersOf(this.topology, this.view(each))]))
     let isDone = true
     for (const [partition, { leader, owners, settled }] of this.last.entries()) {
       if (!settled || !this.isAlive(leader)) continue
       const taught = learners.get(leader)![partition]!
-      learning += taught.length
       for (const member of alive)
         if (owners.includes(member) || taught.includes(member)) {
           if (this.#random.chance(0.5)) this.#complete.add(`${member}/${partition}`)
           isDone &&= this.#has(member, partition)
         } else if (!learners.get(member)![partition]!.includes(member)) this.#complete.delete(`${member}/${partition}`)
     }
-    expect(learning).toBeLessThanOrEqual(settings.movesMax)
     return isDone
   }
 
@@ -169,7 +168,19 @@ class World {
 }
 
 const event = fc.record({
-  kind: fc.constantFrom('end', 'end', 'start', 'start', 'restart', 'leave', 'join', 'look', 'settle'),
+  kind: fc.constantFrom(
+    'end',
+    'end',
+    'start',
+    'start',
+    'restart',
+    'leave',
+    'drain',
+    'refill',
+    'join',
+    'look',
+    'settle',
+  ),
   member: fc.integer({ min: 1, max: 9 }),
 })
 
@@ -179,7 +190,7 @@ function happen(world: World, { kind, member }: { kind: string; member: number }
   else if (kind === 'settle') world.settle()
   else if (kind === 'join') world.change({ type: 'join', node: node(100 + world.changes), life: hex(0) })
   else if (!isKnown) return
-  else if (kind === 'leave') world.change({ type: 'leave', member })
+  else if (kind === 'leave' || kind === 'drain' || kind === 'refill') world.change({ type: kind, member })
   else if (kind === 'end') world.end(member)
   else if (kind === 'restart' || !world.isAlive(member)) world.start(member)
 }
@@ -211,7 +222,7 @@ test('a partition of which a majority is alive gets a living leader, and the cha
       for (const { number } of world.topology.members) world.start(number)
       world.settle()
       for (const [partition, { owners }] of world.last.entries())
-        expect(owners).toEqual(ascending(world.topology.target[partition]!))
+        expect(owners).toEqual(ascending(wantedOwners(world.topology)[partition]!))
     }),
     { numRuns: rounds(300, 40) },
   )
@@ -259,7 +270,7 @@ test('one change replaces a dead leader everywhere. The first living member prop
 })
 
 test('of two owners, one goes on alone when the other is dead', () => {
-  const world = new World({ seed: 1, members: 2, partitions: 4, movesMax: 4 })
+  const world = new World({ seed: 1, members: 2, partitions: 4, movesMax: 4, replicas: 2 })
   world.settle()
   world.end(1)
   world.settle()
@@ -272,4 +283,19 @@ test('of two owners, one goes on alone when the other is dead', () => {
     [1, 2],
     [1, 2],
   ])
+})
+
+test('the second of two nodes only learns, and does not vote. With a third one, all three do', () => {
+  const world = new World({ seed: 1, members: 1, partitions: 4, movesMax: 4 })
+  const after = (change: TopologyChange) => {
+    world.change(change)
+    world.settle()
+    const { topology } = world
+    return { voters: topology.voters, owners: world.last[0]!.owners, learners: learnersOf(topology, world.view(1))[0] }
+  }
+  const three = { voters: [1, 2, 3], owners: [1, 2, 3], learners: [] }
+  expect(after({ type: 'join', node: node(2), life: hex(0) })).toEqual({ voters: [1], owners: [1], learners: [2] })
+  expect(after({ type: 'join', node: node(3), life: hex(0) })).toEqual(three)
+  expect(after({ type: 'drain', member: 1 })).toEqual({ voters: [2], owners: [2], learners: [3] })
+  expect(after({ type: 'refill', member: 1 })).toEqual(three)
 })

@@ -1,4 +1,5 @@
 import type { RowStep } from '../coordination/row-changes.js'
+import { wantedOwners } from '../coordination/two-nodes.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../journal/row.js'
 import { countLeaders, evenLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -23,7 +24,7 @@ export interface RowView extends Alive {
   readonly hasRestarted: (partition: number, term: number) => boolean
   /** The other member has all entries, or nearly all. */
   readonly isLevel: (partition: number, member: MemberNumber) => boolean
-  /** The disk of the member refuses writes. Not known of all members. */
+  /** The disk of the member refuses writes, or it is about to stop. Not known of all members. */
   readonly refuses: (member: MemberNumber) => boolean
 }
 
@@ -35,7 +36,8 @@ export interface RowView extends Alive {
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions.
  */
-export function nextRows(topology: Topology, view: RowView): RowStep[] {
+export function nextRows(given: Topology, view: RowView): RowStep[] {
+  const topology = { ...given, target: wantedOwners(given) }
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
@@ -50,16 +52,22 @@ export function nextRows(topology: Topology, view: RowView): RowStep[] {
  * For each partition, the members that get its entries without being owners. For `StrongNode.adopt`, after each change of
  * the topology or of a verdict.
  *
- * At most `movesMax` partitions have a learner at the same time. But each member that is to become an owner counts itself
- * as a learner, so that it keeps what it has learned if it has to wait.
+ * All of them learn at the same time, so that one pass over a leader's store serves them all.
  */
-export function learnersOf(topology: Topology, self: MemberNumber, alive: Alive): MemberNumber[][] {
-  const learners = topology.rows.map((rows, partition) =>
-    topology.target[partition]!.includes(self) && !rows.at(-1)!.owners.includes(self) ? [self] : [],
+export function learnersOf({ rows, target }: Topology, alive: Alive): MemberNumber[][] {
+  return rows.map((each, partition) =>
+    target[partition]!.filter((member) => !each.at(-1)!.owners.includes(member) && isAlive(alive, member)),
   )
-  for (const { partition, add } of ownerChanges(topology, alive))
-    if (add !== undefined && add !== self) learners[partition]!.push(add)
-  return learners
+}
+
+/** Whether a member that wants to lead nothing still has partitions for which a successor can take office. */
+export function isHandingOver({ rows, voters }: Topology, view: RowView): boolean {
+  if (!hasMajority(view, voters)) return false
+  return rows.some((each) => {
+    const { owners } = each.at(-1)!
+    const hasSuccessor = owners.some((owner) => isAlive(view, owner) && !view.refuses(owner))
+    return each.some(({ leader }) => leader === view.self) && hasSuccessor && hasMajority(view, owners)
+  })
 }
 
 export const isAlive = ({ deadForMs }: Alive, member: MemberNumber) => deadForMs(member) === undefined
@@ -161,7 +169,7 @@ function changeOwners(topology: Topology, view: RowView): RowStep[] {
       steps.push({ partition, term, leader: successor })
     }
   }
-  return steps
+  return steps.slice(0, topology.settings.movesMax)
 }
 
 interface OwnerChange {
@@ -171,8 +179,8 @@ interface OwnerChange {
 }
 
 /**
- * The next change of owners in each partition on the way to the `target`, for at most `movesMax` partitions. Those that
- * have an owner too many come first: they are in the middle of a change.
+ * The next change of owners in each partition on the way to the `target`. Those that have an owner too many come
+ * first: they are in the middle of a change.
  */
 function ownerChanges(topology: Topology, alive: Alive): OwnerChange[] {
   const changes: OwnerChange[] = []
@@ -180,9 +188,7 @@ function ownerChanges(topology: Topology, alive: Alive): OwnerChange[] {
     const change = ownerChange(row, topology.target[partition]!, alive)
     if (change !== undefined && works(alive, row)) changes.push({ partition, ...change })
   }
-  return changes
-    .sort((a, b) => Number(a.remove === undefined) - Number(b.remove === undefined))
-    .slice(0, topology.settings.movesMax)
+  return changes.sort((a, b) => Number(a.remove === undefined) - Number(b.remove === undefined))
 }
 
 function ownerChange(
@@ -211,11 +217,12 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 function even(topology: Topology, view: RowView): RowStep[] {
   const last = lastRows(topology)
   if (last.some((row) => !row.settled && hasMajority(view, row.owners))) return []
-  const candidates = last.map((row, partition) =>
-    works(view, row)
-      ? row.owners.filter((owner) => isAlive(view, owner) && topology.target[partition]!.includes(owner))
-      : [],
-  )
+  const candidates = last.map((row, partition) => {
+    const living = topology.target[partition]!.filter((member) => isAlive(view, member))
+    // Another leader would have to begin the snapshots for learners again.
+    const hasLearners = living.some((member) => !row.owners.includes(member))
+    return works(view, row) && !hasLearners ? row.owners.filter((owner) => living.includes(owner)) : []
+  })
   const leaders = last.map(({ leader }) => leader)
   return evenLeaders(leaders, candidates, topology.settings.movesMax)
     .filter(({ partition, to }) => leaders[partition] === view.self && view.isLevel(partition, to))

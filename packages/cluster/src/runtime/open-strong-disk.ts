@@ -18,6 +18,8 @@ export interface StrongDisk extends AsyncDisposable {
 export interface StrongDiskParts {
   /** There are records, but no journals yet. The caller closes the store. */
   readonly isAdopted?: boolean
+  /** The adopted store has no records: those of other nodes will count. */
+  readonly isEmpty?: boolean
   openLog(options: Pick<RecordLogOptions, 'onDamage'>): Promise<RecordLog>
   openRecords(options: Pick<OpenOptions, 'sequenceMax' | 'beforeFlush'>): Promise<Store>
 }
@@ -33,7 +35,7 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
   try {
     const storage = new LogJournal(log, options)
     storage.isDamaged = isDamaged
-    if (parts.isAdopted === true) storage.adoptRecords(options.partitions)
+    if (parts.isAdopted === true && parts.isEmpty !== true) storage.adoptRecords(options.partitions)
     // If the log is damaged, the records may be all that is left of some entries.
     const sequenceMax = storage.wentDown && !isDamaged ? storage.storeSequence : Number.MAX_SAFE_INTEGER
     // Whatever the store has now comes from entries that are in the log.

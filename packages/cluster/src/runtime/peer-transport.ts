@@ -221,15 +221,18 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  async #meet({ host, port }: Address, isBulk: boolean): Promise<[Socket, Hello]> {
+  async #meet({ host, port }: Address, isBulk: boolean, own = this.#own): Promise<[Socket, Hello]> {
     const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
-    const handshake = once(socket, 'connect').then(() => call(socket, this.#own, isBulk))
+    const handshake = once(socket, 'connect').then(() => call(socket, own, isBulk))
     return [socket, await this.#within(socket, handshake)]
   }
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
-  async ask(address: Address): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address, false)
+  async ask(address: Address, { ofAnyCluster = false } = {}): Promise<Hello> {
+    const [socket, hello] = await this.#meet(address, false, {
+      ...this.#own,
+      ...(ofAnyCluster && { clusterId: undefined }),
+    })
     socket.destroy()
     return hello
   }

@@ -9,6 +9,8 @@ import type { ListedPage } from '../commands/listing.js'
 import type { PageRange } from '../commands/page-format.js'
 import type { StrongPartitions } from '../commands/strong-partitions.js'
 import { type Transaction, transactionMemory } from '../commands/transactions.js'
+import type { TopologyChange } from '../coordination/topology-change.js'
+import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
@@ -48,6 +50,8 @@ export interface RunningNodeOptions {
   readonly zone: string
   /** Acknowledged writes survive the end of the machine. */
   readonly isDurable: boolean
+  /** See `StrongConfig`. */
+  readonly passBytesPerSecond?: number
   readonly run: RunCommand
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
@@ -58,6 +62,8 @@ export interface RunningNodeSink {
   event(name: string, details: Readonly<Record<string, string | number>>): void
   /** This node can take no more writes, and its process must end. */
   failed(error: unknown): void
+  /** The cluster does not have this node any more, and its process should end. Absent: `failed`. */
+  removed?: (() => void) | undefined
 }
 
 /** How long a node that starts waits before it asks again who the members are. */
@@ -72,6 +78,8 @@ const joinedMs = 20
 
 const nothing = new Uint8Array()
 const supplanted = 'another process has taken the place of this node'
+const removed = 'the cluster has removed this node'
+const hasRecords = 'a node that joins a cluster has no records of its own: give it an empty data directory'
 const startAnew = 'start it with an empty data directory and --join'
 
 /**
@@ -110,6 +118,9 @@ export class RunningNode {
   readonly #questions = new Map<number, { to: MemberNumber; end: (answer: Uint8Array | undefined) => void }>()
   /** A late answer to an earlier process must answer no other question. */
   #questionId = Math.floor(Math.random() * 2 ** 48)
+  /** By id: who waits for a change of the topology. */
+  readonly #changes = new Map<number, (result: ChangeResult) => void>()
+  #replaces: MemberNumber | undefined
   #isTurnDue = false
   /** More input has arrived since `tick` was put off. */
   #hasMore = false
@@ -211,10 +222,10 @@ export class RunningNode {
     }
     const isMember = identity !== undefined && identity.member !== 0
     if (isMember) await this.#refuseCopy()
+    else if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
     else this.#seeds = await membersAt(this.#transport, this.#options)
     await this.#openDisk(openRecords, false)
-    if (identity === undefined && this.records.stats().sequence > 0)
-      throw new RangeError('a node that joins a cluster has no records of its own: give it an empty data directory')
+    if (identity === undefined && this.records.stats().sequence > 0) throw new RangeError(hasRecords)
     await this.#takePart()
     while (this.topology === undefined) await sleep(joinedMs)
   }
@@ -231,7 +242,8 @@ export class RunningNode {
   /** The node from which this data directory was copied may still run where the others reach this node. */
   async #refuseCopy(): Promise<void> {
     const { storedTopology } = await import('../coordination/topology-exchange.js')
-    const address = storedTopology(this.#state!)?.members.findLast(({ id }) => id === this.#id)?.address
+    const { address, state } = storedTopology(this.#state!)?.members.findLast(({ id }) => id === this.#id) ?? {}
+    if (state === 'removed') throw new RangeError(`${removed}: ${startAnew}`)
     const last = address === undefined ? undefined : addressFrom(address)
     if (last === undefined) return
     try {
@@ -303,7 +315,7 @@ export class RunningNode {
     const { directory, partitions, sink } = this.#options
     const openLog: StrongDiskParts['openLog'] = (damage) => openRecordLog(join(directory, 'journal'), damage)
     const disk = await openStrongDisk(
-      { openLog, openRecords, isAdopted },
+      { openLog, openRecords, isAdopted, isEmpty: this.#seeds.size > 0 },
       {
         partitions,
         onSynced: () => this.#wake(),
@@ -321,7 +333,8 @@ export class RunningNode {
     const { CoordinatedNode, defaultCoordinatedNodeConfig } = await import('../node/coordinated-node.js')
     const { createTopology } = await import('../coordination/create-topology.js')
     if (this.#state === undefined) await this.#openState()
-    const { host, zone, partitions, join: members, isDurable, run, tell, sink } = this.#options
+    const { host, zone, partitions, isDurable, run, tell, sink } = this.#options
+    const { passBytesPerSecond = defaultStrongConfig.passBytesPerSecond } = this.#options
     const transport = this.#transport
     const { storage, store } = this.#disk!
     const labels = { id: this.#id, host, zone, address: this.address }
@@ -332,7 +345,8 @@ export class RunningNode {
       random: Math.random,
       store: this.#state!,
       seeds: [...this.#seeds.keys()],
-      ...(members.length === 0 && { create: first ?? createTopology({ nodes: [labels], partitions, strong: true }) }),
+      replaces: this.#replaces,
+      ...(this.#seeds.size === 0 && { create: first ?? createTopology({ nodes: [labels], partitions, strong: true }) }),
       sink: {
         send: (to, frame) => {
           this.framesSent++
@@ -341,12 +355,12 @@ export class RunningNode {
         sendBulk: (to, frame) => transport.sendBulk(to, frame),
         isFull: (to) => transport.isFull(to),
         reply: () => {},
-        changed: () => {},
+        changed: (id, result) => this.#changes.get(id)?.(result),
         adopted: () => {},
         event: sink.event,
       },
       strong: {
-        config: { ...defaultStrongConfig, durability: isDurable ? 'machine' : 'process' },
+        config: { ...defaultStrongConfig, passBytesPerSecond, durability: isDurable ? 'machine' : 'process' },
         storage,
         store,
         run,
@@ -368,6 +382,7 @@ export class RunningNode {
       this.#options.sink.event('cluster-not-begun', { reason: String(error) })
       this.#disk = undefined
       this.#state = undefined
+      this.#seeds = new Map()
       await this.#closeAfter(count)
       this.#isAlone = true
       this.#earlyBytes = 0
@@ -382,6 +397,44 @@ export class RunningNode {
     await this.#takePart()
     // The store must now be closed before the journals, which its last flush needs.
     this.#opened.push(...this.#opened.splice(this.#opened.indexOf(this.records), 1))
+  }
+
+  // Members
+
+  /**
+   * A node that is alone and was never written to begins to join the cluster of these members. It is one of them when it has
+   * a `topology`. @throws RangeError if it cannot
+   */
+  async join(members: readonly Address[], replaces?: MemberNumber): Promise<void> {
+    const { clusterId, seeds } = await askMembers(this.#transport, members)
+    if (!this.#isAlone) throw new RangeError('this node is in a cluster already')
+    if (this.records.stats().sequence > 0) throw new RangeError(hasRecords)
+    this.#transport.clusterId = clusterId
+    this.#seeds = seeds
+    this.#replaces = replaces
+    this.#leaveAlone()
+  }
+
+  /** Changes the topology. A node that is alone has none. */
+  change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult> {
+    const { now } = this
+    const id = ++this.#questionId
+    return new Promise<ChangeResult>((resolve) => {
+      this.#changes.set(id, resolve)
+      if (this.#node === undefined || this.#isClosed)
+        resolve({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: 'this node is not a member of a cluster' })
+      else this.#node.change({ id, change, deadlineMs: now.monotonicMs + timeoutMs }, now)
+      this.#wake()
+    }).finally(() => this.#changes.delete(id))
+  }
+
+  /** Has other nodes lead what this one leads, as far as that is possible in this time. For a node that is about to stop. */
+  async handOver(timeoutMs: number): Promise<void> {
+    const deadlineMs = this.now.monotonicMs + timeoutMs
+    while (this.strong?.handOver(this.now) === false && this.now.monotonicMs < deadlineMs) {
+      this.#wake()
+      await sleep(joinedMs)
+    }
   }
 
   // Inputs
@@ -508,8 +561,9 @@ export class RunningNode {
     node?.onDurable(now)
     node?.tick(now)
     if (node?.halted !== undefined) {
-      const reason = node.halted === 'supplanted' ? supplanted : 'the cluster has removed this node'
-      this.#options.sink.failed(new Error(`${reason}: ${startAnew}`))
+      const { sink } = this.#options
+      if (node.halted === 'removed' && sink.removed !== undefined) sink.removed()
+      else sink.failed(new Error(`${node.halted === 'removed' ? removed : supplanted}: ${startAnew}`))
       return
     }
     if (this.#questions.size > 0) this.#endQuestions(this.strong?.livingOthers ?? [])
@@ -550,6 +604,20 @@ export class RunningNode {
 }
 
 const randomId = () => randomBytes(8).toString('hex')
+
+/** The first of these nodes that answers, and its cluster. @throws RangeError if none does */
+async function askMembers(transport: PeerTransport, members: readonly Address[]) {
+  const failures: string[] = []
+  for (const address of members) {
+    try {
+      const { id, clusterId } = await transport.ask(address, { ofAnyCluster: true })
+      return { clusterId, seeds: new Map([[id, address]]) }
+    } catch (error) {
+      failures.push(`${addressText(address)}: ${(error as Error).message}`)
+    }
+  }
+  throw new RangeError(`the new node reaches no node of the cluster (${failures.join('; ')})`)
+}
 
 /** The nodes at the addresses that should let this one join. Asks until one of them answers. */
 async function membersAt(transport: PeerTransport, { join, sink }: RunningNodeOptions): Promise<Map<NodeId, Address>> {

@@ -39,6 +39,8 @@ export class StrongHistory extends StrongCluster {
       clockDrift: 0.1,
       durability: 'process',
       retryMs: 20,
+      pieceRetryMs: 20,
+      passBytesPerSecond: Number.POSITIVE_INFINITY,
       messageBytes: 1 << 20,
       keptBytes: 1000,
       checkpointBytes: 1000,

@@ -69,6 +69,8 @@ export class StrongWorld extends StrongCluster {
       clockDrift: 0.1,
       durability: random.chance(0.3) ? ('machine' as const) : ('process' as const),
       retryMs: 20,
+      pieceRetryMs: 20,
+      passBytesPerSecond: Number.POSITIVE_INFINITY,
       messageBytes: random.chance(0.5) ? 100 : 1 << 20,
       keptBytes: random.pick([0, 2, 1000]),
       checkpointBytes: random.pick([0, 5, 1000]),

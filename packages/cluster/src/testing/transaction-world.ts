@@ -133,6 +133,7 @@ export class TransactionWorld implements ListCluster {
         ...defaultStrongConfig,
         leaseMs: 100,
         retryMs: 20,
+        pieceRetryMs: 20,
         durability: this.#durability,
         keptBytes: this.#keptBytes,
         checkpointBytes: this.#keptBytes,

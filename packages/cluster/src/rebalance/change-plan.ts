@@ -1,0 +1,71 @@
+import type { ChangeOutcome } from '../coordination/change-outcome.js'
+import { createTopology, firstLife } from '../coordination/create-topology.js'
+import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
+import { type Pair, pairOf } from '../coordination/two-nodes.js'
+import { majorityOf } from '../journal/row.js'
+import { loadsOf, ownerChanges } from '../placement/claim.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Topology } from '../port/topology.js'
+
+/** What changes of the members would move. */
+export interface ChangePlan {
+  readonly status: 'possible'
+  /** Numbers of partitions. */
+  readonly members: { number: MemberNumber; before: number; gets: number; after: number }[]
+  /** Of each partition, afterwards. */
+  readonly copies: number
+  readonly pair: Pair | undefined
+}
+
+/** Where a node is. */
+export interface Place {
+  readonly host: string
+  readonly zone: string
+}
+
+const hex = (number: number) => number.toString(16).padStart(16, '0')
+
+/** Tries the changes one after the other, without making them. */
+export function planChanges(
+  topology: Topology,
+  changes: readonly TopologyChange[],
+  dead: readonly MemberNumber[],
+): ChangePlan | Extract<ChangeOutcome, { status: 'refused' }> {
+  let next = topology
+  for (const [i, change] of changes.entries()) {
+    const outcome = changeTopology(next, change, hex(i + 1))
+    if (outcome.status === 'refused') return outcome
+    if (outcome.status === 'unchanged') continue
+    next = outcome.topology
+    // The old voters would accept the change, and no other could be made until the new ones have accepted it too.
+    const missing = next.voters.filter((voter) => dead.includes(voter))
+    if (next.voters.length - missing.length < majorityOf(next.voters)) {
+      const message = `the cluster would depend on node ${missing[0]}, which is dead: start, replace or remove it first`
+      return { status: 'refused', code: 'CASKADE_LAST_MEMBER', message }
+    }
+  }
+  const [before, after] = [loadsOf(topology.target), loadsOf(next.target)]
+  const gets = loadsOf(ownerChanges(topology.target, next.target).map(({ gained }) => gained))
+  const members = [...new Set([...before.keys(), ...after.keys()])]
+    .sort((a, b) => a - b)
+    .map((number) => ({
+      number,
+      before: before.get(number) ?? 0,
+      gets: gets.get(number) ?? 0,
+      after: after.get(number) ?? 0,
+    }))
+  return { status: 'possible', members, copies: next.target[0]!.length, pair: pairOf(next) }
+}
+
+/** For plans: the joins of nodes whose ids are not known yet. The first may replace a member. */
+export const joinsOf = (places: readonly Place[], replaces?: MemberNumber): TopologyChange[] =>
+  places.map((place, i) => {
+    const joining = { node: { ...place, id: hex(2 ** 48 + i), address: '' }, life: firstLife }
+    return i === 0 && replaces !== undefined
+      ? { type: 'replace', member: replaces, ...joining }
+      : { type: 'join', ...joining }
+  })
+
+/** For plans: the topology that a node alone gets when another one joins it. */
+export const loneTopology = (place: Place, partitions: number): Topology =>
+  createTopology({ nodes: [{ ...place, id: hex(0), address: '' }], partitions, strong: true })

@@ -1,0 +1,34 @@
+import { same } from '../coordination/member-changes.js'
+import { ascending } from '../coordination/row-changes.js'
+import { wantedOwners } from '../coordination/two-nodes.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Topology } from '../port/topology.js'
+import { hasMoves } from './move-policy.js'
+
+/** What one leader tells of the copies that it makes. */
+export interface Copying {
+  /** By learner: how many partitions it has got, counting parts of partitions too. */
+  readonly copied: Record<MemberNumber, number>
+  /** Of all snapshots since the start of the process. */
+  readonly sentBytes: number
+}
+
+/** How many partitions have yet to be copied, by the member that lacks them. */
+export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying[]): Map<MemberNumber, number> {
+  const lacking = new Map<MemberNumber, number>()
+  for (const [partition, wanted] of target.entries())
+    for (const member of wanted)
+      if (!rows[partition]!.at(-1)!.owners.includes(member)) lacking.set(member, (lacking.get(member) ?? 0) + 1)
+  for (const [member, count] of lacking) {
+    const left = leaders.reduce((rest, { copied }) => rest - (copied[member] ?? 0), count)
+    if (left > 0) lacking.set(member, left)
+    else lacking.delete(member)
+  }
+  return lacking
+}
+
+/** Whether every partition has the owners that it should have, and needs no earlier ones any more. */
+export function hasWantedOwners(topology: Topology): boolean {
+  const wanted = wantedOwners(topology).map(ascending)
+  return !hasMoves(topology) && topology.rows.every((rows, i) => rows.every(({ owners }) => same(owners, wanted[i]!)))
+}
