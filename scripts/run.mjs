@@ -14,6 +14,7 @@ const commands = {
   sim: { filter: '@caskade/test...', project: 'test', entry: 'simulator/sim-main.js' },
   model: { filter: '@caskade/test...', project: 'test', entry: 'model/model-main.js' },
   'bench:micro': { filter: '@caskade/bench...', project: 'bench', entry: 'micro/micro-main.js' },
+  'bench:grow': { filter: '@caskade/bench...', project: 'bench', entry: 'grow/grow-main.js' },
   'bench:redis': { filter: '@caskade/bench...', project: 'bench', entry: 'redis/redis-main.js' },
   'bench:cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'cluster/cluster-main.js' },
   'bench:peers': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'peers-main.js' },

@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { RespClient } from '@caskade/loadgen/testing'
-import { freePort, MeasuredServer } from '../redis/measured-server.js'
+import { caskadePath, freePort, MeasuredServer } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 
 const usage = `npm run -s bench:page -- [options]
@@ -42,10 +41,6 @@ if (values.help || !(rounds >= 1) || !(seconds > 0)) {
 
 /** Until a node has noticed that nobody watches any more. */
 const settleMs = 4200
-const caskade = join(
-  dirname(createRequire(import.meta.url).resolve('@caskade/server/package.json')),
-  'dist/bin/caskade.js',
-)
 
 async function startLoadedNode() {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
@@ -56,7 +51,7 @@ async function startLoadedNode() {
     '0',
     process.execPath,
     '--single-threaded-gc',
-    caskade,
+    caskadePath,
     'server',
     ...flags,
   ])

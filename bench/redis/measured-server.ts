@@ -1,7 +1,15 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { connect, createServer } from 'node:net'
+import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+
+/** The compiled command `caskade`. */
+export const caskadePath = join(
+  dirname(createRequire(import.meta.url).resolve('@caskade/server/package.json')),
+  'dist/bin/caskade.js',
+)
 
 /** Unit of the CPU times in /proc: 100 a second on every Linux that Node runs on. */
 const ticksPerSecond = 100

@@ -43,6 +43,7 @@ export interface NodeConfig {
   zone: string
   /** Commands wait so long for a leader. */
   requestTimeoutMs: number
+  moveBytesPerSecond: number
   scriptTimeoutMs: number
   maxClients: number
   password: string | undefined
@@ -90,6 +91,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     machine: hostname(),
     zone: '',
     requestTimeoutMs: number('request-timeout-ms'),
+    moveBytesPerSecond: number('move-bytes-per-second'),
     scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
     password: undefined,
@@ -132,6 +134,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
     requestTimeoutMs: config.number('request-timeout-ms'),
+    moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
     password: await passwordFrom(config),

@@ -9,6 +9,7 @@ import { LiveView } from './live/live-view.js'
 import { RecentWarnings } from './live/recent-warnings.js'
 import { Traffic } from './live/traffic.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
+import { Members } from './members/members.js'
 import { clusterFields } from './metrics/cluster-gauges.js'
 import { watchLoopDelay } from './metrics/loop-delay.js'
 import type { Metrics } from './metrics/node-metrics.js'
@@ -36,6 +37,10 @@ export interface Node {
   readonly peers: { host: string; port: number } | undefined
   /** Of its cluster. Absent: this node can have no others. */
   readonly partitions: Partitions | undefined
+  /** Resolves when the cluster has removed this node. Close it then. */
+  readonly removed: Promise<void>
+  /** Before `close`: has other nodes lead its partitions, so that no request has to wait until they notice its end. */
+  handOver(): Promise<void>
   /** Refuses new connections, waits for running requests for up to `drainMs`, then flushes and closes the store. */
   close(): Promise<void>
   /** Closes the connections that `close` waits for. */
@@ -71,6 +76,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     throw error
   })
 
+  const removed = new Promise<void>((resolve) => partitions?.removal.signal.addEventListener('abort', () => resolve()))
   const loopDelay = watchLoopDelay()
   const cluster = new ClusterView({
     store,
@@ -164,6 +170,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         }),
       },
       cluster,
+      members: new Members(partitions, { host: config.machine, zone: config.zone }),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
     })
     listening.push({ server: http })
@@ -213,6 +220,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       clusterClientPort,
       peers,
       partitions,
+      removed,
+      async handOver() {
+        phase = 'draining'
+        await partitions?.node.handOver(Math.min(config.drainMs, config.requestTimeoutMs))
+      },
       close() {
         closed ??= close()
         return closed

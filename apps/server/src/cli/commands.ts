@@ -10,6 +10,12 @@ export interface CommandDefinition {
   load: () => Promise<Command>
 }
 
+/** The help for the first word of commands with two. */
+export const groupHelp: Readonly<Record<string, string>> = {
+  config: 'Settings',
+  node: 'Add, drain, remove and replace nodes of a cluster',
+}
+
 export const commandDefinitions: readonly CommandDefinition[] = [
   {
     name: 'server',
@@ -87,6 +93,39 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     help: 'Show which nodes have a record, and why a read answers as it does',
     examples: ['caskade explain greeting'],
     load: async () => (await import('./explain.js')).explain,
+  },
+  {
+    name: 'node add',
+    arguments: [
+      ['[nodes...]', 'HOST or HOST:HTTP-PORT of a running node without records, or the number of a drained one'],
+    ],
+    help: 'Add nodes to the cluster, and give them their share of the partitions',
+    examples: ['caskade node add --dry-run', 'caskade node add 10.0.0.4 10.0.0.5 --wait'],
+    load: async () => (await import('./node-commands.js')).add,
+  },
+  {
+    name: 'node drain',
+    arguments: [['<nodes...>', 'their numbers']],
+    help: 'Move all partitions away from nodes; they stay in the cluster, and pass requests on',
+    examples: ['caskade node drain 4 --wait'],
+    load: async () => (await import('./node-commands.js')).drain,
+  },
+  {
+    name: 'node remove',
+    arguments: [['<nodes...>', 'their numbers']],
+    help: 'Take dead or living nodes out of the cluster for good, once others have their partitions',
+    examples: ['caskade node remove 4 5 --dry-run', 'caskade node remove 4 5 --wait'],
+    load: async () => (await import('./node-commands.js')).remove,
+  },
+  {
+    name: 'node replace',
+    arguments: [
+      ['<old>', 'the number of a node, dead or alive'],
+      ['<new>', 'HOST or HOST:HTTP-PORT of a running node without records'],
+    ],
+    help: 'Give the partitions of a node to a new one, and remove the old one',
+    examples: ['caskade node replace 3 10.0.0.4 --wait'],
+    load: async () => (await import('./node-commands.js')).replace,
   },
   {
     name: 'backup',

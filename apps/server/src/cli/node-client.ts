@@ -125,6 +125,16 @@ export class NodeClient {
     return answer
   }
 
+  /** A GET, or a POST of `body`. Throws as `ask` does. */
+  async json<T>(path: string, body?: object): Promise<T> {
+    const post = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    } as const
+    return JSON.parse((await this.ask({ path, ...(body && post) })).body.toString())
+  }
+
   /** Passes on the data of server-sent events until the node ends them. Throws as `ask` does. */
   async listen(path: string, signal: AbortSignal, onData: (data: string) => void): Promise<void> {
     await this.ask({ path, signal, onLine: (line) => line.startsWith('data: ') && onData(line.slice(6)) })

@@ -4,7 +4,7 @@ import { describeType } from '../config/setting-type.js'
 import { type Setting, settings, variableOf } from '../config/settings.js'
 import { version } from '../version.js'
 import type { CommandContext } from './command-context.js'
-import { type CommandDefinition, commandDefinitions } from './commands.js'
+import { type CommandDefinition, commandDefinitions, groupHelp } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
 
 export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'killDemoNode'>
@@ -62,7 +62,8 @@ export function createProgram(
     const words = definition.name.split(' ')
     let parent = program
     for (const word of words.slice(0, -1))
-      parent = parent.commands.find((known) => known.name() === word) ?? parent.command(word).description('Settings')
+      parent =
+        parent.commands.find((known) => known.name() === word) ?? parent.command(word).description(groupHelp[word]!)
     const command = parent.command(words.at(-1)!).description(definition.help)
     for (const [name, help] of definition.arguments) command.argument(name, help)
     for (const setting of settings as readonly Setting[])

@@ -38,9 +38,14 @@ export const server: Command = async ({ config, out, err, killDemoNode }) => {
       command: commandAt(fileURLToPath(import.meta.url)),
     }),
   )
-  await stopped
+  const isRemoved = await Promise.race([stopped.then(() => false), node.removed.then(() => true)])
+  if (isRemoved) out.write('The cluster has removed this node. Its data directory is not needed any more.\n')
   out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
-  await node.close()
+  await node.handOver()
+  const closed = node.close()
+  // No other node answers it any more.
+  if (isRemoved) node.hurry()
+  await closed
   out.write('Stopped.\n')
   return exitCode.ok
 }

@@ -61,7 +61,9 @@ function clusterText({ node, nodes, summary }: ClusterReport): string {
   )
   const rows = nodes.map((each) => [
     String(each.node),
-    each.deadSince === undefined ? each.state : `dead since ${new Date(each.deadSince).toLocaleTimeString('en-GB')}`,
+    each.deadSince === undefined
+      ? (each.change ?? each.state)
+      : `dead since ${new Date(each.deadSince).toLocaleTimeString('en-GB')}`,
     each.resp ?? '-',
     each.http ?? '-',
     countText(each.leads),
@@ -81,11 +83,10 @@ interface Found {
 }
 
 async function ask(client: NodeClient): Promise<Found> {
-  const [own, all] = await Promise.all(
-    ['/api/v1/status', '/api/v1/cluster'].map(async (path) => JSON.parse((await client.ask({ path })).body.toString())),
-  )
-  const node = own as Status
-  const cluster = all as ClusterReport
+  const [node, cluster] = await Promise.all([
+    client.json<Status>('/api/v1/status'),
+    client.json<ClusterReport>('/api/v1/cluster'),
+  ])
   const dead = cluster.nodes.filter(({ state }) => state === 'dead').map((each) => `Node ${each.node} is dead.`)
   return {
     ready: node.ready,

@@ -20,7 +20,8 @@ export interface Setting {
 }
 
 const server = ['server'] as const
-const clients = ['get', 'put', 'del', 'scan', 'import', 'export', 'status', 'explain', 'bench'] as const
+const nodeChanges = ['node add', 'node drain', 'node remove', 'node replace'] as const
+const clients = ['get', 'put', 'del', 'scan', 'import', 'export', 'status', 'explain', 'bench', ...nodeChanges] as const
 /** What needs the address and the password of a node. */
 const connecting = [...clients, 'backup'] as const
 const serverAndClients = [...server, ...connecting] as const
@@ -185,6 +186,14 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'move-bytes-per-second',
+    type: 'bytes',
+    min: 1024,
+    default: 33_554_432,
+    help: 'how fast the node reads its records to copy partitions to other nodes, and to remove them afterwards',
+    commands: server,
+  },
+  {
     name: 'script-timeout-ms',
     type: 'integer',
     min: 1,
@@ -285,6 +294,14 @@ export const settings = [
     default: false,
     help: 'go on until Ctrl-C: a full-screen view on a terminal, else a line for each change',
     commands: ['status'],
+  },
+  { name: 'dry-run', type: 'boolean', default: false, help: 'only show what would move', commands: nodeChanges },
+  {
+    name: 'wait',
+    type: 'boolean',
+    default: false,
+    help: 'show the progress until all has moved',
+    commands: nodeChanges,
   },
   {
     name: 'type',

@@ -1,9 +1,9 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import type { BackupRequest, Backups } from '../backups.js'
+import type { Backups } from '../backups.js'
 import { HttpError } from './http-error.js'
+import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
 import { answers, NoQuery } from './kv-schema.js'
-import { isAllowed } from './query-validator.js'
 import { Type } from './schema-type.js'
 
 const CheckpointBody = Type.Object(
@@ -21,37 +21,11 @@ const CheckpointBody = Type.Object(
   { additionalProperties: false },
 )
 
-function isBackupRequest(request: unknown): request is BackupRequest {
-  if (typeof request !== 'object' || request === null || Array.isArray(request)) return false
-  const properties = new Map(Object.entries(CheckpointBody.properties))
-  return Object.entries(request).every(([name, value]) => {
-    const property = properties.get(name)
-    return property !== undefined && isAllowed(value, property)
-  })
-}
-
 const CheckpointAnswer = Type.Object({
   name: Type.String(),
   path: Type.String({ description: 'On the machine of the node.' }),
   removed: Type.Array(Type.String(), { description: 'Names of old backups that were removed.' }),
 })
-
-function readRequest(body: unknown, media: string | undefined): BackupRequest {
-  // Any web page may make a browser send a POST without a body, or with text, to a node that asks for no password.
-  if (!Buffer.isBuffer(body) || media?.startsWith('application/json') !== true)
-    throw new HttpError('CASKADE_UNSUPPORTED_MEDIA_TYPE', 'this takes a body of application/json: {} will do')
-  let request: unknown
-  try {
-    request = JSON.parse(body.toString())
-  } catch (error) {
-    throw new HttpError('CASKADE_INVALID_JSON', (error as Error).message)
-  }
-  if (isBackupRequest(request)) return request
-  throw new HttpError(
-    'CASKADE_BAD_REQUEST',
-    'the body is {"name": …, "keep": …}, both optional: "name" is a string, "keep" a whole number from 1',
-  )
-}
 
 /** `POST /api/v1/checkpoint`: a backup. */
 export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
@@ -66,12 +40,12 @@ export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
             'before the request. If the client closes the connection, the backup is given up and nothing ' +
             'of it is left.',
           querystring: NoQuery,
-          body: { content: { 'application/json': { schema: CheckpointBody } } },
+          body: jsonBody(CheckpointBody),
           response: answers(CheckpointAnswer, [400, 409, 415, 503, 507]),
         },
       },
       async (request, reply) => {
-        const wanted = readRequest(request.body, request.headers['content-type'])
+        const wanted = readJsonBody(request, CheckpointBody)
         const gone = new AbortController()
         reply.raw.once('close', () =>
           gone.abort(

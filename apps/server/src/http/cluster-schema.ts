@@ -32,10 +32,25 @@ export const ClusterAnswer = Type.Object({
   fewestCopies: Type.Integer({ description: 'Copies of the partition that has the fewest.' }),
   copyingTo: Type.Array(NodeNumber, { description: 'Nodes that are getting copies.' }),
   spareNodes: Type.Integer({ description: 'Whichever so many nodes end, the others go on with all keys.' }),
+  pair: Type.Optional(
+    Type.Object(
+      { owner: NodeNumber, copy: NodeNumber },
+      {
+        description:
+          'With two nodes: the one that leads all partitions, and the one that keeps a copy and does not vote.',
+      },
+    ),
+  ),
   nodes: Type.Array(
     Type.Object({
       node: NodeNumber,
       state: Type.Union([Type.Literal('alive'), Type.Literal('dead')]),
+      change: Type.Optional(
+        Type.Union(
+          [Type.Literal('joining'), Type.Literal('draining'), Type.Literal('drained'), Type.Literal('leaving')],
+          { description: 'Absent: it has its share of the partitions.' },
+        ),
+      ),
       deadSince: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
       leads: Type.Integer({ description: 'Partitions that it leads.' }),
       holds: Type.Integer({ description: 'Partitions of which it has a copy.' }),

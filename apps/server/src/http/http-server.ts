@@ -6,6 +6,8 @@ import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { Backups } from '../backups.js'
 import type { Traffic } from '../live/traffic.js'
 import { kind } from '../live/update.js'
+import { memberRoutes } from '../members/member-routes.js'
+import type { Members } from '../members/members.js'
 import type { ClusterView } from '../partitions/cluster-view.js'
 import { isFromOtherSite, isLoopback, passwordChecker, requestedHost } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
@@ -39,6 +41,7 @@ export interface HttpServerOptions extends RecordsOptions, PageOptions {
   version: string
   probes: NodeProbes
   cluster: ClusterView
+  members: Members
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
   isLazy?: boolean
@@ -192,6 +195,7 @@ async function createRouter(
     checkpointRoute(options.backups),
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),
+    memberRoutes(options.members),
   ]
   for (const plugin of documented) await app.register(plugin)
   await app.register(pageRoutes(options))

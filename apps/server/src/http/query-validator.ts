@@ -6,7 +6,7 @@ import { parseQuery } from './percent-bytes.js'
 type Converted = string | number | boolean
 
 /** What the schemas of queries use. */
-interface Property {
+export interface Property {
   readonly type?: string
   readonly anyOf?: readonly { readonly const: string }[]
   readonly minimum?: number
@@ -24,9 +24,11 @@ export function isAllowed(value: unknown, { type, anyOf, ...limits }: Property):
   return isNumber && value >= minimum && value <= maximum && value > exclusiveMinimum
 }
 
-function allowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
+/** In words. */
+export function allowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
   if (anyOf !== undefined) return anyOf.map((each) => each.const).join(' or ')
   if (type === 'boolean') return 'true or false'
+  if (type === 'string') return 'a string'
   const from = minimum === undefined ? '' : ` from ${minimum}`
   const to = maximum === undefined ? '' : ` to ${maximum}`
   const above = exclusiveMinimum === undefined ? '' : ` greater than ${exclusiveMinimum}`

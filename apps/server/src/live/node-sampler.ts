@@ -15,6 +15,8 @@ export interface NodeSample {
   warnings: Warning[]
   /** By partition: the number of the last entry that the node has applied. -1: it has no complete copy. */
   applied: number[]
+  /** By learner: how many partitions this node has copied to it. */
+  copied?: Record<number, number> | undefined
 }
 
 /** Several nodes may ask. Within this time they get the same sample. */
@@ -67,6 +69,7 @@ export class NodeSampler {
         this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > walkPerSecondMax,
       ),
       warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
+      copied: partitions?.copying.copied,
       applied: (topology?.rows ?? []).map((_, partition) => {
         const status = strong?.status(partition)
         return status === undefined || status.partial ? -1 : status.applied

@@ -2,8 +2,8 @@ import { countOf, countText, durationText } from '../number-text.js'
 import type { Transfer } from './update.js'
 
 type ByPartition = readonly (readonly number[])[]
-/** By node that has answered: see `NodeSample.applied`. */
-type Positions = ReadonlyMap<number, { applied: readonly number[] }>
+/** By node that has answered: see `NodeSample`. */
+type Positions = ReadonlyMap<number, { applied: readonly number[]; copied?: Record<number, number> | undefined }>
 
 /** Samples are not taken at the same moment. So an owner is behind only if it lacks what its leader had so many calls ago. */
 const graceCalls = 2
@@ -29,6 +29,7 @@ export class Transfers {
         const needed = earlier?.get(owners[partition]![0]!)?.applied[partition] ?? 0
         if (applied[partition]! >= Math.max(needed, 0)) catchUp.done++
       }
+      move.done += Math.floor([...positions.values()].reduce((sum, { copied }) => sum + (copied?.[node] ?? 0), 0))
       const open = [move, catchUp].find(({ done, total }) => done < total)
       if (open !== undefined) found.push(open)
     }

@@ -33,8 +33,16 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     sentences.push(`${some(withFewerCopies)} have ${few}${reason}.`)
   }
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
-  if (withoutLeader === 0) sentences.push(spareSentence(report.spareNodes, dead.length))
-  return sentences
+  if (withoutLeader === 0 && report.pair === undefined) sentences.push(spareSentence(report.spareNodes, dead.length))
+  return [...sentences, ...pairSentences(report.pair)]
+}
+
+export function pairSentences(pair: ClusterReport['pair']): string[] {
+  if (pair === undefined) return []
+  return [
+    `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
+    `If node ${pair.owner} ends, requests wait until it is back. With a third node, any one may end.`,
+  ]
 }
 
 function spareSentence(spareNodes: number, dead: number): string {

@@ -68,7 +68,8 @@ export class ClusterView {
   get notReadyReason(): string | undefined {
     const { overview } = this
     if (overview === undefined) return 'the node has not joined its cluster yet'
-    const { withoutLeader, partitions } = overview
+    const { withoutLeader, partitions, members, self } = overview
+    if (members.some(({ number, state }) => number === self && state === 'leaving')) return 'the node is being removed'
     return withoutLeader === 0 ? undefined : `${withoutLeader} of ${partitions} partitions have no leader`
   }
 
@@ -80,7 +81,7 @@ export class ClusterView {
     const now = this.#options.clock()
     const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
-      members.map(async ({ number, host, zone, address, deadForMs, leads, holds }) => {
+      members.map(async ({ number, host, zone, address, state, deadForMs, leads, holds }) => {
         const isDead = deadForMs !== undefined
         const facts = isDead ? undefined : await this.#ask<NodeFacts>(number, self, { about: 'node' })
         if (facts !== undefined) this.#known.set(number, facts)
@@ -88,6 +89,8 @@ export class ClusterView {
         return {
           node: number,
           state: isDead ? ('dead' as const) : ('alive' as const),
+          ...(state !== 'up' &&
+            state !== 'removed' && { change: state === 'drained' && holds > 0 ? ('draining' as const) : state }),
           ...(isDead && { deadSince: Math.round(now - deadForMs) }),
           leads,
           holds,

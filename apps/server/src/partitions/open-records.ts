@@ -72,10 +72,12 @@ async function openPartitions(
     host: config.machine,
     zone: config.zone,
     isDurable: config.durability === 'sync',
+    passBytesPerSecond: config.moveBytesPerSecond,
     run: partitions.runHere,
     tell: partitions.answer,
     sink: {
       event: (name, details) => peerLog('info', details, name),
+      removed: () => partitions.removal.abort(),
       failed(error) {
         log.fatal({ event: 'cluster-failed', err: error }, 'this node can take no more writes, and ends')
         throw error

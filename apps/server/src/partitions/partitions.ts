@@ -10,6 +10,7 @@ import {
   type Transaction,
   WriteCursor,
 } from '@caskade/cluster'
+import type { Copying } from '@caskade/cluster/changes'
 import { databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
 import { batchVersion } from '../pubsub/published-message-format.js'
 import { continuation, isInDatabase } from './database-listing.js'
@@ -80,6 +81,8 @@ export class Partitions {
   fetchesAllKeys = false
   /** Those of a command wait until its writes are committed. */
   readonly effects = new Effects()
+  /** Aborted when the cluster has removed this node. */
+  readonly removal = new AbortController()
   readonly count: number
   readonly timeoutMs: number
 
@@ -176,6 +179,11 @@ export class Partitions {
       yield entries
       after = last
     }
+  }
+
+  /** How far this node is with the copies that it makes for others. */
+  get copying(): Copying {
+    return this.node.strong?.copying(this.node.records.stats().keysEstimate) ?? { copied: {}, sentBytes: 0 }
   }
 
   /** Of which part of all partitions this node has the records. */

@@ -114,8 +114,7 @@ export function promote(topology: Topology): Topology {
   for (const [partition, wanted] of topology.target.entries()) {
     const owners = topology.claim[partition]!
     const strongOwners = topology.rows[partition]?.at(-1)?.owners ?? owners
-    for (const number of wanted)
-      if (!owners.includes(number) || !strongOwners.includes(number)) waiting.add(number)
+    for (const number of wanted) if (!owners.includes(number) || !strongOwners.includes(number)) waiting.add(number)
   }
   const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waiting.has(number))
   const numbers = ready.map(({ number }) => number)

@@ -1,0 +1,116 @@
+import { addressFrom, addressText } from '@caskade/cluster'
+import { passwordFrom } from '../config/load-config.js'
+import { settingNamed } from '../config/settings.js'
+import type { ClusterReport } from '../http/cluster-schema.js'
+import type { MemberChange, Plan } from '../members/member-schema.js'
+import { countText } from '../number-text.js'
+import type { Command, CommandContext } from './command-context.js'
+import { CliError, exitCode } from './exit-code.js'
+import { NodeClient } from './node-client.js'
+import { Table } from './table.js'
+import { waitForMoves } from './wait-for-moves.js'
+
+type Connect = (address: string) => NodeClient
+
+/** What a command line asks for. `addresses`: of running nodes that are to join. */
+type Wish = MemberChange & { addresses?: readonly string[] }
+
+const isNumber = (text: string) => /^\d+$/.test(text)
+
+function nodeNumber(text: string): number {
+  if (isNumber(text)) return Number(text)
+  throw new CliError(exitCode.usage, `name a node by its number, which "caskade status" shows, not by ${text}`)
+}
+
+export const drain: Command = (context) => run(context, { drain: context.args.map(nodeNumber) })
+export const remove: Command = (context) => run(context, { remove: context.args.map(nodeNumber) })
+
+export const replace: Command = (context) =>
+  run(context, { replaces: nodeNumber(context.args[0]!), addresses: context.args.slice(1) })
+
+export const add: Command = (context) => {
+  const { args, config } = context
+  if (args.length > 0)
+    return run(context, { add: args.filter(isNumber).map(Number), addresses: args.filter((arg) => !isNumber(arg)) })
+  if (config.boolean('dry-run')) return run(context, { join: [{ machine: 'a new machine', zone: '' }] })
+  if (config.boolean('wait')) return run(context, {})
+  throw new CliError(exitCode.usage, 'start the new node with "caskade server", and give its HTTP address here')
+}
+
+async function run(context: CommandContext, wish: Wish) {
+  const { config, out } = context
+  const [dryRun, wait] = [config.boolean('dry-run'), config.boolean('wait')]
+  const say = (text: string) => config.text('output') === 'table' && out.write(text)
+  const options = { timeoutMs: config.number('timeout-ms'), password: await passwordFrom(config) }
+  const cluster = await NodeClient.from(config)
+  const clients = [cluster]
+  const connect: Connect = (address) => clients[clients.push(new NodeClient({ ...options, url: urlOf(address) })) - 1]!
+  try {
+    const { nodes } = await cluster.json<ClusterReport>('/api/v1/cluster')
+    const { change, newcomers } = await resolve(wish, nodes, connect)
+    const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
+    if (Object.keys(wish).length > 0) say(planText(plan))
+    if (dryRun) say('Nothing was changed, because of --dry-run.\n')
+    else {
+      const { join: _, replaces, ...ofMembers } = change
+      const living = nodes.filter(({ state }) => state === 'alive')
+      const members = living.map(({ peers }) => peers)
+      for (const newcomer of newcomers) {
+        const { node } = await newcomer.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
+        say(`${newcomer.url.host} has joined as node ${node}.\n`)
+      }
+      // The last node that has joined knows of all changes so far.
+      const informed = newcomers.at(-1) ?? cluster
+      await informed.json('/api/v1/cluster/changes', ofMembers)
+      const others = living.flatMap(({ http }) => http ?? []).map(connect)
+      say(
+        wait
+          ? await waitForMoves([informed, ...others], context)
+          : 'The cluster goes on by itself. The same command with --wait shows how far it is.\n',
+      )
+    }
+    if (config.text('output') !== 'table') out.write(`${JSON.stringify({ ...plan, dryRun })}\n`)
+    return exitCode.ok
+  } finally {
+    for (const client of clients) client.close()
+  }
+}
+
+/** Asks the new nodes where they are. Those that have joined already are left out, so that a command can be repeated. */
+async function resolve({ addresses = [], ...wish }: Wish, nodes: ClusterReport['nodes'], connect: Connect) {
+  const join = [...(wish.join ?? [])]
+  const newcomers: NodeClient[] = []
+  for (const client of [...new Set(addresses)].map(connect)) {
+    const report = await client.json<ClusterReport>('/api/v1/cluster')
+    const own = report.nodes.find(({ node }) => node === report.node)
+    const isMember = report.nodes.some((each) =>
+      nodes.some(({ node, peers }) => node === each.node && peers === each.peers),
+    )
+    if (isMember && report.nodes.length > 1 && report.node !== wish.replaces) continue
+    if (own === undefined || report.nodes.length > 1)
+      throw new CliError(exitCode.failed, `${client.url.host} is in a cluster already, or is joining one`)
+    join.push({ machine: own.machine, zone: own.zone })
+    newcomers.push(client)
+  }
+  const change: MemberChange =
+    wish.replaces !== undefined && join.length === 0 ? { remove: [wish.replaces] } : { ...wish, join }
+  return { change, newcomers }
+}
+
+function urlOf(text: string): URL {
+  const address = addressFrom(text) ?? addressFrom(`${text}:${settingNamed.get('http-port')!.default}`)
+  const url = address === undefined ? text : `http://${addressText(address)}`
+  if (url.startsWith('http://') && URL.canParse(url)) return new URL(url)
+  throw new CliError(exitCode.usage, `a new node is named by HOST or HOST:PORT with its HTTP port, not by ${text}`)
+}
+
+function planText({ nodes, summary }: Plan): string {
+  const counts = ['PARTITIONS', 'GETS', 'GIVES', 'AFTERWARDS'].map((title) => ({ title, right: true }))
+  const table = new Table([{ title: 'NODE' }, ...counts], Number.POSITIVE_INFINITY)
+  const rows = nodes.map(({ node, before, gets, after }) => [
+    String(node),
+    ...[before, gets, before + gets - after, after].map(countText),
+  ])
+  table.fit(rows)
+  return `${table.header()}${table.rows(rows)}\n${summary.join('\n')}\n`
+}

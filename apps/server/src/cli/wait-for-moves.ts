@@ -1,0 +1,51 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ClusterReport } from '../http/cluster-schema.js'
+import type { Moves } from '../members/member-schema.js'
+import { countText, durationText } from '../number-text.js'
+import { nodeNames } from '../partitions/cluster-summary.js'
+import type { CommandContext } from './command-context.js'
+import type { NodeClient } from './node-client.js'
+
+const askEveryMs = 250
+/** In a file or a pipe. On a terminal one line is written over. */
+const lineEveryMs = 2000
+
+/** Shows the progress until all partitions are where they should be, and returns how the cluster is then. */
+export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext): Promise<string> {
+  const startedAtMs = performance.now()
+  let total = 0
+  let shownAtMs = 0
+  for (; ; await sleep(askEveryMs)) {
+    const { moves, summary } = await askAny(nodes)
+    const elapsedMs = performance.now() - startedAtMs
+    if (err.isTTY === true) err.write('\r\x1b[K')
+    if (moves.done) return `Done after ${durationText(elapsedMs)}.\n${summary.join('\n')}\n`
+    total = Math.max(total, moves.copiesLeft)
+    if (err.isTTY === true) err.write(progressText(moves, total, elapsedMs))
+    else if (elapsedMs - shownAtMs >= lineEveryMs) {
+      err.write(`${progressText(moves, total, elapsedMs)}\n`)
+      shownAtMs = elapsedMs
+    }
+  }
+}
+
+/** A node may end meanwhile, for example because it is the one that is removed. Then the next one is asked. */
+async function askAny(nodes: NodeClient[]): Promise<{ moves: Moves; summary: string[] }> {
+  for (let failures = 1; ; failures++) {
+    try {
+      const moves = await nodes[0]!.json<Moves>('/api/v1/cluster/moves')
+      return { moves, summary: moves.done ? (await nodes[0]!.json<ClusterReport>('/api/v1/cluster')).summary : [] }
+    } catch (error) {
+      if (failures === nodes.length) throw error
+      nodes.push(nodes.shift()!)
+    }
+  }
+}
+
+export function progressText({ copiesLeft, waitsFor }: Moves, total: number, elapsedMs: number): string {
+  if (waitsFor.length > 0) return `Waiting for dead ${nodeNames(waitsFor)} to be started again, or to be removed.`
+  if (copiesLeft === 0) return 'The copies are complete. The partitions are changing their owners.'
+  const part = 1 - copiesLeft / total
+  const left = part > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / part - elapsedMs))} left` : ''
+  return `Copying: ${Math.floor(100 * part)} % of ${countText(total)} copies of partitions${left}.`
+}

@@ -1,0 +1,51 @@
+import type { FastifyRequest } from 'fastify'
+import type { Static, TSchema } from 'typebox'
+import { HttpError } from './http-error.js'
+import { allowed, isAllowed, type Property } from './query-validator.js'
+
+interface Schema extends Property {
+  readonly items?: Schema
+  readonly properties?: Readonly<Record<string, Schema>>
+  readonly required?: readonly string[]
+}
+
+const bodyBytesMax = 64 << 10
+const itemsMax = 100
+
+/** For the `body` of a route's schema. */
+export const jsonBody = (schema: TSchema) => ({ content: { 'application/json': { schema } } })
+
+/** Parses and checks the short body of an operator's request. */
+export function readJsonBody<S extends TSchema>(
+  { body, headers }: Pick<FastifyRequest, 'body' | 'headers'>,
+  schema: S,
+): Static<S> {
+  // Any web page may make a browser send a POST without a body, or with text, to a node that asks for no password.
+  if (!Buffer.isBuffer(body) || headers['content-type']?.startsWith('application/json') !== true)
+    throw new HttpError('CASKADE_UNSUPPORTED_MEDIA_TYPE', 'this takes a body of application/json, at least {}')
+  if (body.length > bodyBytesMax) throw new HttpError('CASKADE_TOO_LARGE', `this takes at most ${bodyBytesMax} bytes`)
+  let value: unknown
+  try {
+    value = JSON.parse(body.toString())
+  } catch (error) {
+    throw new HttpError('CASKADE_INVALID_JSON', (error as Error).message)
+  }
+  check(value, schema, 'the body')
+  return value as Static<S>
+}
+
+function check(value: unknown, schema: Schema, name: string): void {
+  const refusal = (what: string) => new HttpError('CASKADE_BAD_REQUEST', `${name} ${what}`)
+  const { items, properties, required = [] } = schema
+  if (items !== undefined) {
+    if (!Array.isArray(value) || value.length > itemsMax) throw refusal(`must be a list of at most ${itemsMax}`)
+    for (const item of value) check(item, items, `each of ${name}`)
+  } else if (properties !== undefined) {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw refusal('must be an object')
+    for (const field of required) if (!(field in value)) throw refusal(`needs "${field}"`)
+    for (const [field, each] of Object.entries(value)) {
+      if (!Object.hasOwn(properties, field)) throw refusal(`may only have ${Object.keys(properties).join(', ')}`)
+      check(each, properties[field]!, `"${field}"`)
+    }
+  } else if (!isAllowed(value, schema)) throw refusal(`must be ${allowed(schema)}`)
+}
