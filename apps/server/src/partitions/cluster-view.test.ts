@@ -9,8 +9,8 @@ test('a node is not ready before it has joined, nor while partitions have no lea
   const view = new ClusterView({ store: {} as Store, partitions, machine: 'm', zone: '', clock: Date.now })
   expect(view.notReadyReason).toBe('the node has not joined its cluster yet')
   expect(await view.report()).toMatchObject({ node: 0, summary: ['This node has not joined its cluster yet.'] })
-  node.overview = { withoutLeader: 3, partitions: 1024 }
+  node.overview = { withoutLeader: 3, partitions: 1024, members: [] }
   expect(view.notReadyReason).toBe('3 of 1024 partitions have no leader')
-  node.overview = { withoutLeader: 0, partitions: 1024 }
+  node.overview = { withoutLeader: 0, partitions: 1024, members: [] }
   expect(view.notReadyReason).toBeUndefined()
 })

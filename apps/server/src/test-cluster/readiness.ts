@@ -18,8 +18,9 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
     const copies = settled ? members.get(leader)?.copies(partition, 0) : undefined
     if (copies === undefined) return `partition ${partition} has no leader`
     // Of two nodes, the second is no owner.
-    const wanted = target[partition]!.length > 2 ? target[partition]! : owners
-    const behind = wanted.find((owner) => owner !== leader && members.has(owner) && !copies.followers.includes(owner))
+    const wanted = target[partition]!
+    const has = (node: number) => copies.followers.includes(node) && (wanted.length === 2 || owners.includes(node))
+    const behind = wanted.find((owner) => owner !== leader && members.has(owner) && !has(owner))
     if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
   }
   return undefined

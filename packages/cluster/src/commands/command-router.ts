@@ -217,6 +217,11 @@ export class CommandRouter {
     for (const route of this.#waiting) route.retryAtMs = 0
   }
 
+  /** Commands have run here, and have no answer yet. */
+  get owesAnswers(): boolean {
+    return this.#guestBytes > 0
+  }
+
   hasLeader(partition: number): boolean {
     return this.#leaderOf(partition) !== 0
   }

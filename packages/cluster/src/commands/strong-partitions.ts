@@ -456,7 +456,9 @@ export class StrongPartitions implements ColdReceiver {
   handOver(now: Now): boolean {
     this.#node.isStopping = true
     this.#changed(now)
-    return !isHandingOver(this.#topology, this.#view(now))
+    if (isHandingOver(this.#topology, this.#view(now))) return false
+    const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
+    return leadsOn || !this.#router.owesAnswers
   }
 
   /** The other members. */

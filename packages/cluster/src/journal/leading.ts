@@ -187,10 +187,12 @@ export class Leading {
     // A slow owner is not sent more than it can take. Each partition has its share, so that none waits for another one.
     const share = this.#shareBytes - progress.unanswered
     const room = isLost ? share : Math.max(share, config.messageBytes - progress.flow.bytes)
-    if (!isLost && (progress.next > journal.last || room <= 0)) return isLevel
+    // The leader before this one answers its last writes when it hears that the first entry is committed.
+    const isAwaited = progress.commit < office.first && commit >= office.first && !office.goesOn
+    if (!isLost && !isAwaited && (progress.next > journal.last || room <= 0)) return isLevel
     progress.sentAtMs = now.monotonicMs
     const before = progress.next - 1
-    const entries = journal.after(before, room)
+    const entries = room > 0 ? journal.after(before, room) : []
     this.#parts.send(owner, member, {
       kind: 'append',
       partition,

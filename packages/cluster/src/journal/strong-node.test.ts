@@ -682,3 +682,29 @@ test('a follower whose disk is full seldom tries to write, is seldom asked to, a
   history.work(500, [1, 2, 3])
   expect(third!.node.status(1)!.applied).toBe(first!.node.status(1)!.applied)
 })
+
+test('after a hand-over, the old leader answers its last write without waiting for a timer', () => {
+  const history = new StrongHistory({ retryMs: 1000 })
+  const answered = history.answered
+  history.write(1)
+  history.appoint(2)
+  for (const member of history.members) history.tell(member)
+  history.work(50, [1, 2, 3])
+  expect(history.answered).toBe(answered + 1)
+})
+
+test('a snapshot is not given up while the pass over the store has not filled a piece yet', () => {
+  const history = new StrongHistory({
+    rates: [1, 1],
+    owners: [1],
+    retryMs: 1,
+    scannedPerTurn: 1,
+    messageBytes: 1 << 30,
+  })
+  for (let i = 0; i < 300; i++) history.operate(history.member(1), `key${i}`, true)
+  history.work(20, [1])
+  history.partition.learners = [2]
+  for (const member of history.members) history.tell(member)
+  history.work(500, [1, 2])
+  expect(history.member(2).node.status(1)).toMatchObject({ applied: 301, partial: false })
+})

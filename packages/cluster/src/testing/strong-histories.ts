@@ -187,6 +187,22 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(250, [2, 3])
   },
 
+  'records of a snapshot are added to old ones'(modules) {
+    const history = new StrongHistory({ modules, scannedPerTurn: 1, keptBytes: 0, checkpointBytes: 0 })
+    for (const key of 'ABCDEFGHIJKLMNOPQRSTUVWXYZ') history.operate(history.member(1), key, true)
+    history.work(120, [1, 2, 3])
+    for (let i = 0; i < 5; i++) {
+      history.write(1)
+      history.work(5, [1, 2])
+    }
+    // The leader has more turns, so it reads its records faster than member 3 removes the old ones.
+    history.work(200, [1, 1, 1, 1, 1, 1, 1, 1, 2, 3])
+    history.appoint(3)
+    history.work(150, [1, 2, 3])
+    history.read(3)
+    history.turn(3)
+  },
+
   'a snapshot lacks what was written while it was read'(modules) {
     const history = new StrongHistory({
       modules,
