@@ -108,7 +108,7 @@ export class Listing {
       if (isUseful) wish.pages.push(answer)
       if (wish.missing.every((bits) => bits === 0)) {
         this.#wishes.delete(wish)
-        wish.listed(this.#merged(wish.pages, wish.range.limit))
+        wish.listed(this.#merged(wish.pages, wish.range))
       } else wish.retryAtMs = Math.max(wish.retryAtMs, this.#nowMs + retryMs)
       return
     }
@@ -151,9 +151,10 @@ export class Listing {
   }
 
   /** The records of all pages in key order, up to where the first page ends. */
-  #merged(pages: readonly PageAnswer[], limit: number): ListedPage {
+  #merged(pages: readonly PageAnswer[], { limit, reverse }: PageRange): ListedPage {
+    const direction = reverse ? -1 : 1
     const ends = pages.flatMap(({ last }) => (last === undefined ? [] : [bufferOf(last)]))
-    const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (a.compare(b) <= 0 ? a : b))
+    const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (direction * a.compare(b) <= 0 ? a : b))
     const open: [cursor: WriteCursor, elsewhere: Uint8Array][] = []
     for (const { records, elsewhere } of pages) {
       const cursor = new WriteCursor().begin(bufferOf(records))
@@ -161,11 +162,11 @@ export class Listing {
     }
     const list = new WriteListBuilder()
     while (open.length > 0) {
-      const next = open.reduce((a, b) => (compareKeys(a[0], b[0]) <= 0 ? a : b))
+      const next = open.reduce((a, b) => (direction * compareKeys(a[0], b[0]) <= 0 ? a : b))
       const [first, elsewhere] = next
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = first
       const key = bytes.subarray(keyStart, keyEnd)
-      if (end !== undefined && end.compare(key) < 0) break
+      if (end !== undefined && direction * end.compare(key) < 0) break
       list.put(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       if (!this.#next(first, elsewhere)) open.splice(open.indexOf(next), 1)
       if (list.count === limit && (end !== undefined || open.length > 0)) return { records: list.copy(), last: key }

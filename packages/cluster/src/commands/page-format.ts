@@ -16,6 +16,11 @@ export interface PageRange {
   readonly keysOnly: boolean
   /** Only these, at least one. Leaders get them in `PageRequest.partitions`. Absent: all. */
   readonly partitions?: ReadonlySet<number>
+  /** Only keys from this one on, and before that one. */
+  readonly gte?: Uint8Array | undefined
+  readonly lt?: Uint8Array | undefined
+  /** From the last key to the first. */
+  readonly reverse?: boolean
 }
 
 /** A question to a leader of some partitions. */
@@ -39,6 +44,7 @@ export interface PageAnswer {
 }
 
 const noKey = new Uint8Array()
+const flag = { keysOnly: 1, reverse: 2, gte: 4, lt: 8 } as const
 
 export function writePageRequest(writer: ByteWriter, { id, partitions, remainingMs, range }: PageRequest): void {
   writer.varint(id)
@@ -48,7 +54,10 @@ export function writePageRequest(writer: ByteWriter, { id, partitions, remaining
   writer.shortBytes(range.prefix)
   writer.varint(range.limit)
   writer.varint(range.bytesMax)
-  writer.u8(Number(range.keysOnly))
+  const { keysOnly, reverse, gte, lt } = range
+  writer.u8((keysOnly ? flag.keysOnly : 0) | (reverse ? flag.reverse : 0) | (gte ? flag.gte : 0) | (lt ? flag.lt : 0))
+  if (gte !== undefined) writer.shortBytes(gte)
+  if (lt !== undefined) writer.shortBytes(lt)
 }
 
 export function readPageRequest(reader: ByteReader): PageRequest {
@@ -59,7 +68,12 @@ export function readPageRequest(reader: ByteReader): PageRequest {
   const prefix = reader.shortBytes()
   const limit = reader.varint()
   const bytesMax = reader.varint()
-  return { id, partitions, remainingMs, range: { after, prefix, limit, bytesMax, keysOnly: reader.u8() === 1 } }
+  const flags = reader.u8()
+  const keysOnly = (flags & flag.keysOnly) !== 0
+  const reverse = (flags & flag.reverse) !== 0
+  const gte = flags & flag.gte ? reader.shortBytes() : undefined
+  const lt = flags & flag.lt ? reader.shortBytes() : undefined
+  return { id, partitions, remainingMs, range: { after, prefix, limit, bytesMax, keysOnly, reverse, gte, lt } }
 }
 
 export function writePageAnswer(writer: ByteWriter, { id, elsewhere, last, records }: PageAnswer): void {

@@ -120,7 +120,7 @@ export class PageReader {
   /** Looks at up to `most` records, and returns at how many. */
   #read(question: Question, most: number): number {
     const { id, partitions, range } = question.request
-    const { prefix, limit, bytesMax, keysOnly } = range
+    const { prefix, limit, bytesMax, keysOnly, reverse, gte, lt } = range
     this.#open ??= this.#begin(partitions, range.after)
     const open = this.#open
     const { wanted, elsewhere, led, after } = open
@@ -132,6 +132,9 @@ export class PageReader {
     const options = {
       limit: most + 1,
       keysOnly,
+      reverse,
+      gte,
+      lt,
       ...(after.length > 0 && { after }),
       ...(prefix.length > 0 && { prefix }),
     }
