@@ -10,7 +10,7 @@ export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
 export type { ClientAddresses, Topology } from './port/topology.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
-export { isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
+export { hiddenKeys, isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
 export { foundTogether } from './runtime/founding.js'
 export type { Address } from './runtime/peer-transport.js'
 export {

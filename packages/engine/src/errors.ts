@@ -15,6 +15,15 @@ export type ErrorCode =
   | 'CASKADE_ABORTED'
   | 'CASKADE_TOO_OLD'
   | 'CASKADE_WRONG_STORE'
+  // Only with a server.
+  | 'CASKADE_UNAVAILABLE'
+  | 'CASKADE_UNAUTHORIZED'
+  | 'CASKADE_OVERLOADED'
+  | 'CASKADE_TOO_LARGE'
+  | 'CASKADE_BAD_REQUEST'
+  | 'CASKADE_INTERNAL'
+  | 'CASKADE_WRONG_BUCKET_KIND'
+  | 'CASKADE_TOO_MANY_SIBLINGS'
 
 export class CaskadeError extends Error {
   override readonly name: string = 'CaskadeError'

@@ -1,4 +1,4 @@
-export { expiryAfter } from './arguments.js'
+export { checkKey, checkScan, expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor } from './bytes/bytes.js'
 export { copyBytes, ownedCopy } from './bytes/copy-bytes.js'
 export {
@@ -20,5 +20,6 @@ export { MemoryStore } from './memory/memory-store.js'
 export { openRecordLog, openStore, storeExists, storeKind } from './open.js'
 export * from './record-log.js'
 export { destroyStore, repairStore } from './repair.js'
+export { isChangeUnder, keysWithin, scanRange } from './scan-range.js'
 export * from './store.js'
 export { valueTag } from './value-tag.js'

@@ -1,6 +1,6 @@
 import { compareBytes, prefixSuccessor } from './bytes/bytes.js'
 import { keptCopy } from './bytes/copy-bytes.js'
-import { type KeyRange, keyBytesMax, type ScanOptions } from './store.js'
+import { type Change, type KeyRange, keyBytesMax, type ScanOptions } from './store.js'
 
 /** The keys from `lower` up to, but without, `upper`. `undefined`: no bound. */
 export interface KeyInterval {
@@ -56,4 +56,15 @@ export function scanRange(options: KeyRange & Pick<ScanOptions, 'after' | 'rever
     upper = lesser(upper, prefixSuccessor(prefix))
   }
   return { lower, upper }
+}
+
+/** Whether it may change a key that begins with `prefix`. */
+export const isChangeUnder = (change: Change, prefix: Uint8Array): boolean =>
+  change.type === 'deleteRange'
+    ? overlaps(change.range, prefix)
+    : compareBytes(change.key.subarray(0, prefix.length), prefix) === 0
+
+function overlaps({ gte, lt }: KeyRange, prefix: Uint8Array): boolean {
+  const end = prefixSuccessor(prefix)
+  return (lt === undefined || compareBytes(prefix, lt) < 0) && (!gte || !end || compareBytes(gte, end) < 0)
 }

@@ -6,6 +6,8 @@
 
 /** Deepest nesting of arrays and objects in one value. */
 export const jsonDepthMax = 64
+/** The same for values of the package `caskade`. */
+export const storedDepthMax = 1000
 
 export class JsonSyntaxError extends Error {
   override readonly name = 'JsonSyntaxError'
@@ -41,7 +43,7 @@ const isHex = (byte: number | undefined) =>
   byte !== undefined && (isDigit(byte) || (byte >= 0x41 && byte <= 0x46) || (byte >= 0x61 && byte <= 0x66))
 
 /** Open brackets of the value that is being skipped. All scanners share it, since skipping is synchronous. */
-const openBrackets = new Uint8Array(jsonDepthMax)
+const openBrackets = new Uint8Array(storedDepthMax)
 
 /** Reads `bytes` from `start` to `end`. They must be valid UTF-8: callers check a whole body once with `isUtf8`. */
 export class JsonScanner {
@@ -155,20 +157,20 @@ export class JsonScanner {
   }
 
   /** Checks and skips any value. */
-  value(): JsonSlice {
+  value(depthMax = jsonDepthMax): JsonSlice {
     if (this.peek() === quote) return this.stringSlice()
     const start = this.#at
-    this.#skipValue()
+    this.#skipValue(depthMax)
     return { start, end: this.#at, kind: 'other' }
   }
 
-  #skipValue(): void {
+  #skipValue(depthMax: number): void {
     let depth = 0
     for (;;) {
       const byte = this.peek()
       if (byte === objectOpen || byte === arrayOpen) {
-        if (depth === jsonDepthMax)
-          throw new JsonSyntaxError(`nested deeper than ${jsonDepthMax}`, this.#at, 'CASKADE_JSON_TOO_DEEP')
+        if (depth === depthMax)
+          throw new JsonSyntaxError(`nested deeper than ${depthMax}`, this.#at, 'CASKADE_JSON_TOO_DEEP')
         openBrackets[depth++] = byte
         this.#at++
         const close = byte + 2

@@ -196,10 +196,10 @@ function runInView(
   out: ReplyWriter,
 ): void {
   node.mayHaveDatabases ||= database !== 0
-  const { clock, now, valueBytesMax, counters, scripts, partition } = context
+  const { clock, now, valueBytesMax, counters, scripts, partition, partitionCount } = context
   const run = (whole: CommandContext['store']) =>
     command.runOnKeys!(
-      { store: inDatabase(whole, database), clock, now, valueBytesMax, counters, scripts, partition },
+      { store: inDatabase(whole, database), clock, now, valueBytesMax, counters, scripts, partition, partitionCount },
       args,
       out,
     )
@@ -379,7 +379,7 @@ const partitionErrors: Record<PartitionError['code'], string> = {
 }
 
 /** The reply to a command that threw. */
-function storeFailure(node: RespNode, command: string, error: unknown): string {
+export function storeFailure(node: RespNode, command: string, error: unknown): string {
   if (error instanceof WrongTypeError) return error.message
   if (error instanceof ReplyTooLargeError)
     return `ERR the reply is larger than ${node.limits.outputBytesMax} bytes, the limit: ask for less at a time`

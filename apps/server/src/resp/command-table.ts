@@ -1,3 +1,4 @@
+import { clientCommands } from '../client/client-commands.js'
 import { channelCommands } from '../pubsub/channel-commands.js'
 import { publishCommands } from '../pubsub/publish-commands.js'
 import { subscribeCommands } from '../pubsub/subscribe-commands.js'
@@ -42,6 +43,7 @@ export class CommandTable extends CommandIndex {
       ['transactions', '@transaction', transactionCommands],
       ['scripting', '@scripting', scriptCommands],
       ['cluster', '', clusterCommands],
+      ['caskade', '', clientCommands],
     ]
     const place = (spec: CommandSpec, parent: string, group: string, category: string): Command => {
       const flagNames = spec.flags?.split(' ') ?? []

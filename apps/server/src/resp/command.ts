@@ -2,6 +2,7 @@ import type { CommandStore } from '@caskade/cluster'
 import type { Scripts } from '../scripts/scripts.js'
 import type { CommandArguments } from './command-arguments.js'
 import { readInteger } from './integer-text.js'
+import type { PartitionReplies } from './partition-replies.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespCounters } from './resp-counters.js'
 import type { Session } from './session.js'
@@ -27,6 +28,8 @@ export interface CommandContext {
   readonly scripts: Scripts
   /** In a cluster of several nodes: where the command runs. */
   readonly partition?: number
+  /** How many the cluster has. Absent: this node can have no others. */
+  readonly partitionCount?: number | undefined
 }
 
 interface CommandDescription {
@@ -53,6 +56,8 @@ interface CommandDescription {
   confirms?: boolean
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
+  /** In a cluster of several nodes, it finds its way itself. The result is that of `submitCommand`. */
+  submit?: (session: Session, command: Command, args: CommandArguments, replies: PartitionReplies) => boolean
 }
 
 /** Which arguments are keys: the first, the last (-1: the last argument) and the step. */

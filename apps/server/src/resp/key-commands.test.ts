@@ -12,7 +12,10 @@ import { ReplyWriter } from './reply-writer.js'
 import { RespCounters } from './resp-counters.js'
 
 const table = new CommandTable()
-const keyCommands = table.numbered.filter(({ runOnKeys, script }) => runOnKeys !== undefined && script === undefined)
+/** Those of Redis. */
+const keyCommands = table.numbered.filter(
+  ({ runOnKeys, script, group }) => runOnKeys !== undefined && script === undefined && group !== 'caskade',
+)
 const names = keyCommands.map(({ fullName }) => fullName).sort()
 
 function argumentsOf(words: Words): CommandArguments {

@@ -37,6 +37,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   if (replies.count > 0 && replies.areOfMessages !== isMessage) return false
   replies.areOfMessages = isMessage
   if (refused(session, command, args) !== undefined) return false
+  if (command.submit !== undefined) return command.submit(session, command, args, replies)
   const partitions = node.partitions!
   const isScript = command.script !== undefined
   if (isScript && lacksScript(node, command, args)) return false
@@ -52,10 +53,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
       : replies.hasReserved
   )
     return false
-  node.counters.commands++
-  session.lastCommand = command
-  const isSilent = session.replies !== 'on'
-  if (session.replies === 'skip') session.replies = 'on'
+  const isSilent = session.beginSubmitted(command)
   if (isMessage) {
     node.statistics.add(command.number, 0)
     submitMessage(node, args, replies, isSilent)
@@ -104,6 +102,7 @@ export function commandRunner(node: RespNode): RunCommand {
     counters,
     scripts,
     partition: 0,
+    partitionCount: node.partitionCount,
   }
   const run = (bytes: Uint8Array) => {
     out.protocol = bytes[0] === 3 ? 3 : 2

@@ -237,7 +237,7 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       // In Redis, their key specs have notes, or are about shard channels.
       const others = [...ofLaterRedis, 'set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
       const differences: string[] = []
-      for (const name of names.filter((one) => !others.includes(one))) {
+      for (const name of names.filter((one) => !others.includes(one) && !one.startsWith('caskade.'))) {
         const [expected, actual] = await Promise.all(
           [theirs, ours].map((client) => client.call('COMMAND', 'INFO', name)),
         )

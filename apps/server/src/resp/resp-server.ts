@@ -109,6 +109,7 @@ export class RespServer {
     this.#node = {
       store,
       partitions: options.partitions,
+      partitionCount: options.partitions?.count,
       backups: options.backups ?? new Backups({ store, clock }),
       pubsub: new PubSub(options.partitions),
       notifications,

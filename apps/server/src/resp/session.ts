@@ -189,6 +189,15 @@ export class Session {
     for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.answered
   }
 
+  /** The command will not run through `dispatch`. Returns whether CLIENT REPLY drops its reply. */
+  beginSubmitted(command: Command): boolean {
+    this.node.counters.commands++
+    this.lastCommand = command
+    const isSilent = this.replies !== 'on'
+    if (this.replies === 'skip') this.replies = 'on'
+    return isSilent
+  }
+
   /** Ends MULTI and WATCH. */
   endTransaction(): void {
     if (this.transaction !== undefined) {

@@ -51,9 +51,10 @@ function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
  * The key under which the reply to a transaction with a token is kept. A node alone writes it itself. When it is not alone
  * any more, the leader of the partition finds it there.
  */
-export function tokenKeys(partitions: number): (token: Uint8Array) => Uint8Array {
+export function tokenKeys(partitions: number): (token: Uint8Array, partition?: number) => Uint8Array {
   const prefixOf = hiddenPrefixes(partitions)
-  return (token) => hiddenKey(prefixOf(partitionOf(token, 0, token.length, partitions)), hiddenKind.token, token)
+  return (token, partition = partitionOf(token, 0, token.length, partitions)) =>
+    hiddenKey(prefixOf(partition), hiddenKind.token, token)
 }
 
 /** The records of the strong partitions in a store of the engine, under their own keys. */

@@ -1,5 +1,5 @@
 import type { CommandStore } from '@caskade/cluster'
-import type { BorrowedRecord, Entry, WriteOptions } from '@caskade/engine'
+import { type BorrowedRecord, type Entry, valueTag, type WriteOptions } from '@caskade/engine'
 import { latin1 } from '../channels.js'
 
 export interface KeyUse {
@@ -48,8 +48,8 @@ export class RecordingStore implements CommandStore {
   }
 
   putFrom(...all: Parameters<CommandStore['putFrom']>): number {
-    const [source, start, end, , , , expiresAt] = all
-    this.#notePut(source, start, end, expiresAt)
+    const [source, start, end, , , , expiresAt, tag] = all
+    if (tag !== valueTag.hidden) this.#notePut(source, start, end, expiresAt)
     return this.#store.putFrom(...all)
   }
 
