@@ -316,6 +316,12 @@ importers:
       benny:
         specifier: 'catalog:'
         version: 3.7.1
+      caskade:
+        specifier: workspace:^
+        version: link:../packages/caskade
+      ioredis:
+        specifier: 'catalog:'
+        version: 6.0.0
     devDependencies:
       '@types/node':
         specifier: 'catalog:'
@@ -373,6 +379,9 @@ importers:
 
   packages/caskade:
     dependencies:
+      '@caskade/client':
+        specifier: workspace:^
+        version: link:../client
       '@caskade/engine':
         specifier: workspace:^
         version: link:../engine
@@ -398,6 +407,25 @@ importers:
       unstorage:
         specifier: 'catalog:'
         version: 1.17.6(ioredis@5.11.1)
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(vite@8.3.8(@types/node@20.19.43)(jiti@2.7.0)(yaml@2.9.1))
+
+  packages/client:
+    dependencies:
+      '@caskade/engine':
+        specifier: workspace:^
+        version: link:../engine
+    devDependencies:
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(vite@8.3.8(@types/node@20.19.43)(jiti@2.7.0)(yaml@2.9.1))
@@ -595,6 +623,9 @@ importers:
       ioredis:
         specifier: 'catalog:'
         version: 6.0.0
+      keyv:
+        specifier: 'catalog:'
+        version: 5.6.0
       lmdb:
         specifier: 'catalog:'
         version: 3.5.6
@@ -625,6 +656,9 @@ importers:
       typescript:
         specifier: 'catalog:'
         version: 7.0.2
+      unstorage:
+        specifier: 'catalog:'
+        version: 1.17.6(ioredis@6.0.0)
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(vite@8.3.8(@types/node@20.19.43)(jiti@2.7.0)(yaml@2.9.1))
@@ -7723,6 +7757,19 @@ snapshots:
       ufo: 1.6.4
     optionalDependencies:
       ioredis: 5.11.1
+
+  unstorage@1.17.6(ioredis@6.0.0):
+    dependencies:
+      anymatch: 3.1.3
+      chokidar: 5.0.0
+      destr: 2.0.5
+      h3: 1.15.11
+      lru-cache: 11.5.3
+      node-fetch-native: 1.6.7
+      ofetch: 1.5.1
+      ufo: 1.6.4
+    optionalDependencies:
+      ioredis: 6.0.0
 
   uplot@1.6.32: {}
 

@@ -16,6 +16,7 @@ const commands = {
   'bench:micro': { filter: '@caskade/bench...', project: 'bench', entry: 'micro/micro-main.js' },
   'bench:grow': { filter: '@caskade/bench...', project: 'bench', entry: 'grow/grow-main.js' },
   'bench:redis': { filter: '@caskade/bench...', project: 'bench', entry: 'redis/redis-main.js' },
+  'bench:client': { filter: '@caskade/bench...', project: 'bench', entry: 'client/client-main.js' },
   'bench:cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'cluster/cluster-main.js' },
   'bench:peers': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'peers-main.js' },
   'bench:large': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'large-main.js' },

@@ -24,7 +24,7 @@ const pagesOf = (directory: string) =>
   readdirSync(join(root, directory))
     .filter((name) => name.endsWith('.md'))
     .map((name) => join(directory, name))
-const packages = ['caskade', 'engine', 'level', 'mmap'].map((name) => `packages/${name}/README.md`)
+const packages = ['caskade', 'client', 'engine', 'level', 'mmap'].map((name) => `packages/${name}/README.md`)
 const pages = [
   'README.md',
   'apps/server/README.md',
@@ -155,7 +155,8 @@ test.for(pages.filter((page) => blocksOf(page).length > 0))('%s', async (page, {
   }
   await using servers = new Shell(directory.path, env)
   await using shell = new Shell(directory.path, env)
-  if (commands.length > 0 && !isTyped(/caskade (server|demo)|systemctl/))
+  const needsNode = commands.length > 0 || blocks.some(({ text }) => text.includes('caskade://127'))
+  if (needsNode && !isTyped(/caskade (server|demo)|systemctl/))
     await servers.run('caskade server --data-dir srv/caskade/data &', / is ready /)
   if (isTyped(/6379/)) await servers.run(here('redis-server --port 6379 --save "" &'), /Ready to accept/)
   // redis-cli formats its output as on a terminal.

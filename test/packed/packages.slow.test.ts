@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { runtimes } from './runtimes.js'
@@ -11,7 +12,7 @@ import { runtimes } from './runtimes.js'
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../..', import.meta.url))
-const libraries = ['mmap', 'engine', 'level', 'caskade']
+const libraries = ['mmap', 'engine', 'level', 'client', 'caskade']
 /** The server and what only it uses. */
 const serverParts = ['server', 'loadgen', 'cluster']
 
@@ -46,6 +47,10 @@ beforeAll(async () => {
 const tarballOf = (name: string) =>
   join(tarballs, readdirSync(tarballs).find((file) => file.match(`^(caskade-)?${name}-\\d`))!)
 
+const server = await createTestCluster()
+afterAll(() => server.close())
+const serverUrl = `caskade://${server.host}:${server.port}`
+
 /** What a program does with each module. It gets the module, and the path of a directory that does not exist. */
 const uses = {
   '@caskade/mmap': `({ available, unavailableReason }) => available() || unavailableReason()`,
@@ -69,12 +74,18 @@ const uses = {
     await db.close()
     return value === '1'
   }`,
+  '@caskade/client': `async ({ connect }, key) => {
+    const client = await connect('${serverUrl}')
+    return (await client.write([{ type: 'put', key, value: '1' }])) === (await client.get(key)).version
+  }`,
   caskade: `async ({ open }, directory) => {
     const db = await open(directory)
     await db.put('user:1', { name: 'Ada' })
     const { name } = await db.get('user:1')
     await db.close()
-    return name === 'Ada'
+    const remote = await open('${serverUrl}')
+    await remote.put(directory, name)
+    return (await remote.get(directory)) === 'Ada'
   }`,
   'caskade/keyv': `({ KeyvCaskade }) => typeof KeyvCaskade === 'function'`,
   'caskade/unstorage': `({ default: driver }) => typeof driver === 'function'`,
@@ -138,7 +149,7 @@ test('the route of the guide to Next.js keeps its data', async () => {
   writeFileSync(join(site, path!), route!)
   writeFileSync(join(site, 'package.json'), '{}')
   writeFileSync(join(site, 'app/layout.js'), 'export default ({ children }) => <html><body>{children}</body></html>')
-  const ours = ['mmap', 'engine', 'caskade'].map((name) => tarballOf(name))
+  const ours = ['mmap', 'engine', 'client', 'caskade'].map((name) => tarballOf(name))
   const options = { cwd: site, env: { ...env, NEXT_TELEMETRY_DISABLED: '1' } }
   await run('npm', ['install', '--no-audit', '--no-fund', ...ours, 'next@16', 'react@19', 'react-dom@19'], options)
   await run('node_modules/.bin/next', ['build'], options)

@@ -6,10 +6,11 @@ import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** Puts `caskade` and the engine into `directory/node_modules` as npm would, from packed packages. */
+/** Puts `caskade` and our packages that it needs into `directory/node_modules` as npm would, from packed packages. */
 export function installPacked(directory: string): void {
   for (const [name, source] of [
     ['@caskade/engine', 'packages/engine'],
+    ['@caskade/client', 'packages/client'],
     ['caskade', 'packages/caskade'],
   ] as const) {
     const packed = join(directory, 'packed', name)

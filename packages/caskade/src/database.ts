@@ -40,7 +40,7 @@ export interface ScanOptions extends KeyRange {
 export interface Entry<V = unknown, K extends Key = string> {
   key: K
   value: V
-  /** Grows with every write of the database. */
+  /** Grows with every write of the record. */
   version: number
   /** Milliseconds since the epoch; `undefined`: never. */
   expiresAt: number | undefined
@@ -63,7 +63,10 @@ export interface WatchOptions {
   signal?: AbortSignal
 }
 
-/** Results in the order of their keys. Each iteration begins anew, and sees the database as it is at that time. */
+/**
+ * Results in the order of their keys. Each iteration begins anew, and sees the database as it is at that time.
+ * With a server, it also sees some writes that are made while it goes on.
+ */
 export interface Results<T> extends AsyncIterable<T> {
   toArray(): Promise<T[]>
 }
@@ -126,12 +129,11 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   scan<T extends V = V>(options?: ScanOptions): Results<Entry<T, K>>
   /**
    * Every write from now on, in order. Records that expire are no change. Ends when the database is closed. Throws
-   * `CASKADE_TOO_OLD` if the reader is so slow that the next change is no longer kept.
+   * `CASKADE_TOO_OLD` if the reader is so slow that the next change is no longer kept. With a server, also if a
+   * connection ends or a leader changes. In a cluster, only the changes of each key are in order.
    */
   watch<T extends V = V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
 
-  /** Writes a copy of the database, as it is now, to a directory that is empty or absent. */
-  backup(directory: string): Promise<void>
   close(): Promise<void>
 }
 
@@ -150,6 +152,8 @@ export interface EmbeddedDatabase<V = unknown, K extends Key = string> extends D
    * reads and its writes.
    */
   atomic<T>(apply: () => T): Promise<T>
+  /** Writes a copy of the database, as it is now, to a directory that is empty or absent. */
+  backup(directory: string): Promise<void>
 
   keys(options?: ScanOptions): EmbeddedResults<K>
   entries(options: ScanOptions & AsBytes): EmbeddedResults<[K, Uint8Array]>

@@ -162,7 +162,7 @@ test('timers run while calls are awaited one after the other', async () => {
 })
 
 test('a path that is not a directory is refused', async () => {
-  await expect(open('caskade://10.0.0.7:7379')).rejects.toThrow('client package')
+  await expect(open('caskade://')).rejects.toThrow('the URL of a server')
   await expect(open('redis://localhost')).rejects.toThrow('not a directory')
   await expect(open(place(), { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding is 'bytes'")
   await expect(open(undefined as unknown as string)).rejects.toThrow(TypeError)

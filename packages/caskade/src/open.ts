@@ -1,17 +1,33 @@
 import { MemoryStore, openStore, type OpenOptions as StoreOptions } from '@caskade/engine'
-import type { AsBytes, EmbeddedDatabase } from './database.js'
-import { type Encodings, StoreDatabase } from './store-database.js'
+import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
+import type { Encodings } from './record-codec.js'
+import type { RemoteDatabase, RemoteOptions } from './remote-database.js'
+import { StoreDatabase } from './store-database.js'
 
 /** Options of the storage engine, and the form in which keys and values are returned. */
 export interface OpenOptions extends StoreOptions, Encodings {}
+
+/** `caskade://[:password@]host[:port][,host[:port]…]`: the Redis ports of one or more nodes. */
+export type ServerUrl = `caskade://${string}`
 
 interface KeysAsBytes {
   keyEncoding: 'bytes'
 }
 
+/** Connects to a server or a cluster. */
+export function open(
+  url: ServerUrl,
+  options: RemoteOptions<Uint8Array> & AsBytes & KeysAsBytes,
+): Promise<RemoteDatabase<Uint8Array, Uint8Array>>
+export function open(url: ServerUrl, options: RemoteOptions<Uint8Array> & AsBytes): Promise<RemoteDatabase<Uint8Array>>
+export function open<V = unknown>(
+  url: ServerUrl,
+  options: RemoteOptions<V> & KeysAsBytes,
+): Promise<RemoteDatabase<V, Uint8Array>>
+export function open<V = unknown>(url: ServerUrl, options?: RemoteOptions<V>): Promise<RemoteDatabase<V>>
 /**
  * Opens the database in a directory, and creates it if there is none. Only one process can have it open. `:memory:` is a
- * database without files, for tests.
+ * database without files, for tests. If the text may also be a URL, give the result the type `Database`.
  */
 export function open(
   directory: string,
@@ -23,17 +39,18 @@ export function open<V = unknown>(
   options: OpenOptions & KeysAsBytes,
 ): Promise<EmbeddedDatabase<V, Uint8Array>>
 export function open<V = unknown>(directory: string, options?: OpenOptions): Promise<EmbeddedDatabase<V>>
-export async function open(
-  directory: string,
-  { encoding, keyEncoding, ...options }: OpenOptions = {},
-): Promise<EmbeddedDatabase<unknown, never>> {
-  const scheme = /^([a-z][a-z0-9+.-]+):\/\//i.exec(directory)?.[1]
-  if (scheme === 'caskade')
-    throw new TypeError(`${directory}: servers and clusters come with the client package, which is not released yet`)
-  if (scheme !== undefined) throw new TypeError(`${directory} is not a directory: give a path, such as './data'`)
-  for (const [name, given] of Object.entries({ encoding, keyEncoding }))
-    if (given !== undefined && given !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${given}`)
+/** Only a server has these options. */
+export function open<V = unknown>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V>>
+export async function open(place: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
+  const { encoding, keyEncoding, ...options } = given
+  for (const [name, value] of Object.entries({ encoding, keyEncoding }))
+    if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
+  const scheme = /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
+  // A program with a directory does not load the client.
+  if (scheme === 'caskade') return (await import('./client-database.js')).openRemote(place, given)
+  if (scheme !== undefined)
+    throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const clock = options.clock ?? Date.now
-  const store = directory === ':memory:' ? new MemoryStore(options) : await openStore(directory, options)
+  const store = place === ':memory:' ? new MemoryStore(options) : await openStore(place, options)
   return new StoreDatabase(store, clock, { encoding, keyEncoding })
 }

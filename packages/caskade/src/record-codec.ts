@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
-import { textOf, valueTag } from '@caskade/engine'
-import type { Key } from './database.js'
+import type { Change as StoredChange, StoredRecord } from '@caskade/client'
+import { type BorrowedRecord, type KeyRange as StoredRange, textOf, valueTag } from '@caskade/engine'
+import type { Change, Entry, Key, KeyRange } from './database.js'
 
 /** A deeper value, or one that contains itself, is refused. */
 const depthMax = 1000
@@ -58,7 +59,7 @@ function flawOf(value: unknown, depth: number): Flaw | undefined {
 }
 
 /** The value in `bytes[start, end)`, with a copy of the bytes if it consists of them. */
-export function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
+function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
   if (tag === valueTag.binary) return copyOf(bytes, start, end)
   const text = textOf(bytes, start, end)
   if (tag === valueTag.json) return JSON.parse(text)
@@ -73,6 +74,11 @@ export function encodeKey(key: Key): Uint8Array {
   return Buffer.from(key)
 }
 
+export function encodeRange({ prefix, gt, gte, lt, lte }: KeyRange): StoredRange {
+  const bounds = Object.entries({ prefix, gt, gte, lt, lte }).filter(([, bound]) => bound !== undefined)
+  return Object.fromEntries(bounds.map(([name, bound]) => [name, encodeKey(bound!)]))
+}
+
 export function checkText(key: string): void {
   if (typeof key !== 'string')
     throw new TypeError(`a key is a string or a Uint8Array, not ${key === null ? 'null' : typeof key}`)
@@ -80,7 +86,7 @@ export function checkText(key: string): void {
     throw new TypeError(`the key ${JSON.stringify(key)} has half of a surrogate pair, which has no UTF-8`)
 }
 
-export function decodeKey(key: Uint8Array): string {
+function decodeKey(key: Uint8Array): string {
   const text = textOf(key, 0, key.length)
   if (isLossless(text, key, 0, key.length)) return text
   const hex = Buffer.from(key.subarray(0, 32)).toString('hex')
@@ -91,6 +97,50 @@ const isLossless = (text: string, bytes: Uint8Array, start: number, end: number)
   !text.includes(replacementCharacter) || isUtf8(bytes.subarray(start, end))
 
 /** In a buffer of its own: one from Node's pool would show other data to callers that use `buffer`. */
-export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.subarray(start, end))
+}
+
+export interface Encodings {
+  /** `bytes`: return values as the bytes that are stored, whatever their type. */
+  encoding?: 'bytes' | undefined
+  /** `bytes`: return keys as bytes. Needed for keys that are not UTF-8. */
+  keyEncoding?: 'bytes' | undefined
+}
+
+type ValuePlace = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'tag'>
+
+/** Gives what is stored the form in which a database returns it. */
+export class RecordDecoder<K extends Key> {
+  readonly #encodings: Encodings
+
+  constructor(encodings: Encodings) {
+    this.#encodings = encodings
+  }
+
+  key(bytes: Uint8Array): K {
+    return (this.#encodings.keyEncoding === 'bytes' ? copyOf(bytes, 0, bytes.length) : decodeKey(bytes)) as K
+  }
+
+  value({ bytes, valueStart, valueEnd, tag }: ValuePlace, options?: Encodings): unknown {
+    const encoding = options?.encoding ?? this.#encodings.encoding
+    return encoding === 'bytes' ? copyOf(bytes, valueStart, valueEnd) : decodeValue(bytes, valueStart, valueEnd, tag)
+  }
+
+  /** A value that has its own bytes. */
+  whole({ value, tag }: Pick<StoredRecord, 'value' | 'tag'>, options?: Encodings): unknown {
+    return this.value({ bytes: value, valueStart: 0, valueEnd: value.length, tag }, options)
+  }
+
+  entry(record: StoredRecord, options?: Encodings): Entry<unknown, K> {
+    const { key, version, expiresAt } = record
+    return { key: this.key(key), value: this.whole(record, options), version, expiresAt: expiresAt || undefined }
+  }
+
+  change(change: StoredChange): Change<unknown, K> {
+    const { type, version } = change
+    if (type === 'put') return { type, ...this.entry(change) }
+    if (type === 'delete') return { type: 'del', key: this.key(change.key), version }
+    return { type: 'clear', gte: change.range.gte!, lt: change.range.lt, version }
+  }
 }

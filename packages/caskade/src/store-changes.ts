@@ -1,5 +1,5 @@
 import { ReadableStream } from 'node:stream/web'
-import { CaskadeError, type Change, compareBytes, type KeyRange, prefixSuccessor, type Store } from '@caskade/engine'
+import { CaskadeError, type Change, isChangeUnder, type Store } from '@caskade/engine'
 
 /** How far a slow reader may be behind, even if the log no longer has what comes next. */
 const readAheadBytes = 16 << 20
@@ -20,7 +20,7 @@ export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSign
         for (;;) {
           const step = await changes.next().catch(endIfClosed)
           if (step.done) return controller.close()
-          if (isUnder(step.value, prefix)) return controller.enqueue(step.value)
+          if (isChangeUnder(step.value, prefix)) return controller.enqueue(step.value)
         }
       },
       cancel: () => left.abort(),
@@ -35,14 +35,4 @@ export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSign
 function endIfClosed(error: unknown): IteratorReturnResult<undefined> {
   if (error instanceof CaskadeError && error.code === 'CASKADE_CLOSED') return { done: true, value: undefined }
   throw error
-}
-
-const isUnder = (change: Change, prefix: Uint8Array) =>
-  change.type === 'deleteRange'
-    ? overlaps(change.range, prefix)
-    : compareBytes(change.key.subarray(0, prefix.length), prefix) === 0
-
-function overlaps({ gte, lt }: KeyRange, prefix: Uint8Array): boolean {
-  const end = prefixSuccessor(prefix)
-  return (lt === undefined || compareBytes(prefix, lt) < 0) && (!gte || !end || compareBytes(gte, end) < 0)
 }

@@ -5,7 +5,6 @@ import {
   type Store,
   type Change as StoredChange,
   type Entry as StoredEntry,
-  type KeyRange as StoredRange,
   Utf8Scratch,
   versionOf,
 } from '@caskade/engine'
@@ -25,32 +24,23 @@ import type {
   Transaction,
   WatchOptions,
 } from './database.js'
-import { checkText, copyOf, decodeKey, decodeValue, encodeKey, encodeValue } from './record-codec.js'
+import { checkText, type Encodings, encodeKey, encodeRange, encodeValue, RecordDecoder } from './record-codec.js'
 import { changesUnder } from './store-changes.js'
 import { StoreResults } from './store-results.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
-
-export interface Encodings {
-  /** `bytes`: return values as the bytes that are stored, whatever their type. */
-  encoding?: 'bytes' | undefined
-  /** `bytes`: return keys as bytes. Needed for keys that are not UTF-8. */
-  keyEncoding?: 'bytes' | undefined
-}
-
-type ValuePlace = Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd' | 'tag'>
 
 /** The API over a store of the engine. */
 export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #store: Store
   readonly #clock: () => number
-  readonly #encodings: Encodings
+  readonly #decoder: RecordDecoder<K>
   readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
 
   constructor(store: Store, clock: () => number, encodings: Encodings) {
     this.#store = store
     this.#clock = clock
-    this.#encodings = encodings
+    this.#decoder = new RecordDecoder(encodings)
   }
 
   // Reading
@@ -58,7 +48,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   getSync<T>(key: Key, options?: AsBytes): T {
     checkOptions('get', options)
     const record = this.#borrow(key)
-    return (record && this.#value(record, options)) as T
+    return (record && this.#decoder.value(record, options)) as T
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
@@ -73,7 +63,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
     const stored = this.#store.getEntry(encodeKey(key))
-    return this.#inTurn((stored && this.#entry(stored, options)) as T, 1)
+    return this.#inTurn((stored && this.#decoder.entry(stored, options)) as T, 1)
   }
 
   async has(key: Key): Promise<boolean> {
@@ -90,25 +80,6 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     }
     const bytes = encodeKey(key)
     return this.#store.borrow(bytes, 0, bytes.length)
-  }
-
-  #value({ bytes, valueStart, valueEnd, tag }: ValuePlace, options?: Encodings): unknown {
-    const encoding = options?.encoding ?? this.#encodings.encoding
-    return encoding === 'bytes' ? copyOf(bytes, valueStart, valueEnd) : decodeValue(bytes, valueStart, valueEnd, tag)
-  }
-
-  #key(bytes: Uint8Array): K {
-    return (this.#encodings.keyEncoding === 'bytes' ? copyOf(bytes, 0, bytes.length) : decodeKey(bytes)) as K
-  }
-
-  #entry(stored: Omit<StoredEntry, 'sequence' | 'writtenAt'>, options?: Encodings): Entry<unknown, K> {
-    const { key, value, tag, version, expiresAt } = stored
-    return {
-      key: this.#key(key),
-      value: this.#value({ bytes: value, valueStart: 0, valueEnd: value.length, tag }, options),
-      version,
-      expiresAt: expiresAt === 0 ? undefined : expiresAt,
-    }
   }
 
   /** From time to time, the result waits until timers and sockets have been served. */
@@ -165,7 +136,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       const record = this.#borrow(key)
       const version = versionOf(record)
       const expiresAt = record?.expiresAt ?? 0
-      const changed = change(record && (this.#value(record) as T))
+      const changed = change(record && (this.#decoder.value(record) as T))
       let value: T
       if (changed instanceof Promise) {
         value = await changed
@@ -180,7 +151,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return runTransaction(
       {
         read: async (key) => this.#inTurn(this.#store.getEntry(key), 1),
-        entry: (record, options) => this.#entry(record, options),
+        entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
       },
@@ -204,7 +175,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async clear(range: KeyRange = {}): Promise<void> {
     checkOptions('clear', range)
-    await this.#store.deleteRange(storedRange(range))
+    await this.#store.deleteRange(encodeRange(range))
   }
 
   async atomic<T>(apply: () => T): Promise<T> {
@@ -250,20 +221,20 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   keys(options?: ScanOptions): EmbeddedResults<K> {
     checkOptions('keys', options)
-    return this.#results(options, true, ({ key }) => this.#key(key))
+    return this.#results(options, true, ({ key }) => this.#decoder.key(key))
   }
 
   entries<T>(options?: ScanOptions & Encodings): EmbeddedResults<[K, T]> {
     checkOptions('entries', options)
     return this.#results(options, false, (stored) => {
-      const { key, value } = this.#entry(stored, options)
+      const { key, value } = this.#decoder.entry(stored, options)
       return [key, value as T]
     })
   }
 
   scan<T>(options?: ScanOptions & Encodings): EmbeddedResults<Entry<T, K>> {
     checkOptions('scan', options)
-    return this.#results(options, false, (stored) => this.#entry(stored, options) as Entry<T, K>)
+    return this.#results(options, false, (stored) => this.#decoder.entry(stored, options) as Entry<T, K>)
   }
 
   #results<T>(
@@ -272,7 +243,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     toResult: (stored: StoredEntry) => T,
   ): EmbeddedResults<T> {
     // Records that are left out do not count.
-    const options = { ...storedRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
+    const options = { ...encodeRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
     return new StoreResults(() => this.#store.scan(options), limit, toResult, this.#turn)
   }
 
@@ -283,12 +254,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async *#changes(stored: AsyncIterable<StoredChange>): AsyncGenerator<Change<unknown, K>, undefined> {
-    for await (const change of stored) {
-      const { type, sequence: version } = change
-      if (type === 'put') yield { type, ...this.#entry(change) }
-      else if (type === 'delete') yield { type: 'del', key: this.#key(change.key), version }
-      else yield { type: 'clear', gte: change.range.gte!, lt: change.range.lt, version }
-    }
+    for await (const change of stored) yield this.#decoder.change({ version: change.sequence, ...change })
   }
 
   // The whole database
@@ -304,9 +270,4 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
-}
-
-function storedRange({ prefix, gt, gte, lt, lte }: KeyRange): StoredRange {
-  const bounds = Object.entries({ prefix, gt, gte, lt, lte }).filter(([, bound]) => bound !== undefined)
-  return Object.fromEntries(bounds.map(([name, bound]) => [name, encodeKey(bound!)]))
 }

@@ -1,9 +1,7 @@
-import type { Entry as StoredEntry } from '@caskade/engine'
+import type { StoredRecord } from '@caskade/client'
 import { checkOptions } from './call-options.js'
 import type { AsBytes, Entry, Key, PutOptions, Transaction } from './database.js'
 import { encodeKey, encodeValue } from './record-codec.js'
-
-export type StoredRecord = Pick<StoredEntry, 'key' | 'value' | 'tag' | 'version' | 'expiresAt'>
 
 /** A record that was read, or is to be written. `record`: `undefined` if there is none, or will be none. */
 export interface TransactionKey {

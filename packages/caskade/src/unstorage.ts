@@ -1,15 +1,16 @@
 import type { Database } from './database.js'
 import { type OpenOptions, open } from './open.js'
+import type { RemoteOptions } from './remote-database.js'
 
-interface DirectoryOptions extends OpenOptions {
-  /** The directory. */
+interface BaseOptions extends OpenOptions, RemoteOptions {
+  /** The directory, or the URL of a server. */
   base: string
   /** Nitro gives the driver's own name too. */
   driver?: string
 }
 
 export type DriverOptions =
-  | DirectoryOptions
+  | BaseOptions
   /** A database that is open, or the promise of `open`. `dispose` closes it. */
   | { database: Database | Promise<Database> }
 
@@ -47,4 +48,4 @@ export default function caskadeDriver(options: DriverOptions) {
   }
 }
 
-const openBase = ({ base, driver: _, ...options }: DirectoryOptions) => open(base, options)
+const openBase = ({ base, driver: _, ...options }: BaseOptions): Promise<Database> => open(base, options)

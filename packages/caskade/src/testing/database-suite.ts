@@ -5,8 +5,11 @@ import type { BatchOperation, Database, Key } from '../database.js'
 const bytes = (...values: number[]) => new Uint8Array(values)
 const textBytes = (text: string) => new Uint8Array(Buffer.from(text))
 
-/** What every database must do, wherever its records are. `open` returns a new, empty one. */
-export function databaseSuite(name: string, open: () => Promise<Database>): void {
+/**
+ * What every database must do, wherever its records are. `isCluster`: only the changes of each key have an order, and `clear`
+ * deletes key by key.
+ */
+export function databaseSuite(name: string, open: () => Promise<Database>, { isCluster = false } = {}): void {
   describe(`database suite: ${name}`, () => {
     let db: Database
     beforeAll(async () => {
@@ -382,6 +385,17 @@ export function databaseSuite(name: string, open: () => Promise<Database>): void
         expect(await keys.toArray()).toEqual(all.slice(1))
       })
 
+      test('of many records, in both directions', async () => {
+        // A server keeps its own records between the first keys.
+        const many = ['\0a', '\0caskade\0e', '\0z', ...Array.from({ length: 1100 }, (_, i) => `${1000 + i}`)]
+        await Promise.all(many.map((key) => db.put(key, 1)))
+        expect(await db.keys().toArray()).toEqual([...many, ...all])
+        expect(await db.keys({ limit: 2 }).toArray()).toEqual(many.slice(0, 2))
+        expect(await db.keys({ lt: 'a', reverse: true }).toArray()).toEqual(many.toReversed())
+        expect(await db.keys({ gt: '\0z', limit: 1050 }).toArray()).toEqual(many.slice(3, 1053))
+        expect(await db.getMany(many)).toEqual(many.map(() => 1))
+      })
+
       test('`clear` deletes a range', async () => {
         await db.clear({ prefix: 'a:', gt: 'a:' })
         expect(await db.keys({ lte: 'b' }).toArray()).toEqual(['a', 'a:', 'b'])
@@ -391,7 +405,23 @@ export function databaseSuite(name: string, open: () => Promise<Database>): void
     })
 
     describe('watch', () => {
-      test('tells every change from the call on, in order', async () => {
+      test('tells the changes of each key in order', async () => {
+        const keys = Array.from({ length: 10 }, (_, i) => `user:${i}`)
+        await db.put('user:0', 'before')
+        const changes = db.watch({ prefix: 'user:' })
+        const versions = await Promise.all([...keys, 'other'].map((key) => db.put(key, 1)))
+        await Promise.all(keys.map((key) => db.del(key)))
+        await db.batch(keys.map((key) => put(key, bytes(2))))
+        const seen = []
+        for await (const change of changes) if (seen.push(change) === 3 * keys.length) break
+        for (const [i, key] of keys.entries()) {
+          const own = seen.filter((change) => change.type !== 'clear' && change.key === key)
+          expect(own).toMatchObject([{ value: 1, version: versions[i] }, { type: 'del' }, { value: bytes(2) }])
+          for (const at of [1, 2]) expect(own[at]!.version).toBeGreaterThan(own[at - 1]!.version)
+        }
+      })
+
+      test.skipIf(isCluster)('tells every change from the call on, in order', async () => {
         await db.put('user:0', 'before')
         const changes = db.watch({ prefix: 'user:' })
         const version = await db.put('user:1', { name: 'Ada' })

@@ -1,0 +1,269 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type CallOptions,
+  type Client,
+  type Change as ClientChange,
+  checkCallOptions,
+  connect,
+  type Operation,
+  Session,
+  type StoredRecord,
+} from '@caskade/client'
+import { expiryAfter } from '@caskade/engine'
+import { checkOperation, checkOptions } from './call-options.js'
+import type {
+  AsBytes,
+  BatchOperation,
+  Change,
+  Condition,
+  Entry,
+  Key,
+  KeyRange,
+  PutOptions,
+  Results,
+  ScanOptions,
+  Transaction,
+  WatchOptions,
+} from './database.js'
+import { checkText, type Encodings, encodeKey, encodeRange, encodeValue, RecordDecoder } from './record-codec.js'
+import type { RemoteDatabase, RemoteOptions, RemoteSession, RequestOptions } from './remote-database.js'
+import { runTransaction, type TransactionKey } from './transaction.js'
+
+const conflictPauseMaxMs = 100
+
+export async function openRemote<V>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V, never>> {
+  const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...ofClient } = options
+  const call = checked({ timeoutMs, signal, consistency, merge })
+  return new ClientDatabase(await connect(url, ofClient, call), new RecordDecoder({ encoding, keyEncoding }), call)
+}
+
+function checked<V>({ merge, ...call }: RequestOptions<V>): RequestOptions<V> {
+  checkCallOptions(call)
+  if (merge !== undefined && typeof merge !== 'function') throw new TypeError('merge is a function')
+  return merge === undefined ? call : { ...call, merge }
+}
+
+/** The API over a client of a server or cluster. */
+class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
+  readonly #client: Client
+  readonly #decoder: RecordDecoder<K>
+  readonly #call: CallOptions & RequestOptions<V>
+
+  constructor(client: Client, decoder: RecordDecoder<K>, call: CallOptions & RequestOptions<V>) {
+    this.#client = client
+    this.#decoder = decoder
+    this.#call = call
+  }
+
+  with(options: RequestOptions<V>): this {
+    return new ClientDatabase(this.#client, this.#decoder, { ...this.#call, ...checked(options) }) as this
+  }
+
+  session(token?: string): RemoteSession<V, K> {
+    return new ClientDatabase(this.#client, this.#decoder, {
+      ...this.#call,
+      consistency: undefined,
+      session: new Session(token),
+    })
+  }
+
+  get token(): string {
+    return this.#call.session?.token as string
+  }
+
+  // Reading
+
+  async get<T>(key: Key, options?: AsBytes): Promise<T> {
+    checkOptions('get', options)
+    return this.#value(await this.#client.get(checkedKey(key), this.#call), options) as T
+  }
+
+  async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
+    checkOptions('get', options)
+    const records = await this.#client.getMany(keys.map(checkedKey), this.#call)
+    return records.map((record) => this.#value(record, options) as T)
+  }
+
+  async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
+    checkOptions('getEntry', options)
+    const record = await this.#client.get(checkedKey(key), this.#call)
+    return (record && this.#entry(record, options)) as T
+  }
+
+  async has(key: Key): Promise<boolean> {
+    return (await this.#client.get(checkedKey(key), this.#call)) !== undefined
+  }
+
+  #value(record: StoredRecord | undefined, options?: Encodings): unknown {
+    return record && this.#decoder.whole(this.#merged(record), options)
+  }
+
+  #entry(record: StoredRecord, options?: Encodings): Entry<unknown, K> {
+    return this.#decoder.entry(this.#merged(record), options)
+  }
+
+  /** The record as if its merged siblings had been written. */
+  #merged(record: StoredRecord): StoredRecord {
+    const { merge } = this.#call
+    if (record.siblings === undefined || merge === undefined) return record
+    const values = record.siblings.map((sibling) => this.#decoder.whole(sibling) as V)
+    const { data, tag } = encodeValue(merge(values, this.#decoder.key(record.key)))
+    return { ...record, value: Buffer.from(data), tag }
+  }
+
+  // Writing
+
+  async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
+    checkOptions('put', options)
+    // The type is right for calls without a condition.
+    return (await this.#client.write([putOf(key, value, options)], this.#call)) as number
+  }
+
+  async del(key: Key, options?: Pick<Condition, 'ifVersion'>): Promise<boolean> {
+    checkOptions('del', options)
+    return Boolean(await this.#client.write([deleteOf(key, options)], this.#call))
+  }
+
+  async batch(operations: readonly BatchOperation<V>[]): Promise<boolean> {
+    for (const operation of operations) checkOperation(operation)
+    const encoded = operations.map((each) =>
+      each.type === 'put' ? putOf(each.key, each.value, each) : deleteOf(each.key, each),
+    )
+    return (await this.#client.write(encoded, this.#call)) !== undefined
+  }
+
+  async update<T extends V>(
+    key: Key,
+    change: (value: T | undefined) => T | Promise<T>,
+    options?: PutOptions,
+  ): Promise<T> {
+    checkOptions('update', options)
+    const ttlMs = ttlOf(options?.ttl) ?? 'keep'
+    for (let conflicts = 0; ; conflicts++) {
+      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#atLeader)
+      if (record?.siblings !== undefined && this.#call.merge === undefined)
+        throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
+      const value = await change(this.#value(record) as T | undefined)
+      if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
+    }
+  }
+
+  transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
+    let conflicts = 0
+    return runTransaction(
+      {
+        read: (key) => this.#client.get(key, this.#atLeader),
+        entry: (record, options) => this.#entry(record, options),
+        expiryAfter: (ttl) => (ttl === undefined ? 0 : expiryAfter(ttl, Date.now())),
+        commit: (reads, writes) => this.#commit([...reads.map(checkOf), ...writes.map(writeOf)], conflicts++),
+      },
+      run,
+    )
+  }
+
+  get #atLeader(): CallOptions {
+    return { ...this.#call, consistency: 'strong' }
+  }
+
+  /** After a conflict it waits a random time, so that the same writers do not meet again. */
+  async #commit(operations: readonly Operation[], conflicts: number): Promise<boolean> {
+    if ((await this.#client.write(operations, this.#call)) !== undefined) return true
+    await sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
+    return false
+  }
+
+  async clear(range: KeyRange = {}): Promise<void> {
+    checkOptions('clear', range)
+    await this.#client.clear(encodeRange(range), this.#call)
+  }
+
+  // Ranges
+
+  keys(options?: ScanOptions): Results<K> {
+    checkOptions('keys', options)
+    return this.#results(options, true, ({ key }) => this.#decoder.key(key))
+  }
+
+  entries<T>(options?: ScanOptions & Encodings): Results<[K, T]> {
+    checkOptions('entries', options)
+    return this.#results(options, false, (record) => [this.#decoder.key(record.key), this.#value(record, options) as T])
+  }
+
+  scan<T>(options?: ScanOptions & Encodings): Results<Entry<T, K>> {
+    checkOptions('scan', options)
+    return this.#results(options, false, (record) => this.#entry(record, options) as Entry<T, K>)
+  }
+
+  #results<T>(
+    { reverse, limit, ...range }: ScanOptions = {},
+    keysOnly: boolean,
+    toResult: (record: StoredRecord) => T,
+  ): Results<T> {
+    const options = { ...encodeRange(range), reverse, limit, keysOnly }
+    const pages = () => this.#client.pages(options, this.#call)
+    return {
+      async *[Symbol.asyncIterator]() {
+        for await (const records of pages()) for (const record of records) yield toResult(record)
+      },
+      async toArray() {
+        const results: T[] = []
+        for await (const records of pages()) results.push(...records.map(toResult))
+        return results
+      },
+    }
+  }
+
+  watch<T extends V>(options: WatchOptions = {}): AsyncIterable<Change<T, K>> {
+    checkOptions('watch', options)
+    const { prefix = '', signal = this.#call.signal } = options
+    return this.#changes(this.#client.watch(encodeKey(prefix), { ...this.#call, signal })) as AsyncIterable<
+      Change<T, K>
+    >
+  }
+
+  async *#changes(changes: AsyncIterable<ClientChange>): AsyncGenerator<Change<unknown, K>, undefined> {
+    for await (const change of changes) yield this.#decoder.change(change)
+  }
+
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+function checkedKey(key: Key): Key {
+  if (!(key instanceof Uint8Array)) checkText(key)
+  return key
+}
+
+/** Checked, and in whole milliseconds. */
+const ttlOf = (ttl: number | undefined) => (ttl === undefined ? undefined : expiryAfter(ttl, 0))
+
+function putOf(key: Key, value: unknown, { ttl, ifVersion, ifNotExists }: PutOptions & Condition = {}): Operation {
+  const { data, tag } = encodeValue(value)
+  // Both conditions cannot hold, and no record has the highest version.
+  const version = ifNotExists !== true ? ifVersion : ifVersion ? Number.MAX_SAFE_INTEGER : 0
+  return { type: 'put', key: checkedKey(key), value: data, tag, ttlMs: ttlOf(ttl), ifVersion: version }
+}
+
+const deleteOf = (key: Key, { ifVersion }: Condition = {}): Operation => ({
+  type: 'delete',
+  key: checkedKey(key),
+  ifVersion,
+})
+
+const checkOf = ({ key, record }: TransactionKey): Operation => ({
+  type: 'check',
+  key,
+  ifVersion: record?.version ?? 0,
+})
+
+function writeOf({ key, record }: TransactionKey): Operation {
+  if (record === undefined) return { type: 'delete', key }
+  const { value, tag, expiresAt } = record
+  // The clock of the node may differ.
+  return { type: 'put', key, value, tag, ttlMs: expiresAt && Math.max(1, expiresAt - Date.now()) }
+}

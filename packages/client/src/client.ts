@@ -1,0 +1,234 @@
+import { Buffer } from 'node:buffer'
+import {
+  CaskadeError,
+  checkKey,
+  checkScan,
+  type KeyRange,
+  keysWithin,
+  type ScanOptions,
+  scanRange,
+  slotCount,
+  slotOfKey,
+} from '@caskade/engine'
+import { ClusterMap } from './cluster-map.js'
+import { closed, hasCode } from './errors.js'
+import { type CallOptions, type ClientOptions, checkClientOptions, parseUrl } from './options.js'
+import { PendingRequests } from './pending-requests.js'
+import { type Change, type Operation, pushOperation, recordOf, type StoredRecord } from './records.js'
+import { type Argument, encodeCommand, type Reply } from './resp.js'
+import { Watch } from './watch.js'
+import { WriteLanes } from './write-lanes.js'
+
+type Key = Operation['key']
+type Found = StoredRecord | undefined
+
+/** So many keys are read at one moment. */
+const keysTogetherMax = 100
+/** Records in a page of a scan, and reads of a `getMany` that are under way. */
+const recordsAtOnce = 1000
+/** A node takes a million arguments. */
+const operationsMax = 200_000
+
+/** Resolves when one of the nodes in `caskade://[:password@]host[:port][,host[:port]…]` has answered. */
+export async function connect(url: string, options: ClientOptions = {}, call: CallOptions = {}): Promise<Client> {
+  checkClientOptions(options)
+  const { seeds, password } = parseUrl(url)
+  const map = new ClusterMap(seeds, { ...options, password: options.password ?? password })
+  await map.open(call)
+  return new Client(map, options)
+}
+
+/** The records of a server or cluster, as bytes. */
+export class Client implements AsyncDisposable {
+  readonly #map: ClusterMap
+  readonly #requests: PendingRequests
+  readonly #lanes: WriteLanes | undefined
+  readonly #watches = new Set<Watch>()
+  #closing: Promise<void> | undefined
+
+  /** Use `connect`. */
+  constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
+    this.#map = map
+    this.#requests = new PendingRequests(map, pendingBytesMax)
+    this.#lanes = retryWrites ? new WriteLanes() : undefined
+  }
+
+  async get(key: Key, call: CallOptions = {}): Promise<Found> {
+    return (await this.#read([key], call))[0]
+  }
+
+  /** A strong read of up to 100 keys sees them at one moment, if their records fit into one reply. */
+  async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<Found[]> {
+    if (keys.length > 1 && keys.length <= keysTogetherMax && !isForAnyOwner(levelOf(call))) {
+      try {
+        return await this.#read(keys, call)
+      } catch (error) {
+        if (!hasCode(error, 'CASKADE_TOO_LARGE') && !hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
+      }
+    }
+    const found: Found[] = []
+    for (let at = 0; at < keys.length; at += recordsAtOnce)
+      found.push(...(await Promise.all(keys.slice(at, at + recordsAtOnce).map((key) => this.get(key, call)))))
+    return found
+  }
+
+  #read(keys: readonly Key[], call: CallOptions): Promise<Found[]> {
+    const stored = keys.map(bytesOf)
+    const slots = stored.map(slotOf)
+    const slot = highest(slots)
+    const level = levelOf(call)
+    const command = encodeCommand(['CASKADE.READ', ...keys, level, call.session?.since(slot) ?? ''])
+    const to = isForAnyOwner(level) ? 'owner' : this.#wayTo(slots)
+    const result = (reply: Reply) => (noted(reply, slots, call) as Reply[]).map((each, i) => recordOf(stored[i]!, each))
+    return this.#requests.run({ command, slot, to, kind: 'read', result, ended: undefined }, call)
+  }
+
+  /**
+   * Does all operations or none. Resolves to `undefined` if a condition does not hold. For one operation it otherwise resolves
+   * to the version of the write, or to 0 if there was nothing to delete.
+   */
+  async write(operations: readonly Operation[], call: CallOptions = {}): Promise<number | undefined> {
+    if (operations.length === 0) return 0
+    try {
+      return await this.#write(operations, call, this.#lanes)
+    } catch (error) {
+      // A full disk still takes deletions, but not the record of a token.
+      if (!hasCode(error, 'CASKADE_DISK_FULL') || operations.some(({ type }) => type === 'put')) throw error
+      return this.#write(operations, call, undefined)
+    }
+  }
+
+  #write(
+    operations: readonly Operation[],
+    call: CallOptions,
+    lanes: WriteLanes | undefined,
+  ): Promise<number | undefined> {
+    const { valueBytesMax, commandBytesMax } = this.#map.hello
+    if (operations.length > operationsMax)
+      throw new CaskadeError('CASKADE_TOO_LARGE', `a write has at most ${operationsMax} operations: split it`)
+    const slots = operations.map(({ key }) => slotOf(bytesOf(key)))
+    const slot = highest(slots)
+    const args: Argument[] = ['CASKADE.WRITE']
+    for (const operation of operations) {
+      checkLength('a value', operation.value ?? '', valueBytesMax)
+      pushOperation(args, operation)
+    }
+    const writes = operations.some(({ type }) => type !== 'check')
+    const token = writes ? lanes?.take(slot) : undefined
+    args.push(levelOf(call), call.session ? 0 : '', token?.lane ?? '', token?.serial ?? '', 0)
+    const command = encodeCommand(args)
+    checkLength('a write', command, commandBytesMax)
+    const kind = token ? 'write with token' : writes ? 'write' : 'read'
+    const result = (reply: Reply) => {
+      const version = noted(reply, slots, call) as number
+      return version < 0 ? undefined : version
+    }
+    return this.#requests.run({ command, slot, to: this.#wayTo(slots), kind, result, ended: token?.release }, call)
+  }
+
+  /** A command over several partitions is a transaction, which takes longer. */
+  #wayTo(slots: readonly number[]): 'leader' | 'spare' {
+    const map = this.#map
+    return slots.length === 1 || slots.every((slot) => map.partitionOf(slot) === map.partitionOf(slots[0]!))
+      ? 'leader'
+      : 'spare'
+  }
+
+  /** The records of a range, page by page. Writes between two pages are visible. */
+  async *pages(
+    options: Omit<ScanOptions, 'after' | 'onDamage'> = {},
+    call: CallOptions = {},
+  ): AsyncGenerator<StoredRecord[], undefined> {
+    const bounds = boundsOf(options)
+    const form = [options.reverse ? 'reverse' : 'forward', options.keysOnly ? 'keys' : 'values']
+    let left = Math.ceil(options.limit ?? Number.POSITIVE_INFINITY)
+    for (let after: Argument = ''; bounds !== undefined && left > 0; ) {
+      const reply = await this.#ask(
+        ['CASKADE.SCAN', ...bounds, after, Math.min(left, recordsAtOnce), ...form],
+        'read',
+        call,
+      )
+      const [last, ...found] = reply as [Buffer, ...[Buffer, Reply][]]
+      const records = found.slice(0, left).map(([key, record]) => recordOf(key, record)!)
+      for (const { key, version, context } of records)
+        if (context === undefined) call.session?.saw(slotOf(key), version)
+      yield records
+      left = last.length === 0 ? 0 : left - records.length
+      after = last
+    }
+  }
+
+  /** In a cluster it deletes key by key. Then some records may be deleted although it fails. */
+  async clear(range: KeyRange = {}, call: CallOptions = {}): Promise<void> {
+    const bounds = boundsOf(range)
+    if (bounds === undefined) return
+    if (this.#map.hello.epoch === 0 && (await this.#ask(['CASKADE.CLEAR', ...bounds], 'write', call)) === 1) return
+    for await (const records of this.pages({ ...range, keysOnly: true }, call))
+      await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
+  }
+
+  /** At any node. */
+  #ask(args: readonly Argument[], kind: 'read' | 'write', call: CallOptions): Promise<Reply> {
+    const slot = Math.floor(Math.random() * slotCount)
+    const to = kind === 'read' ? 'spare' : 'leader'
+    return this.#requests.run({ command: encodeCommand(args), slot, to, kind, result: (reply) => reply }, call)
+  }
+
+  /**
+   * The changes of keys with a prefix. Later calls of this client wait until the nodes collect them. It throws
+   * `CASKADE_TOO_OLD` instead of leaving one out: when a leader changes, a connection ends, or the reader is 16 MiB behind.
+   */
+  watch(prefix: Key = '', call: CallOptions = {}): AsyncIterable<Change> {
+    if (this.#closing !== undefined) throw closed()
+    const watch: Watch = new Watch(this.#map, Buffer.from(prefix), call, () => this.#watches.delete(watch))
+    this.#watches.add(watch)
+    this.#requests.holdUntil(watch.begun)
+    return watch
+  }
+
+  /** Waits for the requests that are under way. */
+  close(): Promise<void> {
+    for (const watch of this.#watches) watch.end()
+    this.#closing ??= this.#requests.close().then(() => this.#map.close())
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+function bytesOf(key: Key): Uint8Array {
+  const bytes = typeof key === 'string' || key instanceof Uint8Array ? Buffer.from(key) : key
+  checkKey(bytes)
+  return bytes
+}
+
+const slotOf = (key: Uint8Array) => slotOfKey(key, 0, key.length)
+/** A transaction runs in the highest of its partitions. */
+const highest = (slots: readonly number[]) => slots.reduce((a, b) => Math.max(a, b))
+const levelOf = ({ consistency, session }: CallOptions) => consistency ?? (session ? 'session' : '')
+const isForAnyOwner = (level: string | number) => level === 'session' || level === 'eventual' || level === 'one'
+
+/** In a cluster, a reply to a session comes with a version. Returns the reply without it. */
+function noted(reply: Reply, slots: readonly number[], { session }: CallOptions): Reply {
+  if (session === undefined || !Array.isArray(reply) || typeof reply[0] !== 'number') return reply
+  for (const slot of slots) session.saw(slot, reply[0])
+  return reply[1]!
+}
+
+/** `undefined`: no key is in the range. */
+function boundsOf(range: KeyRange): Argument[] | undefined {
+  checkScan(range)
+  const interval = keysWithin(scanRange(range))
+  return interval && [interval.lower, interval.upper ?? '']
+}
+
+/** The node would close the connection, which other requests share. */
+function checkLength(what: string, data: string | Uint8Array, bytesMax: number): void {
+  if (3 * data.length > bytesMax && Buffer.byteLength(data) > bytesMax)
+    throw new CaskadeError(
+      'CASKADE_TOO_LARGE',
+      `at this server ${what} has at most ${bytesMax} bytes, not ${Buffer.byteLength(data)}`,
+    )
+}

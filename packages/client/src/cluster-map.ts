@@ -1,0 +1,157 @@
+import { type CaskadeError, slotCount } from '@caskade/engine'
+import { keepingAlive } from './connection.js'
+import { closed, hasCode, unavailable } from './errors.js'
+import { type CallOptions, type ClientOptions, defaultTimeoutMs } from './options.js'
+import { Pool } from './pool.js'
+import type { Reply } from './resp.js'
+
+/** The reply to CASKADE.HELLO. */
+interface Hello {
+  readonly valueBytesMax: number
+  readonly commandBytesMax: number
+  /** 0: the node is alone. Then there are no `nodes` and no `owners`. */
+  readonly epoch: number
+  readonly nodes: readonly { number: number; id: string; zone: string; address?: string }[]
+  /** By partition, the leader first. Absent: the client knows this epoch. */
+  readonly owners?: readonly (readonly number[])[]
+}
+
+/** While there are requests, the map is checked so often. */
+const refreshMs = 1000
+
+const isUsable = (pool: Pool | undefined): pool is Pool => pool !== undefined && pool.state !== 'down'
+
+/** Which node to ask. Every node passes requests on, so an old map only costs time. */
+export class ClusterMap {
+  hello!: Hello
+  readonly #options: ClientOptions
+  readonly #seeds: readonly Pool[]
+  /** By address. */
+  readonly #pools = new Map<string, Pool>()
+  /** By partition. `undefined`: its address is not known. */
+  #leaders: readonly (Pool | undefined)[] = []
+  /** By partition: the owners in the client's zone, or else all. */
+  #near: readonly (readonly (Pool | undefined)[])[] = []
+  readonly #asked = new Set<Pool>()
+  #refreshAtMs = performance.now() + refreshMs
+  #turn = 0
+
+  constructor(seeds: readonly string[], options: ClientOptions) {
+    this.#options = options
+    this.#seeds = seeds.map((address) => this.#poolAt(address))
+  }
+
+  /** Resolves when a seed has answered. */
+  async open({ timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<void> {
+    signal?.throwIfAborted()
+    const connections = this.#seeds.map((seed) => seed.open(timeoutMs))
+    const end = () => {
+      signal?.removeEventListener('abort', end)
+      for (const connection of connections) connection.close(closed())
+    }
+    signal?.addEventListener('abort', end)
+    try {
+      await keepingAlive(Promise.any(connections.map((connection) => connection.ask('PING')))).finally(end)
+    } catch (failure) {
+      signal?.throwIfAborted()
+      const errors: CaskadeError[] = (failure as AggregateError).errors
+      const reasons = errors.map(({ message }) => message).join('; ')
+      throw (
+        errors.find((error) => hasCode(error, 'CASKADE_UNAUTHORIZED')) ??
+        unavailable(`no node of Caskade answers: ${reasons}`, failure)
+      )
+    }
+  }
+
+  partitionOf(slot: number): number {
+    return Math.floor((slot * this.#leaders.length) / slotCount)
+  }
+
+  /** Each once. */
+  get leaders(): (Pool | undefined)[] {
+    return [...new Set(this.#leaders)]
+  }
+
+  leaderOf(slot: number): Pool {
+    const leader = this.#leaders[this.partitionOf(slot)]
+    return isUsable(leader) ? leader : this.#anyFor(slot)
+  }
+
+  /** They take turns. */
+  ownerOf(slot: number): Pool {
+    const owners = this.#near[this.partitionOf(slot)]?.filter(isUsable) ?? []
+    return owners[this.#turn++ % owners.length] ?? this.leaderOf(slot)
+  }
+
+  /** The same node for the same slot, so that its requests stay in order. If none is up, all take turns. */
+  #anyFor(slot: number): Pool {
+    const all = [...this.#pools.values()]
+    const up = all.filter(({ state }) => state === 'up')
+    return up[slot % up.length] ?? all.find(isUsable) ?? all[this.#turn++ % all.length]!
+  }
+
+  /** From time to time, asks one node for news, and tries those again that are not up. */
+  refreshIfDue(nowMs: number): void {
+    if (nowMs < this.#refreshAtMs) return
+    this.#refreshAtMs = nowMs + refreshMs
+    const chosen = this.#anyFor(Math.floor(Math.random() * slotCount))
+    for (const pool of this.#pools.values()) if (pool === chosen || pool.state !== 'up') void this.#ask(pool)
+  }
+
+  async #ask(pool: Pool): Promise<void> {
+    if (this.#asked.has(pool)) return
+    this.#asked.add(pool)
+    try {
+      this.#heard(pool, await pool.spare.ask('CASKADE.HELLO', this.hello.epoch))
+    } catch {
+      pool.state = 'down'
+    }
+    this.#asked.delete(pool)
+  }
+
+  #heard(pool: Pool, reply: Reply): void {
+    const hello: Hello = JSON.parse(String(reply))
+    const isSame = this.hello?.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
+    if (!isSame && !this.#mayBeginAnew(pool)) throw unavailable('this node is not of the same cluster as the others')
+    pool.state = 'up'
+    if (hello.owners !== undefined && (!isSame || hello.epoch > this.hello.epoch))
+      this.#adopt(pool, hello, hello.owners)
+  }
+
+  /**
+   * A node that was alone may have begun a cluster, and one may have been set up again. But an advertised address may also
+   * lead to the wrong machine, and a member that has lost its data may run alone.
+   */
+  #mayBeginAnew(pool: Pool): boolean {
+    return this.#seeds.includes(pool) && this.#leaders.every((leader) => leader === pool || !isUsable(leader))
+  }
+
+  #adopt(from: Pool, hello: Hello, owners: NonNullable<Hello['owners']>): void {
+    this.hello = hello
+    const pools = new Map(
+      hello.nodes.map(({ number, address }) => [number, address ? this.#poolAt(address) : undefined]),
+    )
+    const inZone = hello.nodes.filter(({ zone }) => zone === this.#options.zone).map(({ number }) => number)
+    this.#leaders = owners.length === 0 ? [from] : owners.map(([leader]) => pools.get(leader!))
+    this.#near = owners.map((all) => {
+      const near = all.filter((owner) => inZone.includes(owner))
+      return (near.length > 0 ? near : all).map((owner) => pools.get(owner))
+    })
+    const needed = new Set([...this.#seeds, ...pools.values()])
+    for (const pool of this.#pools.values()) {
+      if (needed.has(pool)) continue
+      this.#pools.delete(pool.address)
+      pool.close(unavailable(`${pool.address} has left the cluster`))
+    }
+  }
+
+  #poolAt(address: string): Pool {
+    const pool = this.#pools.get(address) ?? new Pool(address, this.#options, (from, hello) => this.#heard(from, hello))
+    this.#pools.set(address, pool)
+    return pool
+  }
+
+  close(): void {
+    for (const pool of this.#pools.values()) pool.close(closed())
+  }
+}

@@ -1,0 +1,89 @@
+import type { Session } from './session.js'
+
+/**
+ * In strong buckets:
+ * - `strong` (default), `quorum`, `all`, a number: a read sees every write that was answered before.
+ * - `eventual`, `one`: any owner answers a read, and may lack the latest writes.
+ *
+ * In multi-master buckets it tells how many owners must answer a read or a write, by default a `quorum`.
+ */
+export type Consistency = (typeof levels)[number] | number
+
+const levels = ['strong', 'eventual', 'one', 'quorum', 'all'] as const
+
+export interface CallOptions {
+  /** So long a request may take, with all its attempts. Default 10,000. */
+  timeoutMs?: number | undefined
+  /** Ends the call with the signal's reason, or with `CASKADE_UNCERTAIN` if a write is under way. */
+  signal?: AbortSignal | undefined
+  consistency?: Consistency | undefined
+  /** Without a `consistency`, any owner may answer a read if it has all that this session has seen. */
+  session?: Session | undefined
+}
+
+export interface ClientOptions {
+  /** Instead of one in the URL. */
+  password?: string | undefined
+  /** `false`: writes have no token, which is less work for the nodes. Then a lost answer is `CASKADE_UNCERTAIN`. */
+  retryWrites?: boolean | undefined
+  /** Connections to each node, at most. Default 4. */
+  poolSize?: number | undefined
+  /** Memory for requests without an answer. Further ones are refused with `CASKADE_OVERLOADED`. Default 256 MiB. */
+  pendingBytesMax?: number | undefined
+  /** Reads that any owner may answer go to nodes of this zone. */
+  zone?: string | undefined
+}
+
+export const defaultTimeoutMs = 10_000
+/** Half of the time for which nodes remember a token. */
+const timeoutMaxMs = 300_000
+const defaultPort = 7379
+
+export function checkCallOptions({ timeoutMs, signal, consistency, session: _, ...unknown }: CallOptions): void {
+  refuseAny(unknown)
+  checkNumber('timeoutMs', timeoutMs, timeoutMaxMs)
+  if (signal !== undefined && typeof signal?.aborted !== 'boolean') throw new TypeError('signal is an AbortSignal')
+  if (typeof consistency === 'number') checkNumber('consistency', consistency, 255)
+  else if (consistency !== undefined && !levels.includes(consistency))
+    throw new TypeError(`consistency is ${levels.join(', ')} or a number of owners, not ${consistency}`)
+}
+
+export function checkClientOptions({
+  password,
+  retryWrites,
+  poolSize,
+  pendingBytesMax,
+  zone,
+  ...unknown
+}: ClientOptions): void {
+  refuseAny(unknown)
+  checkNumber('poolSize', poolSize, 64)
+  checkNumber('pendingBytesMax', pendingBytesMax, Number.MAX_SAFE_INTEGER)
+  if (typeof (retryWrites ?? true) !== 'boolean') throw new TypeError('retryWrites is true or false')
+  for (const [name, text = ''] of Object.entries({ password, zone }))
+    if (typeof text !== 'string') throw new TypeError(`${name} is a string`)
+}
+
+function refuseAny(options: object): void {
+  for (const name in options) throw new TypeError(`there is no option ${name} for a server`)
+}
+
+function checkNumber(name: string, number: number | undefined, max: number): void {
+  if (number !== undefined && !(Number.isInteger(number) && number >= 1 && number <= max))
+    throw new RangeError(`${name} is a whole number from 1 to ${max}, not ${number}`)
+}
+
+/** `seeds`: as `host:port`. Errors do not repeat the URL, which may have a password. */
+export function parseUrl(url: string): { seeds: string[]; password: string | undefined } {
+  const [, password, hosts = ''] = /^caskade:\/\/(?:(?:default)?:(.*)@)?([^@/]+)\/?$/i.exec(url) ?? []
+  const seeds = hosts.split(',').map((seed) => {
+    const [, host, port = defaultPort] = /^(\[[\w:.%]+\]|[\w.-]+)(?::(\d+))?$/.exec(seed) ?? []
+    if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return `${host}:${Number(port)}`
+    throw new TypeError('the URL of a server is caskade://[:password@]host[:port][,host[:port]…]')
+  })
+  try {
+    return { seeds, password: password && decodeURIComponent(password) }
+  } catch {
+    throw new TypeError('a password in a URL is percent-encoded: write % as %25')
+  }
+}

@@ -1,0 +1,133 @@
+import { CaskadeError } from '@caskade/engine'
+import type { ClusterMap } from './cluster-map.js'
+import { closed } from './errors.js'
+import type { CallOptions } from './options.js'
+import { type Plan, Request } from './request.js'
+
+const lookEveryMs = 10
+const pauseMaxMs = 250
+
+/** The requests without a result: sends them, sends them again, and ends them at their deadlines and signals. */
+export class PendingRequests {
+  readonly #map: ClusterMap
+  readonly #bytesMax: number
+  readonly #all = new Set<Request>()
+  /** Those that are not at a connection. */
+  readonly #waiting = new Set<Request>()
+  /** One listener serves all requests of a signal. */
+  readonly #bySignal = new Map<AbortSignal, Set<Request>>()
+  #bytes = 0
+  #holds = 0
+  #retryAtMs = Number.POSITIVE_INFINITY
+  /** No deadline is earlier. */
+  #expireAtMs = Number.POSITIVE_INFINITY
+  /** Runs while there are requests, and keeps the process alive. */
+  #timer: NodeJS.Timeout | undefined
+  #onIdle: (() => void) | undefined
+
+  constructor(map: ClusterMap, bytesMax: number) {
+    this.#map = map
+    this.#bytesMax = bytesMax
+  }
+
+  run<T>(plan: Plan<T>, call: CallOptions): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const request = new Request(this, plan, call, resolve, reject)
+      this.#add(request)
+      if (this.#onIdle !== undefined) request.giveUp(closed())
+      else if (call.signal?.aborted) request.giveUp(call.signal.reason)
+      else if (this.#bytes > this.#bytesMax && this.#all.size > 1) {
+        const message = `requests without an answer take more than ${this.#bytesMax} bytes: await some, or raise pendingBytesMax`
+        request.giveUp(new CaskadeError('CASKADE_OVERLOADED', message))
+      } else if (this.#holds > 0) this.#waiting.add(request)
+      else this.#send(request)
+    })
+  }
+
+  #add(request: Request): void {
+    const { signal, bytes, deadlineMs } = request
+    this.#all.add(request)
+    this.#bytes += bytes
+    this.#expireAtMs = Math.min(this.#expireAtMs, deadlineMs)
+    this.#timer ??= setInterval(() => this.#look(), lookEveryMs)
+    if (signal === undefined) return
+    const others = this.#bySignal.get(signal)
+    if (others === undefined) signal.addEventListener('abort', this.#aborted)
+    this.#bySignal.set(signal, (others ?? new Set<Request>()).add(request))
+  }
+
+  ended(request: Request): void {
+    const { signal, bytes } = request
+    this.#all.delete(request)
+    if (this.#waiting.size > 0) this.#waiting.delete(request)
+    this.#bytes -= bytes
+    if (this.#all.size === 0) this.#onIdle?.()
+    if (signal === undefined) return
+    const others = this.#bySignal.get(signal)!
+    others.delete(request)
+    if (others.size > 0) return
+    this.#bySignal.delete(signal)
+    signal.removeEventListener('abort', this.#aborted)
+  }
+
+  readonly #aborted = ({ target }: Event): void => {
+    const signal = target as AbortSignal
+    for (const request of this.#bySignal.get(signal) ?? []) request.giveUp(signal.reason)
+  }
+
+  #send(request: Request): void {
+    const { to, slot } = request.plan!
+    const pool = to === 'owner' ? this.#map.ownerOf(slot) : this.#map.leaderOf(slot)
+    const connection = to === 'spare' ? pool.spare : pool.main
+    connection.send(request)
+  }
+
+  retry(request: Request): void {
+    // At random, so that not all clients come back at the same time.
+    const pauseMs = Math.min(pauseMaxMs, 5 * 2 ** request.failures) * (0.5 + Math.random() / 2)
+    if (this.#waiting.size === 0) this.#retryAtMs = performance.now() + pauseMs
+    this.#waiting.add(request)
+  }
+
+  /** Sends nothing until the promise is settled. */
+  holdUntil(promise: Promise<unknown>): void {
+    this.#holds++
+    const release = () => {
+      this.#holds--
+      this.#sendWaiting()
+    }
+    promise.then(release, release)
+  }
+
+  #sendWaiting(): void {
+    if (this.#holds > 0) return
+    const requests = [...this.#waiting]
+    this.#waiting.clear()
+    this.#retryAtMs = Number.POSITIVE_INFINITY
+    for (const request of requests) this.#send(request)
+  }
+
+  #look(): void {
+    const nowMs = performance.now()
+    if (nowMs >= this.#expireAtMs) {
+      this.#expireAtMs = Number.POSITIVE_INFINITY
+      for (const request of this.#all) {
+        if (request.deadlineMs <= nowMs) request.expire()
+        else this.#expireAtMs = Math.min(this.#expireAtMs, request.deadlineMs)
+      }
+    }
+    if (nowMs >= this.#retryAtMs) this.#sendWaiting()
+    if (this.#onIdle === undefined) this.#map.refreshIfDue(nowMs)
+    if (this.#all.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** Refuses new requests, and resolves when the others have ended. Call it once. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onIdle = resolve
+      if (this.#all.size === 0) resolve()
+    })
+  }
+}

@@ -1,0 +1,57 @@
+import type { CaskadeError } from '@caskade/engine'
+import { Connection, silenceMs } from './connection.js'
+import type { ClientOptions } from './options.js'
+import type { Reply } from './resp.js'
+
+/** The connections to one address. They are opened when they are needed. */
+export class Pool {
+  readonly address: string
+  /** By what has happened last to a connection. */
+  state: 'untried' | 'up' | 'down' = 'untried'
+  readonly #options: ClientOptions
+  readonly #greeted: (pool: Pool, hello: Reply) => void
+  readonly #connections: Connection[] = []
+
+  constructor(address: string, options: ClientOptions, greeted: (pool: Pool, hello: Reply) => void) {
+    this.address = address
+    this.#options = options
+    this.#greeted = greeted
+  }
+
+  /** For short commands. They run in the order in which they are sent. */
+  get main(): Connection {
+    return this.#at(0)
+  }
+
+  /** For a command that would hold up those after it. */
+  get spare(): Connection {
+    const { poolSize = 4 } = this.#options
+    let best = this.#at(Math.min(1, poolSize - 1))
+    for (let i = 2; i < poolSize && best.load > 0; i++)
+      if ((this.#connections[i]?.load ?? 0) < best.load) best = this.#at(i)
+    return best
+  }
+
+  #at(index: number): Connection {
+    const connections = this.#connections
+    if (connections[index] === undefined || connections[index].error !== undefined)
+      connections[index] = this.open(silenceMs)
+    return connections[index]
+  }
+
+  /** A connection beside the pool. The caller closes it. */
+  open(silenceMs: number): Connection {
+    return new Connection(this.address, {
+      silenceMs,
+      password: this.#options.password,
+      greeted: (hello) => this.#greeted(this, hello),
+      failed: () => {
+        this.state = 'down'
+      },
+    })
+  }
+
+  close(error: CaskadeError): void {
+    for (const connection of this.#connections) connection?.close(error)
+  }
+}

@@ -1,0 +1,117 @@
+import { Buffer } from 'node:buffer'
+import { valueBytesMax } from '@caskade/engine'
+
+/* The part of RESP2 that the commands of docs/server/client-commands.md need. */
+
+export type Argument = string | number | Uint8Array
+/** Text is sent as UTF-8. */
+export type Encoded = string | Buffer
+export type Reply = number | string | Buffer | ErrorReply | Reply[]
+
+export class ErrorReply {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/** The result shares no bytes with the arguments. */
+export function encodeCommand(args: readonly Argument[]): Encoded {
+  let text = `*${args.length}\r\n`
+  let pieces: Uint8Array[] | undefined
+  for (const arg of args) {
+    if (arg === '') text += '$0\r\n\r\n'
+    else if (typeof arg === 'number') text += `$${String(arg).length}\r\n${arg}\r\n`
+    else if (typeof arg === 'string') text += `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`
+    else {
+      pieces ??= []
+      pieces.push(Buffer.from(`${text}$${arg.length}\r\n`), arg)
+      text = '\r\n'
+    }
+  }
+  return pieces === undefined ? text : Buffer.concat([...pieces, Buffer.from(text)])
+}
+
+const mark = { simple: 0x2b, error: 0x2d, integer: 0x3a, bulk: 0x24, array: 0x2a }
+const lineBytesMax = 64 * 1024
+const depthMax = 8
+const notResp = 'the answer is not in the Redis protocol: is this the Redis port of a node?'
+
+/** Makes replies of received bytes. Their buffers are views of those bytes. */
+export class ReplyReader {
+  readonly #onReply: (reply: Reply) => void
+  /** Arrays that lack elements, the innermost last. */
+  readonly #open: { readonly elements: Reply[]; readonly count: number }[] = []
+  /** The beginning of a line or a value. */
+  #kept: Buffer[] = []
+  /** At least so many bytes of it have not come. */
+  #missing = 0
+
+  constructor(onReply: (reply: Reply) => void) {
+    this.#onReply = onReply
+  }
+
+  /** Throws if the bytes are not RESP. */
+  add(chunk: Buffer): void {
+    this.#kept.push(chunk)
+    this.#missing -= chunk.length
+    if (this.#missing > 0) return
+    const bytes = this.#kept.length === 1 ? chunk : Buffer.concat(this.#kept)
+    let at = 0
+    while (at < bytes.length) {
+      const end = this.#read(bytes, at)
+      this.#missing = end - bytes.length
+      if (this.#missing > 0) break
+      at = end
+    }
+    this.#kept = at < bytes.length ? [bytes.subarray(at)] : []
+  }
+
+  /** Reads one element, and returns its end. If that is beyond the bytes, nothing was read. */
+  #read(bytes: Buffer, start: number): number {
+    const type = bytes[start]
+    let lineEnd = start + 1
+    while (lineEnd < bytes.length && bytes[lineEnd] !== 13) lineEnd++
+    if (lineEnd - start > lineBytesMax) throw new Error(notResp)
+    const next = lineEnd + 2
+    if (next > bytes.length) return next
+    if (type === mark.simple || type === mark.error) {
+      const text = bytes.toString('utf8', start + 1, lineEnd)
+      this.#found(type === mark.error ? new ErrorReply(text) : text)
+      return next
+    }
+    const number = integerIn(bytes, start + 1, lineEnd)
+    if (type === mark.integer) this.#found(number)
+    else if (type === mark.array && number === 0) this.#found([])
+    else if (type === mark.array && number > 0 && this.#open.length < depthMax)
+      this.#open.push({ elements: [], count: number })
+    else if (type === mark.bulk && number >= 0 && number <= valueBytesMax) {
+      if (next + number + 2 <= bytes.length) this.#found(bytes.subarray(next, next + number))
+      return next + number + 2
+    } else throw new Error(notResp)
+    return next
+  }
+
+  #found(element: Reply): void {
+    const open = this.#open
+    let complete = element
+    for (; open.length > 0; open.pop()) {
+      const { elements, count } = open[open.length - 1]!
+      if (elements.push(complete) < count) return
+      complete = elements
+    }
+    this.#onReply(complete)
+  }
+}
+
+function integerIn(bytes: Buffer, start: number, end: number): number {
+  const isNegative = bytes[start] === 0x2d
+  let number = 0
+  for (let at = isNegative ? start + 1 : start; at < end; at++) {
+    const digit = bytes[at]! - 48
+    if (digit < 0 || digit > 9) throw new Error(notResp)
+    number = 10 * number + digit
+  }
+  return isNegative ? -number : number
+}

@@ -1,0 +1,83 @@
+import { createTestCluster } from '@caskade/server/testing'
+import { open } from 'caskade'
+import { KeyvCaskade } from 'caskade/keyv'
+import { databaseSuite } from 'caskade/testing'
+import caskadeDriver from 'caskade/unstorage'
+import { Redis } from 'ioredis'
+import Keyv from 'keyv'
+import { createStorage } from 'unstorage'
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { patient, urlOf } from './test-servers.js'
+
+const clusters = { 'one node': await createTestCluster(), 'three nodes': await createTestCluster({ nodes: 3 }) }
+
+describe.each(Object.entries(clusters))('%s', (name, cluster) => {
+  afterAll(() => cluster.close())
+  const connect = () => open(urlOf(cluster), patient)
+  function redisClient(db = 0): Redis {
+    const redis = new Redis(cluster.port, { db })
+    onTestFinished(() => redis.disconnect())
+    return redis
+  }
+
+  databaseSuite(name, connect, { isCluster: cluster.nodes.length > 1 })
+
+  test('Keyv', async () => {
+    const keyv = new Keyv({ store: new KeyvCaskade(connect()), throwOnErrors: true })
+    await keyv.set('a', { n: 1 })
+    await keyv.set('b', 2, 60_000)
+    expect(await keyv.getMany(['a', 'b', 'c'])).toEqual([{ n: 1 }, 2, undefined])
+    await keyv.clear()
+    expect(await keyv.has('a')).toBe(false)
+    await keyv.disconnect()
+  })
+
+  test('unstorage', async () => {
+    const storage = createStorage({ driver: caskadeDriver({ base: urlOf(cluster), ...patient }) })
+    await storage.setItem('site:a', { n: 1 }, { ttl: 60 })
+    expect(await storage.getItem('site:a')).toEqual({ n: 1 })
+    expect(await storage.getKeys('site')).toEqual(['site:a'])
+    await storage.dispose()
+  })
+
+  test('Redis clients and HTTP have the same records, and see no tokens', async () => {
+    await using db = await connect()
+    const [redis, other, subscriber] = [redisClient(), redisClient(1), redisClient()]
+    await other.set('other', 'database')
+    await db.clear()
+    await redis.set('a', 'text')
+    const notified: string[] = []
+    await redis.config('SET', 'notify-keyspace-events', 'E$')
+    await subscriber.on('message', (_, key) => notified.push(key)).subscribe('__keyevent@0__:set')
+    for (const n of [1, 2]) await db.put('b', { n })
+    await expect.poll(() => notified, { timeout: 60_000 }).toEqual(['b', 'b'])
+    expect(Object.fromEntries(await db.entries().toArray())).toEqual({ a: 'text', b: { n: 2 } })
+    expect([await redis.keys('*'), await redis.dbsize(), await other.get('other')]).toEqual([['a', 'b'], 2, 'database'])
+    expect(await (await fetch(`${cluster.url}/api/v1/kv/b`)).json()).toMatchObject({ value: { n: 2 } })
+  })
+
+  test('the commands of the client refuse wrong arguments', async () => {
+    const redis = redisClient()
+    const write = (...operation: string[]) => redis.call('CASKADE.WRITE', ...operation, '', '', '', '', 0)
+    await expect(write('k', '15', 'v', '0', '')).rejects.toThrow('a tag is')
+    await expect(write('k', '2', '1,"admin":true', '0', '')).rejects.toThrow('is JSON')
+    await expect(write('k', '1', 'v', '-1', '')).rejects.toThrow('a ttl is')
+    await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version is')
+    await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow('5 arguments')
+    await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
+    await expect(redis.call('CASKADE.SCAN', 'b', 'c', 'a', 1, 'forward', 'keys')).rejects.toThrow('of its range')
+    await expect(redis.call('CASKADE.CHANGES')).rejects.toThrow('CASKADE.WATCH first')
+    await expect(redisClient(1).call('CASKADE.READ', 'k', '', '')).rejects.toThrow('database 0')
+    expect(await redis.exists('k')).toBe(0)
+  })
+})
+
+test('a node with the store bitcask lists and clears its records', async () => {
+  await using node = await createTestCluster({ config: { store: 'bitcask' } })
+  await using db = await open(urlOf(node), patient)
+  const keys = Array.from({ length: 1100 }, (_, i) => `k${1000 + i}`)
+  await Promise.all([...keys, 'other'].map((key) => db.put(key, 1)))
+  expect((await db.keys({ prefix: 'k' }).toArray()).sort()).toEqual(keys)
+  await db.clear({ prefix: 'k' })
+  expect(await db.keys().toArray()).toEqual(['other'])
+})
