@@ -23,6 +23,7 @@ import { type Command, CommandRouter, type RunCommand } from './command-router.j
 import { type ListedPage, Listing } from './listing.js'
 import { type PageRange, readPageAnswer, readPageRequest, writePageAnswer, writePageRequest } from './page-format.js'
 import { PageReader } from './page-reader.js'
+import { SilenceWatch } from './silence-watch.js'
 import { type Transaction, Transactions } from './transactions.js'
 
 /** What a node needs for strong partitions. */
@@ -85,6 +86,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #unfit = new Map<number, { readonly term: number; readonly better: MemberNumber }>()
   /** Members whose process has ended, and that have had no connection since. */
   readonly #absent = new Set<MemberNumber>()
+  readonly #silence: SilenceWatch
   #looksAtMs = 0
   #changedAtMs = 0
   #isProposing = false
@@ -100,6 +102,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#options = options
     this.#topology = options.topology
     this.#now = now
+    this.#silence = new SilenceWatch(options.liveness)
     this.#node = new StrongNode({
       self,
       boot,
@@ -203,7 +206,8 @@ export class StrongPartitions implements ColdReceiver {
     for (const { number } of this.#topology.members) {
       const id = this.#ids.get(number)
       const verdict = id === undefined ? 'dead' : liveness.of(id)
-      const isDead = number !== self && (verdict === 'dead' || verdict === 'left' || this.#absent.has(number))
+      const isAway = this.#absent.has(number) || this.#silence.isUnreachable(number)
+      const isDead = number !== self && (verdict === 'dead' || verdict === 'left' || isAway)
       if (isDead === this.#deadSinceMs.has(number)) continue
       hasChanged = true
       if (isDead) {
@@ -327,6 +331,7 @@ export class StrongPartitions implements ColdReceiver {
     else {
       const messages: StrongMessage[] = []
       while (reader.remaining > 0) messages.push(readStrong(reader))
+      this.#silence.heard(member, now)
       this.#node.receive(member, messages, now)
     }
   }
@@ -481,7 +486,7 @@ export class StrongPartitions implements ColdReceiver {
   /** Ends a turn. `now` must be read after its commands have run. */
   tick(now: Now): void {
     this.#now = now
-    if (now.monotonicMs >= this.#looksAtMs) this.#look(now)
+    if (this.#silence.look(this.#ids, now) || now.monotonicMs >= this.#looksAtMs) this.#look(now)
     this.#node.tick(now)
     this.#transactions.tick(now)
     this.#router.tick(now)

@@ -110,6 +110,13 @@ export class Membership implements Liveness {
     return this.#nodes.get(id)?.rumour.verdict ?? 'alive'
   }
 
+  probeSoon(id: NodeId, now: Now): void {
+    if (this.#nodes.get(id)?.rumour.verdict !== 'alive') return
+    this.#order.prefer(id)
+    this.#prober.hurry(now.monotonicMs)
+    this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#prober.wakeAtMs)
+  }
+
   /** The address that the node last announced; `undefined` if the node is unknown. */
   addressOf(id: NodeId): string | undefined {
     return this.#nodes.get(id)?.rumour.address

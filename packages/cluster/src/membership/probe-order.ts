@@ -27,6 +27,12 @@ export class ProbeOrder {
     if (at < this.#next) this.#next--
   }
 
+  /** Makes it the next one. */
+  prefer(id: NodeId): void {
+    this.remove(id)
+    this.#order.splice(this.#next, 0, id)
+  }
+
   next(isWanted: (id: NodeId) => boolean): NodeId | undefined {
     for (let tried = 0; tried < this.#order.length; tried++) {
       if (this.#next >= this.#order.length) this.#shuffle()

@@ -103,6 +103,11 @@ export class Prober {
     this.#sink.ping(target, sequence)
   }
 
+  /** Begins the next probe now, unless one is running. */
+  hurry(nowMs: number): void {
+    if (this.#probe === undefined) this.#nextAtMs = Math.min(this.#nextAtMs, nowMs)
+  }
+
   /** Extends the running probe by a time in which this node did not read its messages. */
   extend(ms: number): void {
     if (this.#probe === undefined) return

@@ -1,4 +1,5 @@
 import type { NodeId } from './identity.js'
+import type { Now } from './now.js'
 
 export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
 
@@ -8,6 +9,8 @@ export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
  */
 export interface Liveness {
   of(node: NodeId): Verdict
+  /** The node has become silent, and should be probed before its turn. */
+  probeSoon?(node: NodeId, now: Now): void
 }
 
 /** For nodes without membership. */
