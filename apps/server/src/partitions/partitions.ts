@@ -84,12 +84,19 @@ export class Partitions {
   /** Aborted when the cluster has removed this node. */
   readonly removal = new AbortController()
   readonly count: number
-  readonly timeoutMs: number
+  /** While a connection submits commands: for how long they have waited behind earlier ones of their pipeline. */
+  waitedMs = 0
+  readonly #timeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
   constructor(count: number, timeoutMs: number) {
     this.count = count
-    this.timeoutMs = timeoutMs
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** For a command that is submitted now. Some time always remains, so that the end of a very long pipeline runs too. */
+  get timeoutMs(): number {
+    return Math.max(this.#timeoutMs - this.waitedMs, this.#timeoutMs / 20)
   }
 
   /** False while this node is alone: then its store has all records, and commands use it directly. */

@@ -185,9 +185,12 @@ export class RespConnection implements SessionLink, Replier {
   }
 
   #process(moreIsReady: boolean): void {
+    const { partitions, mark } = this.#node
     try {
-      if (this.#node.partitions?.areShared === true) this.#runOnPartitions()
-      else this.#run(moreIsReady)
+      if (partitions?.areShared === true) {
+        partitions.waitedMs = Math.floor(mark - this.session.lastSeenAt)
+        this.#runOnPartitions()
+      } else this.#run(moreIsReady)
     } catch (error) {
       // A bug must end only this connection, not the server.
       const stack = error instanceof Error ? error.stack : String(error)
@@ -198,6 +201,7 @@ export class RespConnection implements SessionLink, Replier {
       this.#out.release()
       this.kill()
     }
+    if (partitions !== undefined) partitions.waitedMs = 0
   }
 
   #run(moreIsReady: boolean): void {
