@@ -14,7 +14,7 @@ const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
 
 class NodeProcess {
   readonly #child: ChildProcess
-  ports = { resp: 0, peers: 0 }
+  ports = { resp: 0, http: 0, peers: 0 }
 
   constructor(directory: string, members: string, name: string) {
     this.#child = fork(entry, [directory, members, name], { execArgv: ['--single-threaded-gc'] })
@@ -57,7 +57,24 @@ async function settled(ask: CaskadeCluster['facts']): Promise<NodeFacts[]> {
   }
 }
 
-export async function startCaskadeCluster(directory: string, nodes: number, keys: number): Promise<CaskadeCluster> {
+export type BucketKind = 'strong' | 'multi-master'
+
+/** For all keys of the load. */
+async function createBucket(port: number, kind: BucketKind): Promise<void> {
+  const response = await fetch(`http://127.0.0.1:${port}/api/v1/buckets/key:`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ kind, n: 3, r: 2, w: 2, rule: 'lww' }),
+  })
+  if (!response.ok) throw new Error(`the bucket was not created: ${await response.text()}`)
+}
+
+export async function startCaskadeCluster(
+  directory: string,
+  nodes: number,
+  keys: number,
+  kind: BucketKind = 'strong',
+): Promise<CaskadeCluster> {
   const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`).started()
   const first = await start(1)
   const members = `127.0.0.1:${first.ports.peers}`
@@ -70,6 +87,7 @@ export async function startCaskadeCluster(directory: string, nodes: number, keys
   const { leaders: leading } = settledFacts[0]!
   const leaders = byLeader(ports, keys, (slot) => portOf.get(leading[partitionOfSlot(slot, leading.length)]!)!)
   const connect: MeasuredCluster['connect'] = (port, load) => new RespClient(port, load)
+  if (kind !== 'strong') await createBucket(first.ports.http, kind)
   await fill({ leaders, connect })
   const all = allKeys(keys)
   return {

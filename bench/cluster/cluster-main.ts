@@ -27,6 +27,7 @@ of a client. With three nodes, Redis Cluster and etcd are measured too, if their
   --pipelines LIST      default 1,16,64
   --connections N       for each node, default 16
   --distributions LIST  which keys the operations are for, default uniform,zipfian (most are for few keys)
+  --kinds LIST          of buckets, default strong,multi-master (R=W=2, the latest write wins)
   --alone               without Redis Cluster and etcd
   --etcd PATH           default etcd
   --split               also measures what the nodes use their processor time for
@@ -44,6 +45,7 @@ const { values } = parseArgs({
     pipelines: { type: 'string', default: '1,16,64' },
     connections: { type: 'string', default: '16' },
     distributions: { type: 'string', default: 'uniform,zipfian' },
+    kinds: { type: 'string', default: 'strong,multi-master' },
     alone: { type: 'boolean', default: false },
     etcd: { type: 'string', default: 'etcd' },
     split: { type: 'boolean', default: false },
@@ -60,7 +62,9 @@ const warmUpSeconds = Number(values['warm-up'])
 const connections = Number(values.connections) * nodes
 const pipelines = values.pipelines.split(',').map(Number)
 const distributions = values.distributions.split(',') as Distribution[]
+const kinds = values.kinds.split(',')
 const isValid =
+  kinds.every((each) => each === 'strong' || each === 'multi-master') &&
   nodes >= 3 &&
   keys >= 1000 &&
   seconds > 0 &&
@@ -211,6 +215,18 @@ async function measureCaskade(): Promise<void> {
   if (values.split) for (const [bench, way] of [...waysTo(cluster), ...pairs]) report(await split(cluster, bench, way))
 }
 
+async function measureMultiMaster(): Promise<void> {
+  await using cluster = await startCaskadeCluster(join(directory, 'multi-master'), nodes, keys, 'multi-master')
+  const wayOf = (pipeline: number): Way => ({ targets: cluster.leaders, pipeline, distribution: 'uniform' })
+  await load(cluster, wayOf(16), warmUpSeconds)
+  const benches = pipelines.map((pipeline) => [`cluster-multi-master-p${pipeline}`, wayOf(pipeline)] as const)
+  for (const [bench, way] of benches) {
+    own.set(bench, await measure('caskade', cluster, bench, way))
+    report(own.get(bench)!)
+  }
+  if (values.split) for (const [bench, way] of benches) report(await split(cluster, bench, way))
+}
+
 async function measureOther(subject: string, starting: Promise<MeasuredCluster>): Promise<void> {
   await using cluster = await starting
   for (const [bench, way] of waysTo(cluster)) {
@@ -228,8 +244,9 @@ function versionOf(command: string): string | undefined {
 }
 
 try {
-  await measureCaskade()
-  if (nodes === 3 && !values.alone) {
+  if (kinds.includes('strong')) await measureCaskade()
+  if (kinds.includes('multi-master')) await measureMultiMaster()
+  if (nodes === 3 && !values.alone && kinds.includes('strong')) {
     const redis = versionOf('redis-server')
     if (redis !== undefined) {
       settings['redis-cluster'] = `${redis}; 3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes`

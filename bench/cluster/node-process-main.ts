@@ -49,7 +49,7 @@ function facts(): NodeFacts {
     cpuUs: user + system,
     mainThreadUs: cpuUsOf(`/proc/self/task/${process.pid}`),
     rssBytes: process.memoryUsage.rss(),
-    leaders: isSettled === true ? topology!.rows.map((rows) => rows[0]!.leader) : [],
+    leaders: isSettled === true && topology!.moves.length === 0 ? topology!.rows.map((rows) => rows[0]!.leader) : [],
     member: topology?.members.find(({ host }) => host === name)?.number ?? 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
   }
@@ -60,4 +60,4 @@ process.on('message', async ({ profile }: { profile?: string }) => {
   process.send!(facts())
 })
 process.on('disconnect', () => process.exit())
-process.send!({ resp: node.resp.port, peers: node.peers!.port })
+process.send!({ resp: node.resp.port, http: node.http.port, peers: node.peers!.port })

@@ -53,6 +53,34 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(problems).toEqual([])
   })
 
+  test('siblings are shown and merged, and one that the user has not seen stays', async () => {
+    const { url, put, get } = await start({ partitions: 4 })
+    await put('../buckets/cart:', '{"kind": "multi-master", "rule": "siblings"}')
+    const { page, problems } = await openPage(browser, `${url}/#/keys`)
+    await button(page, 'New key').click()
+    await page.getByLabel('Key', { exact: true }).fill('cart:ada')
+    await page.getByRole('textbox', { name: 'Value' }).fill('tea')
+    await button(page, 'Save').click()
+    await page.getByText('Saved cart:ada.').waitFor()
+    await put('cart:ada', '{"value": ["milk"]}')
+    await button(page, 'Reload').click()
+    await page.getByText('This key has 2 siblings.').waitFor()
+    await expectAccessible(page)
+    await button(page, 'Merge').click()
+    const merged = '["tea \\"]", "milk", 12345678901234567890]'
+    await page.getByRole('textbox', { name: 'Value' }).fill(merged)
+    await put('cart:ada', '{"value": "unseen"}')
+    await confirm(page, 'Save')
+    await page.getByText('unseen').waitFor()
+    expect(JSON.parse(await get('cart:ada')).siblings).toHaveLength(2)
+    await confirm(page, 'Keep only sibling 1')
+    await button(page, 'Edit').waitFor()
+    expect(await get('cart:ada')).toContain(`"value":${merged},"version"`)
+    await confirm(page, 'Delete')
+    await page.getByText('There is no record with this key.').waitFor()
+    expect(problems).toEqual([])
+  })
+
   test('an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write', async () => {
     const { url, put, get } = await start()
     const value = '{"id": 12345678901234567890,"version":[null]}'

@@ -1,15 +1,24 @@
 // Requests to the node. Keys are percent-encoded here, since they can be any bytes.
+import type { BucketAnswer } from '../src/http/bucket-schema.js'
 import type { Explanation } from '../src/http/cluster-schema.js'
+import { memberOf, partsOf } from './json-parts.js'
 
 export interface Value {
   type: 'text' | 'json' | 'base64'
   text: string
 }
 
-export interface StoredRecord extends Value {
-  version: number
+export interface Sibling extends Value {
   timestamp?: number
   expiresAt?: number
+}
+
+export interface StoredRecord extends Sibling {
+  version: number
+  /** Only in a multi-master bucket. */
+  context?: string
+  /** Only if there are several. */
+  siblings?: Sibling[]
 }
 
 /** Without the password that the address of the page may have, which `fetch` refuses. */
@@ -56,27 +65,49 @@ export async function listKeys(prefix: string, after?: string): Promise<{ keys: 
 /** `null`: there is none. */
 export async function readRecord(key: string): Promise<StoredRecord | null> {
   const answer = await (await request('POST', 'api/v1/kv/batch', `{"keys":[${keyJson(key)}]}`)).text()
-  const { found, value, encoding, version, timestamp, expiresAt } = JSON.parse(answer).items[0]
+  const item = partsOf(memberOf(answer, 'items'))[0]!
+  const { found, version, context, siblings } = JSON.parse(item)
   if (!found) return null
-  if (typeof value === 'string') return { type: encoding ?? 'text', text: value, version, timestamp, expiresAt }
-  // The text as it is stored: parsed and written again, it would lose digits of long numbers.
-  const text = answer.slice(answer.indexOf(',"value":') + ',"value":'.length, answer.lastIndexOf(',"version":'))
-  return { type: 'json', text, version, timestamp, expiresAt }
+  return {
+    ...siblingOf(item),
+    version,
+    context,
+    siblings: siblings && partsOf(memberOf(item, 'siblings')).map(siblingOf),
+  }
 }
+
+function siblingOf(json: string): Sibling {
+  const { value, encoding, timestamp, expiresAt } = JSON.parse(json)
+  if (typeof value === 'string') return { type: encoding ?? 'text', text: value, timestamp, expiresAt }
+  return { type: 'json', text: memberOf(json, 'value'), timestamp, expiresAt }
+}
+
+export async function isMultiMaster(name: string): Promise<boolean> {
+  const { buckets } = await (await request('GET', 'api/v1/buckets')).json()
+  return buckets.some(({ prefix, kind }: BucketAnswer) => kind === 'multi-master' && name.startsWith(prefix))
+}
+
+/** What the user has seen, and wants to replace. The version 0 stands for no record. */
+type Seen = Pick<StoredRecord, 'version' | 'context'>
+
+/** A strong bucket refuses the write if the record has changed. A multi-master bucket follows its rule. */
+const replacing = ({ version, context }: Seen) =>
+  context === undefined ? { condition: { ifVersion: version } } : { context }
+
+export const existsAlready = 'Nothing was changed: this key exists already.'
 
 /** `members`: more JSON text of the operation. */
 const write = (key: string, fields: object, members = '') =>
   request(
     'POST',
-    'api/v1/kv/batch/write',
+    'api/v1/kv/batch/write?atomic=false',
     `{"operations":[{"key":${keyJson(key)},${members}${JSON.stringify(fields).slice(1)}]}`,
   )
 
-/** `ifVersion`: only if the record has this version; 0: only if there is none. */
 export async function writeRecord(
   key: string,
   { type, text }: Value,
-  { ifVersion, ...expiry }: { ifVersion?: number; ttlSeconds?: number; expiresAt?: number },
+  { seen, ...expiry }: { seen?: Seen; ttlSeconds?: number; expiresAt?: number },
 ): Promise<void> {
   // Also keeps the text from adding members to the request.
   if (type === 'json') JSON.parse(text)
@@ -84,16 +115,14 @@ export async function writeRecord(
     type: 'put',
     ...expiry,
     ...(type === 'base64' && { encoding: type }),
-    ...(ifVersion !== undefined && { condition: { ifVersion } }),
+    ...(seen && replacing(seen)),
   }
   await write(key, fields, `"value":${type === 'json' ? text : JSON.stringify(text)},`).catch((error) => {
-    throw error instanceof ConflictError && ifVersion === 0
-      ? new Error('Nothing was changed: this key exists already.')
-      : error
+    throw error instanceof ConflictError && seen?.version === 0 ? new Error(existsAlready) : error
   })
 }
 
-export const deleteRecord = (key: string, ifVersion: number) => write(key, { type: 'delete', condition: { ifVersion } })
+export const deleteRecord = (key: string, seen: Seen) => write(key, { type: 'delete', ...replacing(seen) })
 
 export const explainKey = async (key: string): Promise<Explanation> =>
   (await request('GET', `api/v1/explain/${key.replaceAll('/', '%2F').replaceAll('?', '%3F')}`)).json()

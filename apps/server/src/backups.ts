@@ -38,6 +38,8 @@ export interface Backup {
   path: string
   /** Names of old backups that were removed. */
   removed: string[]
+  /** Prefixes of the multi-master buckets, if there are any. Their keys are in another store, and not in the backup. */
+  omittedBuckets?: string[]
 }
 
 export interface BackupsOptions {
@@ -46,6 +48,7 @@ export interface BackupsOptions {
   directory?: string | undefined
   /** Milliseconds since the epoch. */
   clock: () => number
+  multiMasterPrefixes?: () => string[]
   onMade?: (backup: Backup) => void
 }
 
@@ -54,6 +57,7 @@ export class Backups {
   readonly directory: string
   readonly #store: Store
   readonly #clock: () => number
+  readonly #multiMasterPrefixes: () => string[]
   readonly #onMade: (backup: Backup) => void
   /** When the running backup began, in milliseconds since the epoch. */
   runningSince: number | undefined
@@ -66,11 +70,18 @@ export class Backups {
   latestFailed = false
   completed = 0
 
-  constructor({ store, directory = `${store.directory}-backups`, clock, onMade = () => {} }: BackupsOptions) {
+  constructor({
+    store,
+    directory = `${store.directory}-backups`,
+    clock,
+    multiMasterPrefixes = () => [],
+    onMade = () => {},
+  }: BackupsOptions) {
     this.directory = resolve(directory)
     this.#store = store
     this.#clock = clock
     this.#onMade = onMade
+    this.#multiMasterPrefixes = multiMasterPrefixes
     this.completedAt = clock()
     this.sequence = store.stats().sequence
   }
@@ -97,7 +108,8 @@ export class Backups {
       await this.#removeOld(name, Number.POSITIVE_INFINITY).catch(() => {})
       await this.#checkpoint(path, startedAt, request)
       const removed = await this.#removeOld(name, keep).catch((error) => removalFailed(path, error))
-      const backup = { name, path, removed }
+      const omittedBuckets = this.#multiMasterPrefixes()
+      const backup = { name, path, removed, ...(omittedBuckets.length > 0 && { omittedBuckets }) }
       this.#onMade(backup)
       return backup
     } finally {

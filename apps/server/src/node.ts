@@ -109,7 +109,15 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       store,
       directory: config.backupDir,
       clock: config.clock,
-      onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
+      multiMasterPrefixes: () => partitions?.buckets?.multiMaster.map(({ prefix }) => prefix) ?? [],
+      onMade({ path, removed, omittedBuckets }) {
+        log.info({ event: 'backup-made', path, removed })
+        if (omittedBuckets)
+          log.warn(
+            { event: 'backup-omits-buckets', omittedBuckets },
+            'a backup has no multi-master buckets: export them',
+          )
+      },
     })
     const traffic = new Traffic()
     const resp = new RespServer({

@@ -2,14 +2,33 @@ export type { Asker, CommandOutcome, RunCommand } from './commands/command-route
 export type { ListedPage } from './commands/listing.js'
 export type { PageRange } from './commands/page-format.js'
 export type { Transaction } from './commands/transactions.js'
+export type { BucketOptions } from './coordination/bucket-changes.js'
+export type { PrefixStep } from './coordination/prefix-changes.js'
 export type { TopologyChange } from './coordination/topology-change.js'
-export { type CommandStore, type PartitionStore, type RecordView, sharedVersionOf } from './journal/command-view.js'
+export {
+  type CommandStore,
+  type PartitionStore,
+  type RecordView,
+  sharedVersionOf,
+  writeNothing,
+} from './journal/command-view.js'
 export { tokenMs } from './journal/locks.js'
 export { WriteCursor, WriteListBuilder } from './journal/write-list.js'
 export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
-export type { ClientAddresses, Topology } from './port/topology.js'
+export type { Level } from './port/client-request.js'
+export type { ErrorResult, KeyResult, ValueResult } from './port/result.js'
+export {
+  type Bucket,
+  type BucketPrefix,
+  type ClientAddresses,
+  defaultSettings,
+  type Topology,
+} from './port/topology.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
+export { joinContexts } from './record/context-format.js'
+export { BucketRecords, type KeyPage } from './replication/bucket-records.js'
+export { clientKeyOf, storedKey } from './replication/stored-key.js'
 export { hiddenKeys, isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
 export { foundTogether } from './runtime/founding.js'
 export type { Address } from './runtime/peer-transport.js'

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/live/update.js'
 import { durationText } from '../../src/number-text.js'
-import { deleteRecord, explainKey, readRecord } from '../api.js'
+import { deleteRecord, explainKey, readRecord, type Sibling, writeRecord } from '../api.js'
 import { Card, Facts, Problem } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { Copies } from '../parts/copies.js'
@@ -9,6 +9,7 @@ import { linkTo } from '../route.js'
 import { useAnswer } from '../use-answer.js'
 import { JsonTree } from './json-tree.js'
 import { RecordForm, typeNames } from './record-form.js'
+import { Siblings } from './siblings.js'
 
 interface RecordCardProps {
   recordKey: string
@@ -28,6 +29,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   if (record && isEditing)
     return (
       <Card title={name}>
+        {record.siblings && <Siblings siblings={record.siblings} now={now} />}
         <RecordForm
           existing={{ ...record, key }}
           onSaved={() => onDone(`Saved ${name}.`)}
@@ -35,11 +37,13 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
         />
       </Card>
     )
+  const keep = (sibling: Sibling) =>
+    writeRecord(key, sibling, { seen: record!, expiresAt: sibling.expiresAt }).then(() => onDone(`Saved ${name}.`))
   const actions = (
     <>
       {record && (
         <button type="button" class="primary" onClick={() => setEditing(true)}>
-          Edit
+          {record.siblings ? 'Merge' : 'Edit'}
         </button>
       )}
       <button type="button" onClick={() => onDone('')}>
@@ -50,7 +54,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
           label="Delete"
           question={`Delete ${name}?`}
           consequence="It is removed from all nodes. This cannot be undone."
-          action={() => deleteRecord(key, record.version).then(() => onDone(`Deleted ${name}.`))}
+          action={() => deleteRecord(key, record).then(() => onDone(`Deleted ${name}.`))}
         />
       )}
     </>
@@ -61,7 +65,11 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       {record === null && <p class="empty">There is no record with this key.</p>}
       {record && (
         <>
-          <JsonTree text={record.text} />
+          {record.siblings ? (
+            <Siblings siblings={record.siblings} now={now} keep={keep} />
+          ) : (
+            <JsonTree text={record.text} />
+          )}
           <Facts
             facts={{
               Type: typeNames[record.type],

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { type StoredRecord, type Value, writeRecord } from '../api.js'
+import { existsAlready, isMultiMaster, readRecord, type StoredRecord, type Value, writeRecord } from '../api.js'
 import { Problem } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 
@@ -24,11 +24,13 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
 
   async function save(): Promise<void> {
     const key = existing?.key ?? encodeURIComponent(name)
+    const seen = existing ?? ((await isMultiMaster(name)) ? undefined : { version: 0 })
+    if (seen === undefined && (await readRecord(key)) !== null) throw new Error(existsAlready)
     await writeRecord(
       key,
       { type, text },
       {
-        ifVersion: existing?.version ?? 0,
+        seen,
         ...(expiry === 'keep' && { expiresAt: existing?.expiresAt }),
         ...(expiry === 'after' && { ttlSeconds: Number(seconds) }),
       },
@@ -104,8 +106,8 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
           <ConfirmButton
             label="Save"
             look="primary"
-            question="Replace the value?"
-            consequence="The old value is not kept."
+            question={existing.siblings ? 'Replace the siblings?' : 'Replace the value?'}
+            consequence={existing.siblings ? 'Their values are not kept.' : 'The old value is not kept.'}
             action={save}
           />
         )}

@@ -7,7 +7,7 @@ function roleOf({ state, leads, complete }: Explanation['copies'][number]): stri
 }
 
 /** The way from a key to its owners, and the version that each has. */
-export function Copies({ explanation: { slot, partition, leader, copies } }: { explanation: Explanation }) {
+export function Copies({ explanation: { slot, partition, leader, copies, bucket } }: { explanation: Explanation }) {
   return (
     <>
       <ol class="steps">
@@ -17,12 +17,19 @@ export function Copies({ explanation: { slot, partition, leader, copies } }: { e
         <li>
           lies in <b>partition {partition}</b>
         </li>
-        <li>
-          is led by{' '}
-          <b>
-            <NodeName node={leader} />
-          </b>
-        </li>
+        {bucket && (
+          <li>
+            is in the {bucket.kind} <b>bucket {bucket.prefix}</b>
+          </li>
+        )}
+        {bucket?.kind !== 'multi-master' && (
+          <li>
+            is led by{' '}
+            <b>
+              <NodeName node={leader} />
+            </b>
+          </li>
+        )}
       </ol>
       <table>
         <thead>

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { LockedError, openStore, type Store, storeExists, storeKind } from '@caskade/engine'
@@ -10,7 +11,7 @@ import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { NodeClient, nodeUrl } from './node-client.js'
 
-export const backup: Command = async ({ config, args, out }) => {
+export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
   const isFlag = (name: 'data-dir' | 'backup-dir') => config.resolved.get(name)?.source === 'flag'
   // A variable or a config file may name the directory of the very node that is to be asked.
@@ -20,8 +21,16 @@ export const backup: Command = async ({ config, args, out }) => {
       exitCode.usage,
       'a running node makes backups in its own backup-dir: start it with another one, or give --data-dir for a directory that no node has open',
     )
-  const { name, path, removed } = await (offline ? backUpDirectory(config, request) : backUpNode(config, request))
-  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed })}\n`)
+  const { name, path, removed, omittedBuckets } = await (offline
+    ? backUpDirectory(config, request)
+    : backUpNode(config, request))
+  for (const prefix of omittedBuckets ?? [])
+    err.write(
+      `warning: the multi-master bucket ${prefix} is not in the backup: use caskade export --prefix ${prefix}\n`,
+    )
+  if (offline && existsSync(resolve(config.text('data-dir'), 'cluster')))
+    err.write('warning: if this node has multi-master buckets, they are not in the backup: use caskade export\n')
+  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed, omittedBuckets })}\n`)
   else {
     out.write(`the backup is in ${path}\n`)
     for (const old of removed) out.write(`removed: ${old}\n`)

@@ -12,6 +12,7 @@ export interface CommandDefinition {
 
 /** The help for the first word of commands with two. */
 export const groupHelp: Readonly<Record<string, string>> = {
+  bucket: 'Give the keys of a prefix their own replication or expiry',
   config: 'Settings',
   node: 'Add, drain, remove and replace nodes of a cluster',
 }
@@ -79,6 +80,30 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     help: 'Write the records to a file, in key order',
     examples: ['caskade export backup.ndjson.gz', 'caskade export --prefix user: users.ndjson'],
     load: async () => (await import('./export.js')).exportFile,
+  },
+  {
+    name: 'bucket list',
+    arguments: [],
+    help: 'List the buckets: prefixes of keys with their own replication or expiry',
+    examples: ['caskade bucket list'],
+    load: async () => (await import('./bucket-commands.js')).list,
+  },
+  {
+    name: 'bucket put',
+    arguments: [['<prefix>', 'what the keys of the bucket begin with']],
+    help: 'Create a bucket, or change its settings',
+    examples: [
+      'caskade bucket put cart: --kind multi-master --rule siblings',
+      'caskade bucket put session: --kind strong --ttl-seconds 3600',
+    ],
+    load: async () => (await import('./bucket-commands.js')).put,
+  },
+  {
+    name: 'bucket del',
+    arguments: [['<prefix>', 'the prefix of the bucket']],
+    help: 'Delete a bucket; a multi-master one must be empty',
+    examples: ['caskade bucket del session:'],
+    load: async () => (await import('./bucket-commands.js')).del,
   },
   {
     name: 'status',

@@ -15,7 +15,7 @@ export const explain: Command = async ({ config, args, out }) => {
       out.write(`${body}\n`)
       return exitCode.ok
     }
-    const { summary, copies } = JSON.parse(body.toString()) as Explanation
+    const { summary, copies, bucket } = JSON.parse(body.toString()) as Explanation
     const titles = ['NODE', 'ROLE', 'VERSION', 'WRITTEN', 'EXPIRES']
     const table = new Table(
       titles.map((title) => ({ title })),
@@ -23,7 +23,7 @@ export const explain: Command = async ({ config, args, out }) => {
     )
     const rows = copies.map(({ node, state, leads, record }) => [
       String(node),
-      state !== 'alive' ? state : leads === true ? 'leads' : 'follows',
+      state !== 'alive' ? state : leads === true ? 'leads' : bucket?.kind === 'multi-master' ? 'owns' : 'follows',
       String(record?.version ?? '-'),
       timeText(record?.timestamp),
       timeText(record?.expiresAt),

@@ -6,6 +6,8 @@ import { percentEncode } from '../http/percent-bytes.js'
 import { type Command, type CommandContext, write } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
+import { pageText, recordText } from './record-text.js'
+import { printable } from './table.js'
 
 /** A key on the command line, for a path of the API: it is text, or base64 with `key-base64`. */
 export function keyInPath(key: string, config: Config): string {
@@ -16,18 +18,38 @@ export function keyInPath(key: string, config: Config): string {
   return percentEncode(bytes)
 }
 
-const keyPath = (key: string, config: Config) => `/api/v1/kv/${keyInPath(key, config)}`
+function keyPath(key: string, config: Config, more: Record<string, number | undefined>): string {
+  const query = Object.entries({ consistency: config.optionalText('consistency'), ...more })
+    .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]))
+    .join('&')
+  return `/api/v1/kv/${keyInPath(key, config)}${query && `?${query}`}`
+}
+
+function contextHeaders(config: Config): Record<string, string> {
+  const context = config.optionalText('context')
+  return context === undefined ? {} : { 'caskade-context': context }
+}
+
+/** The siblings in an answer, one on each line, and how to merge them. Empty if it has none. */
+function siblingsText(body: Buffer): string {
+  const siblings = pageText(body, 'siblings').items.map((slice) => recordText(body, slice))
+  if (siblings.length === 0) return ''
+  const lines = siblings.map(({ value, encoding }) => `  ${encoding ? 'base64 ' : ''}${printable(value)}\n`)
+  const { context } = JSON.parse(body.toString()) as { context: string }
+  return `the key has these siblings:\n${lines.join('')}to replace them, put one value with --context ${context}\n`
+}
 
 export const get: Command = async ({ config, args, out }) => {
   const client = await NodeClient.from(config)
   const forPeople = config.text('output') === 'table'
   try {
     const { status, body } = await client.ask({
-      path: keyPath(args[0]!, config),
-      headers: { accept: forPeople ? 'application/octet-stream' : 'application/json' },
+      path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
+      headers: { ...contextHeaders(config), accept: forPeople ? 'application/octet-stream' : 'application/json' },
       accept: [404],
     })
     if (status === 404) throw new CliError(exitCode.failed, `there is no record under ${args[0]}`)
+    if (status === 300 && forPeople) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
     if (!forPeople) await write(out, Buffer.concat([body, Buffer.from('\n')]))
     else if (out.isTTY !== true) await write(out, body)
     else if (isUtf8(body)) await write(out, `${body.toString()}\n`)
@@ -44,12 +66,14 @@ export const get: Command = async ({ config, args, out }) => {
 
 export const put: Command = async (context) => {
   const { config, args, out } = context
-  const path = keyPath(args[0]!, config)
+  const path = keyPath(args[0]!, config, {
+    w: config.optionalNumber('write-quorum'),
+    ttlSeconds: config.optionalNumber('ttl-seconds'),
+  })
   const value = await readValue(context)
   const type = config.text('type')
-  const ttlSeconds = config.optionalNumber('ttl-seconds')
   const ifVersion = config.optionalNumber('if-version')
-  const headers: Record<string, string> = {}
+  const headers = contextHeaders(config)
   if (config.boolean('if-not-exists') || ifVersion === 0) headers['if-none-match'] = '*'
   if (ifVersion !== undefined && ifVersion !== 0) headers['if-match'] = `"${ifVersion}"`
 
@@ -57,7 +81,7 @@ export const put: Command = async (context) => {
   try {
     const { body } = await client.ask({
       method: 'PUT',
-      path: ttlSeconds === undefined ? path : `${path}?ttlSeconds=${ttlSeconds}`,
+      path,
       headers: { ...headers, 'content-type': type === 'binary' ? 'application/octet-stream' : 'application/json' },
       body:
         type === 'binary'
@@ -67,7 +91,7 @@ export const put: Command = async (context) => {
             : textBody(value),
     })
     const { version } = JSON.parse(body.toString()) as { version: number }
-    out.write(config.text('output') === 'table' ? `stored, version ${version}\n` : `${body}\n`)
+    out.write(config.text('output') === 'table' ? `stored, version ${version}\n${siblingsText(body)}` : `${body}\n`)
     return exitCode.ok
   } finally {
     client.close()
@@ -97,8 +121,8 @@ export const del: Command = async ({ config, args, out }) => {
   try {
     const { status, body } = await client.ask({
       method: 'DELETE',
-      path: keyPath(args[0]!, config),
-      headers: { 'if-match': ifVersion === undefined ? '*' : `"${ifVersion}"` },
+      path: keyPath(args[0]!, config, { w: config.optionalNumber('write-quorum') }),
+      headers: { ...contextHeaders(config), 'if-match': ifVersion === undefined ? '*' : `"${ifVersion}"` },
       accept: [412],
     })
     if (status === 412) {
@@ -108,7 +132,7 @@ export const del: Command = async ({ config, args, out }) => {
         version === 0 ? `there is no record under ${args[0]}` : `the record is at version ${version}, not ${ifVersion}`,
       )
     }
-    out.write(config.text('output') === 'table' ? 'deleted\n' : `${body}\n`)
+    out.write(config.text('output') === 'table' ? `deleted\n${siblingsText(body)}` : `${body}\n`)
     return exitCode.ok
   } finally {
     client.close()

@@ -41,11 +41,12 @@ export interface PageText {
   cursor: string | undefined
 }
 
-export function pageText(bytes: Buffer): PageText {
+/** `member`: the name of the list. */
+export function pageText(bytes: Buffer, member = 'items'): PageText {
   const scanner = new JsonScanner(bytes)
   const page: PageText = { items: [], cursor: undefined }
   scanner.object((name) => {
-    if (name === 'items') scanner.array(() => page.items.push(scanner.value()))
+    if (name === member) scanner.array(() => page.items.push(scanner.value()))
     else if (name === 'cursor') page.cursor = scanner.string()
     else scanner.value()
   })

@@ -23,7 +23,7 @@ const server = ['server'] as const
 const nodeChanges = ['node add', 'node drain', 'node remove', 'node replace'] as const
 const clients = ['get', 'put', 'del', 'scan', 'import', 'export', 'status', 'explain', 'bench', ...nodeChanges] as const
 /** What needs the address and the password of a node. */
-const connecting = [...clients, 'backup'] as const
+const connecting = [...clients, 'bucket list', 'bucket put', 'bucket del', 'backup'] as const
 const serverAndClients = [...server, ...connecting] as const
 
 export const settings = [
@@ -318,7 +318,70 @@ export const settings = [
     help: 'read the value from this file; - is standard input',
     commands: ['put'],
   },
-  { name: 'ttl-seconds', type: 'number', help: 'seconds until the record expires', commands: ['put'] },
+  {
+    name: 'ttl-seconds',
+    type: 'number',
+    help: 'seconds until the record expires; for a bucket, of writes without an expiry (0: never)',
+    commands: ['put', 'bucket put'],
+  },
+  {
+    name: 'consistency',
+    type: { oneOf: ['strong', 'session', 'eventual', 'one', 'quorum', 'all'] },
+    unset: 'strong or quorum, by the bucket',
+    help: 'which owners take part',
+    commands: ['get', 'put', 'del'],
+  },
+  {
+    name: 'context',
+    type: 'text',
+    help: 'in a multi-master bucket: stands for the values that a get has shown; a write replaces them',
+    commands: ['get', 'put', 'del'],
+  },
+  {
+    name: 'kind',
+    type: { oneOf: ['strong', 'multi-master'] },
+    help: 'of a new bucket: a leader orders the writes, or any owner takes them',
+    commands: ['bucket put'],
+  },
+  {
+    name: 'rule',
+    type: { oneOf: ['lww', 'siblings'] },
+    unset: 'lww',
+    help: 'of concurrent writes the latest stays, or all stay',
+    commands: ['bucket put'],
+  },
+  {
+    name: 'siblings-max',
+    type: 'integer',
+    min: 1,
+    unset: '16',
+    help: 'a write that would make more siblings is refused',
+    commands: ['bucket put'],
+  },
+  {
+    name: 'owners',
+    type: 'integer',
+    min: 1,
+    unset: '3',
+    help: 'N: owners of each key of a multi-master bucket',
+    commands: ['bucket put'],
+  },
+  {
+    name: 'read-quorum',
+    type: 'integer',
+    min: 1,
+    unset: 'a majority',
+    help: 'R: owners that must answer a read',
+    commands: ['get', 'bucket put'],
+  },
+  {
+    name: 'write-quorum',
+    type: 'integer',
+    min: 1,
+    unset: 'a majority',
+    help: 'W: owners that must acknowledge a write',
+    commands: ['put', 'del', 'bucket put'],
+  },
   {
     name: 'if-not-exists',
     type: 'boolean',

@@ -109,7 +109,7 @@ function readTransaction(body: Buffer, valueBytesMax: number) {
 }
 
 /** `POST` of `/api/v1/kv/batch`, which reads, `/api/v1/kv/batch/write` and `/api/v1/transactions`. */
-export function batchRoutes({ records, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
+export function batchRoutes({ requests, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
   const bodyOf = (body: unknown, media: string, types: readonly string[]): Buffer => {
     if (Buffer.isBuffer(body) && types.some((type) => media.startsWith(type))) return body
     throw new HttpError(
@@ -139,7 +139,7 @@ export function batchRoutes({ records, valueBytesMax }: KvContext): FastifyPlugi
           keys.push(readKey(scanner))
         })
         const pieces: Buffer[] = [Buffer.from('{"items":')]
-        pushItemsJson(pieces, keys, await records.read(keys, reply, request.query.consistency))
+        pushItemsJson(pieces, keys, await requests.readMany(keys, request.query, reply))
         pieces.push(Buffer.from('}'))
         return reply.type(jsonType).send(Buffer.concat(pieces))
       },
@@ -159,7 +159,7 @@ export function batchRoutes({ records, valueBytesMax }: KvContext): FastifyPlugi
           body: {
             content: { 'application/json': { schema: WriteBody }, 'application/x-ndjson': { schema: OperationSchema } },
           },
-          response: answers(BatchWrittenAnswer, [400, 412, 413, 415, 503, 507]),
+          response: answers(BatchWrittenAnswer, [400, 409, 412, 413, 415, 503, 507]),
         },
       },
       async (request, reply) => {
@@ -167,7 +167,9 @@ export function batchRoutes({ records, valueBytesMax }: KvContext): FastifyPlugi
         const body = bodyOf(request.body, media, ['application/json', 'application/x-ndjson'])
         const writes = readWrites(body, media, valueBytesMax)
         const isAtomic = request.query.atomic ?? true
-        const { version } = await (isAtomic ? records.transact(writes, reply) : records.writeParts(writes, reply))
+        const { version } = await (isAtomic
+          ? requests.transact(writes, request.query, reply)
+          : requests.writeParts(writes, request.query, reply))
         return reply.type(jsonType).send(JSON.stringify({ success: true, count: writes.length, version }))
       },
     )
@@ -189,7 +191,7 @@ export function batchRoutes({ records, valueBytesMax }: KvContext): FastifyPlugi
       async (request, reply) => {
         const body = bodyOf(request.body, request.headers['content-type'] ?? '', ['application/json'])
         const { operations, token } = readTransaction(body, valueBytesMax)
-        const { version, records: found } = await records.transact(operations, reply, token)
+        const { version, records: found } = await requests.transact(operations, {}, reply, token)
         const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
         const pieces: Buffer[] = [Buffer.from('{"success":true,"items":')]
         pushItemsJson(pieces, read, found)

@@ -25,6 +25,9 @@ const CheckpointAnswer = Type.Object({
   name: Type.String(),
   path: Type.String({ description: 'On the machine of the node.' }),
   removed: Type.Array(Type.String(), { description: 'Names of old backups that were removed.' }),
+  omittedBuckets: Type.Optional(
+    Type.Array(Type.String(), { description: 'Prefixes of multi-master buckets. Their keys are not in the backup.' }),
+  ),
 })
 
 /** `POST /api/v1/checkpoint`: a backup. */

@@ -1,4 +1,5 @@
 import type { Static } from 'typebox'
+import { BucketAnswer } from './bucket-schema.js'
 import { Type } from './schema-type.js'
 
 const NodeNumber = Type.Integer({ description: 'The number of a node. A node that has lost its data gets a new one.' })
@@ -85,6 +86,7 @@ const copyFacts = {
       timestamp: Type.Optional(Type.Integer({ description: 'When it was written, in milliseconds since the epoch.' })),
       expiresAt: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
       valueBytes: Type.Integer(),
+      siblings: Type.Optional(Type.Integer({ description: 'The number of values, if there are several.' })),
     }),
   ),
 }
@@ -94,7 +96,8 @@ export type CopyFacts = Static<typeof CopyFacts>
 export const ExplainAnswer = Type.Object({
   slot: Type.Integer({ description: 'The hash of the key, from 0 to 16383, as in Redis Cluster.' }),
   partition: Type.Integer({ description: 'The partition that the key belongs to.' }),
-  leader: NodeNumber,
+  leader: Type.Integer({ description: 'In a multi-master bucket: the owner that is asked first for a write.' }),
+  bucket: Type.Optional(BucketAnswer),
   summary: Summary,
   copies: Type.Array(
     Type.Object({

@@ -557,8 +557,13 @@ describe('operations', () => {
     })
     const { body } = await ask('GET', '/openapi.json')
     expect(Object.keys(body.paths).sort()).toEqual([
+      '/api/v1/buckets',
+      '/api/v1/buckets/{prefix}',
       '/api/v1/checkpoint',
       '/api/v1/cluster',
+      '/api/v1/cluster/changes',
+      '/api/v1/cluster/join',
+      '/api/v1/cluster/moves',
       '/api/v1/cluster/slots',
       '/api/v1/explain/{key}',
       '/api/v1/kv',

@@ -131,7 +131,7 @@ describe('the query of a listing', () => {
 })
 
 test.each([
-  [ReadQuery, 'consistency=wrong', 'consistency: must be strong or session or eventual'],
+  [ReadQuery, 'consistency=wrong', 'consistency: must be strong or session or eventual or one or quorum or all'],
   [ListQuery, 'limit=0', 'limit: must be a whole number from 1 to 1000'],
   [ListQuery, 'values=1', 'values: must be true or false'],
   [PutQuery, 'ttlSeconds=x', 'ttlSeconds: must be a number greater than 0'],

@@ -12,6 +12,8 @@ import type { ClusterView } from '../partitions/cluster-view.js'
 import { isFromOtherSite, isLoopback, passwordChecker, requestedHost } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
 import { readBody } from './body-reader.js'
+import { BucketRequests } from './bucket-requests.js'
+import { bucketRoutes } from './bucket-routes.js'
 import { checkpointRoute } from './checkpoint-route.js'
 import { clusterRoutes } from './cluster-routes.js'
 import { headerBytesMax } from './connections.js'
@@ -122,7 +124,7 @@ async function createRouter(
   function refuseRoute(request: FastifyRequest, reply: FastifyReply): never {
     const path = request.url.replace(/\?.*/s, '')
     const matches = routes.filter(({ pattern }) =>
-      pattern.endsWith('/:key') ? path.startsWith(pattern.slice(0, -4)) : path === pattern,
+      /:(key|prefix)$/.test(pattern) ? path.startsWith(pattern.slice(0, pattern.indexOf(':'))) : path === pattern,
     )
     if (matches.length === 0)
       throw new HttpError('CASKADE_NO_ROUTE', 'there is no such path: /openapi.json lists all paths')
@@ -187,11 +189,17 @@ async function createRouter(
     return reply.code(answer.status).type(jsonType).send(errorBody(answer))
   })
 
-  const context = { records: new Records(options), valueBytesMax: options.valueBytesMax }
+  const records = new Records(options)
+  const context = {
+    records,
+    requests: new BucketRequests(records, options.partitions),
+    valueBytesMax: options.valueBytesMax,
+  }
   const documented = [
     recordRoutes(context),
     batchRoutes(context),
     listRoute(context),
+    bucketRoutes(options.partitions),
     checkpointRoute(options.backups),
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),

@@ -1,8 +1,10 @@
+import type { BucketRequests } from './bucket-requests.js'
 import type { Records } from './records.js'
 
 /** What the routes of the key-value API work on. */
 export interface KvContext {
   records: Records
+  requests: BucketRequests
   /** Longest value that the node takes, in bytes. */
   valueBytesMax: number
 }

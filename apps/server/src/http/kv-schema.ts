@@ -38,7 +38,8 @@ const Value = Type.Unknown({
 const Encoding = Type.Literal('base64', { description: 'The value is bytes in base64.' })
 const Version = Type.Integer({
   minimum: 0,
-  description: 'Number of the write that made the record. Newer writes have greater numbers.',
+  description:
+    'Number of the write that made the record. Newer writes have greater numbers, except in multi-master buckets.',
 })
 const ExpiresAt = Type.Integer({ minimum: 0, description: 'When the record expires, in milliseconds since the epoch.' })
 
@@ -54,6 +55,12 @@ const Condition = Type.Union(
   { description: 'Checked atomically with the operation.' },
 )
 
+const context = Type.Optional(
+  Type.String({
+    description: 'In a multi-master bucket: stands for the values of an answer. A write with it replaces them.',
+  }),
+)
+
 const putMembers = {
   value: Value,
   encoding: Type.Optional(Encoding),
@@ -65,11 +72,19 @@ const putMembers = {
 export const PutBody = Type.Object(putMembers, { additionalProperties: false })
 
 const PutOperation = Type.Object(
-  { type: Type.Optional(Type.Literal('put')), key: Key, ...putMembers },
+  {
+    type: Type.Optional(Type.Literal('put')),
+    key: Key,
+    ...putMembers,
+    context,
+    siblings: Type.Optional(
+      Type.Array(PutBody, { description: 'As an export has them. They are written instead of value.' }),
+    ),
+  },
   { additionalProperties: false },
 )
 const DeleteOperation = Type.Object(
-  { type: Type.Literal('delete'), key: Key, condition: Type.Optional(Condition) },
+  { type: Type.Literal('delete'), key: Key, condition: Type.Optional(Condition), context },
   { additionalProperties: false },
 )
 export const Operation = Type.Union([PutOperation, DeleteOperation])
@@ -109,6 +124,20 @@ export const BatchBody = Type.Object(
   { additionalProperties: false },
 )
 
+const multiMasterMembers = {
+  context,
+  siblings: Type.Optional(
+    Type.Array(
+      Type.Object({
+        value: Value,
+        encoding: Type.Optional(Encoding),
+        timestamp: Type.Integer(),
+        expiresAt: Type.Optional(ExpiresAt),
+      }),
+      { description: 'If there were concurrent writes: all values of the key, the latest first.' },
+    ),
+  ),
+}
 const recordMembers = {
   key: Key,
   value: Value,
@@ -122,6 +151,7 @@ const recordMembers = {
     }),
   ),
   expiresAt: Type.Optional(ExpiresAt),
+  ...multiMasterMembers,
 }
 export const RecordAnswer = Type.Object(recordMembers)
 const Items = Type.Array(
@@ -134,11 +164,16 @@ const Items = Type.Array(
 export const BatchAnswer = Type.Object({ items: Items })
 export const ListAnswer = Type.Object({
   items: Type.Array(Type.Object({ ...recordMembers, value: Type.Optional(Value) }), {
-    description: 'In bytewise order of the keys.',
+    description: 'In bytewise order of the keys, except within a multi-master bucket.',
   }),
   cursor: Type.Optional(Type.String({ description: 'Pass it to get the next page. Absent on the last page.' })),
 })
-export const WrittenAnswer = Type.Object({ success: Type.Literal(true), version: Version })
+export const WrittenAnswer = Type.Object({
+  success: Type.Literal(true),
+  version: Version,
+  timestamp: recordMembers.timestamp,
+  ...multiMasterMembers,
+})
 const LastVersion = Type.Optional(
   Type.Integer({
     minimum: 0,
@@ -151,7 +186,12 @@ export const BatchWrittenAnswer = Type.Object({
   version: LastVersion,
 })
 export const TransactionAnswer = Type.Object({ success: Type.Literal(true), items: Items, version: LastVersion })
-export const DeletedAnswer = Type.Object({ success: Type.Literal(true) })
+export const DeletedAnswer = Type.Object({
+  success: Type.Literal(true),
+  version: Type.Optional(Version),
+  timestamp: recordMembers.timestamp,
+  ...multiMasterMembers,
+})
 export const ErrorBody = Type.Object({
   error: Type.Object({ code: Type.String({ description: 'Stable, CASKADE_…' }), message: Type.String() }),
   version: Type.Optional(
@@ -177,23 +217,41 @@ const sessionHeader = {
 export const SessionHeader = Type.Object(sessionHeader)
 export const ConditionHeaders = Type.Object({
   ...sessionHeader,
+  'caskade-context': Type.Optional(
+    Type.String({
+      description: 'The context of an earlier answer. For a session read: several, with commas between them.',
+    }),
+  ),
   'if-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
   'if-none-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
 })
-export const ReadQuery = Type.Object(
-  {
-    consistency: Type.Optional(
-      Type.Union([Type.Literal('strong'), Type.Literal('session'), Type.Literal('eventual')], {
-        description:
-          'For a cluster of several nodes. strong (default): sees every write that was answered before. session: all that ' +
-          'the client has seen, by its caskade-session. eventual: the latest writes may be missing.',
-      }),
-    ),
-  },
-  { additionalProperties: false },
+const consistency = Type.Optional(
+  Type.Union(
+    [
+      Type.Literal('strong'),
+      Type.Literal('session'),
+      Type.Literal('eventual'),
+      Type.Literal('one'),
+      Type.Literal('quorum'),
+      Type.Literal('all'),
+    ],
+    {
+      description:
+        'A read in a strong bucket: strong (default) sees every write that was answered before; session all that the client ' +
+        'has seen, by its caskade-session; eventual may miss the latest writes. In a multi-master bucket: one, quorum ' +
+        '(default) or all of the owners take part; with eventual a write goes on wherever an owner is; a session read ' +
+        'finds all that its caskade-context has seen.',
+    },
+  ),
 )
+const owners = Type.Optional(
+  Type.Integer({ minimum: 1, description: 'In a multi-master bucket: so many owners must answer.' }),
+)
+export const ReadQuery = Type.Object({ consistency, r: owners }, { additionalProperties: false })
+export const DeleteQuery = Type.Object({ consistency, w: owners }, { additionalProperties: false })
 export const PutQuery = Type.Object(
   {
+    ...DeleteQuery.properties,
     ttlSeconds: Type.Optional(
       Type.Number({ exclusiveMinimum: 0, description: 'Seconds from now. For a body of application/octet-stream.' }),
     ),
@@ -222,10 +280,11 @@ export const ListQuery = Type.Object(
 )
 export const WriteQuery = Type.Object(
   {
+    ...DeleteQuery.properties,
     atomic: Type.Optional(
       Type.Boolean({
         description:
-          'false: in a cluster, each partition does all its operations or none. This is faster. Default true.',
+          'false: in a cluster, each partition does all its operations or none. This is faster, and needed for multi-master buckets. Default true.',
       }),
     ),
   },
@@ -234,6 +293,10 @@ export const WriteQuery = Type.Object(
 export const NoQuery = Type.Object({}, { additionalProperties: false })
 
 /** Response schemas of a route: `ok` for status 200, the error body for `statuses`. */
-export function answers(ok: TSchema, statuses: readonly number[]): Record<number, TSchema> {
-  return { 200: ok, ...Object.fromEntries(statuses.map((status) => [status, ErrorBody])) }
+export function answers(
+  ok: TSchema,
+  statuses: readonly number[],
+  more: Record<number, TSchema> = {},
+): Record<number, TSchema> {
+  return { 200: ok, ...more, ...Object.fromEntries(statuses.map((status) => [status, ErrorBody])) }
 }

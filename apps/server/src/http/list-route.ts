@@ -1,5 +1,6 @@
 import type { ScanOptions } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { valueBytesOf } from '../buckets/multi-master.js'
 import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
 import { answers, ListAnswer, ListQuery, listLimitDefault, pageBytesMax } from './kv-schema.js'
@@ -46,7 +47,7 @@ export function listRoute({ records }: KvContext): FastifyPluginAsyncTypebox {
             pushRecordJson(pieces, entry, values)
           }
           count++
-          bytes += entry.key.length + entry.value.length
+          bytes += entry.key.length + valueBytesOf(entry)
           lastKey = entry.key
         }
         const next = more && lastKey !== undefined ? encodeCursor(lastKey) : undefined

@@ -43,8 +43,8 @@ export function percentEncode(bytes: Uint8Array): string {
   return text
 }
 
-/** The paths that have a key behind them. */
-const keyPrefix = /^\/api\/v1\/(?:kv|explain)\//
+/** The paths that have a key or a prefix behind them. */
+const keyPrefix = /^\/api\/v1\/(?:kv|explain|buckets)\//
 /** A path without a route. */
 const noPath = '/-'
 

@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { type Entry, valueTag } from '@caskade/engine'
+import type { BucketEntry } from '../buckets/multi-master.js'
+import { contextText } from './context-text.js'
 import { HttpError } from './http-error.js'
 import { answerBytesMax } from './kv-schema.js'
 
@@ -25,17 +27,34 @@ export function valueJson(value: Uint8Array, tag: number): ValueJson {
   return { json: Buffer.from(`"${bytes.toString('base64')}"`), encoding: 'base64' }
 }
 
+function pushValueJson(pieces: Buffer[], before: string, { value, tag }: Entry): void {
+  const { json, encoding } = valueJson(value, tag)
+  pieces.push(Buffer.from(`${before}"value":`), json)
+  if (encoding !== undefined) pieces.push(Buffer.from(`,"encoding":"${encoding}"`))
+}
+
+const timesJson = ({ writtenAt, expiresAt }: Entry) =>
+  (writtenAt === 0 ? '' : `,"timestamp":${writtenAt}`) + (expiresAt === 0 ? '' : `,"expiresAt":${expiresAt}`)
+
 /** Appends a record as JSON to the pieces of an answer. */
-export function pushRecordJson(pieces: Buffer[], entry: Entry, withValue: boolean): void {
+export function pushRecordJson(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
   pieces.push(Buffer.from(`{"key":${keyJson(entry.key)}`))
-  if (withValue) {
-    const { json, encoding } = valueJson(entry.value, entry.tag)
-    pieces.push(Buffer.from(',"value":'), json)
-    if (encoding !== undefined) pieces.push(Buffer.from(`,"encoding":"${encoding}"`))
+  if (withValue) pushValueJson(pieces, ',', entry)
+  pieces.push(Buffer.from(`,"version":${entry.version}${timesJson(entry)}`))
+  // A context is only for those who have seen the values.
+  pushEndJson(pieces, withValue ? entry : {})
+}
+
+const closingBrace = Buffer.from('}')
+
+/** Appends the members that only multi-master buckets have, and ends the object. */
+export function pushEndJson(pieces: Buffer[], { context, siblings }: Pick<BucketEntry, 'context' | 'siblings'>): void {
+  if (context !== undefined) pieces.push(Buffer.from(`,"context":"${contextText(context)}"`))
+  for (const [index, sibling] of siblings?.entries() ?? []) {
+    pushValueJson(pieces, index === 0 ? ',"siblings":[{' : ',{', sibling)
+    pieces.push(Buffer.from(`${timesJson(sibling)}}`))
   }
-  const expires = entry.expiresAt === 0 ? '' : `,"expiresAt":${entry.expiresAt}`
-  const at = entry.writtenAt === 0 ? '' : `,"timestamp":${entry.writtenAt}`
-  pieces.push(Buffer.from(`,"version":${entry.version}${at}${expires}}`))
+  pieces.push(siblings === undefined ? closingBrace : Buffer.from(']}'))
 }
 
 /** Appends what was found for each key, as an array. */
@@ -74,17 +93,19 @@ function onOneLine(json: Buffer): Buffer {
  * Appends a record as a line of an export, which is also an operation of `batch/write`. It has the spacing of Python's
  * `json.dumps`, so that exports of data which was imported in that form are byte for byte the same.
  */
-export function pushRecordLine(pieces: Buffer[], entry: Entry, withValue: boolean): void {
+export function pushRecordLine(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
   if (!withValue) {
     pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}}\n`))
     return
   }
+  pushLineValue(pieces, `{"key": ${keyJson(entry.key)}, `, entry, entry.siblings ? ', "siblings": [' : '}\n')
+  for (const sibling of entry.siblings ?? [])
+    pushLineValue(pieces, '{', sibling, sibling === entry.siblings!.at(-1) ? '}]}\n' : '}, ')
+}
+
+function pushLineValue(pieces: Buffer[], before: string, entry: Entry, after: string): void {
   const { json, encoding } = valueJson(entry.value, entry.tag)
   const coded = encoding === undefined ? '' : `, "encoding": "${encoding}"`
   const expires = entry.expiresAt === 0 ? '' : `, "expiresAt": ${entry.expiresAt}`
-  pieces.push(
-    Buffer.from(`{"key": ${keyJson(entry.key)}, "value": `),
-    onOneLine(json),
-    Buffer.from(`${coded}${expires}}\n`),
-  )
+  pieces.push(Buffer.from(`${before}"value": `), onOneLine(json), Buffer.from(`${coded}${expires}${after}`))
 }

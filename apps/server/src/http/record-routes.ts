@@ -4,6 +4,7 @@ import type { FastifyRequest } from 'fastify'
 import { JsonScanner } from '../json/json-scanner.js'
 import { withoutValue } from '../partitions/record-operations.js'
 import { preferredType } from './accept.js'
+import type { Written } from './bucket-requests.js'
 import { checkConditions, headerConditions } from './condition.js'
 import { HttpError } from './http-error.js'
 import { bytesType, jsonType, type KvContext } from './kv-context.js'
@@ -11,8 +12,8 @@ import {
   answers,
   ConditionHeaders,
   DeletedAnswer,
+  DeleteQuery,
   KeyParams,
-  NoQuery,
   PutBody,
   PutQuery,
   ReadQuery,
@@ -20,7 +21,7 @@ import {
   WrittenAnswer,
 } from './kv-schema.js'
 import { revealKey } from './percent-bytes.js'
-import { pushRecordJson } from './record-json.js'
+import { pushEndJson, pushRecordJson } from './record-json.js'
 import { checkKey, checkValueLength, type Operation, readOperation, ttlMsOf } from './write-decoder.js'
 
 function keyOf(segment: string): Buffer {
@@ -29,10 +30,18 @@ function keyOf(segment: string): Buffer {
   return key
 }
 
+function writtenJson(written: Written): string | Buffer {
+  const start = `{"success":true,"version":${written.version}`
+  if (written.context === undefined) return `${start}}`
+  const pieces = [Buffer.from(written.timestamp === undefined ? start : `${start},"timestamp":${written.timestamp}`)]
+  pushEndJson(pieces, written)
+  return Buffer.concat(pieces)
+}
+
 const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
 
 /** `GET`, `PUT` and `DELETE` of `/api/v1/kv/{key}`. */
-export function recordRoutes({ records, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
+export function recordRoutes({ requests, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
   function readPut(request: FastifyRequest, key: Buffer, ttlSeconds: number | undefined): Operation {
     const body = request.body as Buffer | undefined
     const conditions = headerConditions(request.headers)
@@ -63,17 +72,19 @@ export function recordRoutes({ records, valueBytesMax }: KvContext): FastifyPlug
       {
         schema: {
           summary: 'Read one record',
-          description: `As JSON, or only its value with "Accept: ${bytesType}". The entity tag is the version.`,
+          description:
+            `As JSON, or only its value with "Accept: ${bytesType}". The entity tag is the version. ` +
+            'A key with siblings has the status 300, and is always JSON.',
           params: KeyParams,
           headers: ConditionHeaders,
           querystring: ReadQuery,
-          response: answers(RecordAnswer, [400, 404, 406, 412, 503]),
+          response: answers(RecordAnswer, [400, 404, 406, 412, 503], { 300: RecordAnswer }),
         },
       },
       async (request, reply) => {
         const key = keyOf(request.params.key)
         const type = preferredType(request.headers.accept, ['application/json', bytesType])
-        const [entry] = await records.read([key], reply, request.query.consistency)
+        const entry = await requests.read(key, request.query, reply)
         if (entry === undefined) throw new HttpError('CASKADE_NOT_FOUND', 'there is no record with this key')
         const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers
         checkConditions(headerConditions({ ...(ifMatch !== undefined && { 'if-match': ifMatch }) }), entry.version)
@@ -86,7 +97,8 @@ export function recordRoutes({ records, valueBytesMax }: KvContext): FastifyPlug
             throw error
           }
         }
-        if (type === bytesType) {
+        if (entry.siblings !== undefined) reply.code(300).header('cache-control', 'no-store')
+        else if (type === bytesType) {
           if (entry.expiresAt !== 0) reply.header('caskade-expires-at', entry.expiresAt)
           if (entry.writtenAt !== 0) reply.header('caskade-timestamp', entry.writtenAt)
           return reply
@@ -111,13 +123,13 @@ export function recordRoutes({ records, valueBytesMax }: KvContext): FastifyPlug
           headers: ConditionHeaders,
           querystring: PutQuery,
           body: { content: { 'application/json': { schema: PutBody }, ...octets } },
-          response: answers(WrittenAnswer, [400, 412, 413, 415, 503, 507]),
+          response: answers(WrittenAnswer, [400, 409, 412, 413, 415, 503, 507]),
         },
       },
       async (request, reply) => {
         const key = keyOf(request.params.key)
-        const version = await records.write(readPut(request, key, request.query.ttlSeconds), reply)
-        return reply.type(jsonType).header('etag', `"${version}"`).send(`{"success":true,"version":${version}}`)
+        const written = await requests.write(readPut(request, key, request.query.ttlSeconds), request.query, reply)
+        return reply.type(jsonType).header('etag', `"${written.version}"`).send(writtenJson(written))
       },
     )
 
@@ -129,15 +141,15 @@ export function recordRoutes({ records, valueBytesMax }: KvContext): FastifyPlug
           description: 'Succeeds if there is no such record, except with "If-Match: *" (412).',
           params: KeyParams,
           headers: ConditionHeaders,
-          querystring: NoQuery,
+          querystring: DeleteQuery,
           response: answers(DeletedAnswer, [400, 412, 503, 507]),
         },
       },
       async (request, reply) => {
         const key = keyOf(request.params.key)
         const conditions = headerConditions(request.headers)
-        await records.write(withoutValue('delete', key, conditions), reply)
-        return reply.type(jsonType).send('{"success":true}')
+        const written = await requests.write(withoutValue('delete', key, conditions), request.query, reply)
+        return reply.type(jsonType).send(written.context === undefined ? '{"success":true}' : writtenJson(written))
       },
     )
   }

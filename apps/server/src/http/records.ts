@@ -1,6 +1,7 @@
 import { type CommandStore, type Transaction, tokenKeys, tokenMs } from '@caskade/cluster'
 import { type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
 import type { FastifyReply } from 'fastify'
+import { valueBytesOf } from '../buckets/multi-master.js'
 import type { Traffic } from '../live/traffic.js'
 import { databaseRecords } from '../partitions/database-listing.js'
 import { indexesByPartition, type Partitions, transactionKeysMax } from '../partitions/partitions.js'
@@ -66,7 +67,8 @@ export class Records {
     return partitions?.areShared === true ? partitions : undefined
   }
 
-  #sample(key: Uint8Array): void {
+  /** Counts a use of the key, for the admin page. */
+  sample(key: Uint8Array): void {
     const { traffic } = this.#options
     if (traffic.isWatched && traffic.wantsKey()) traffic.sample(key)
   }
@@ -77,7 +79,7 @@ export class Records {
     consistency: Consistency = 'strong',
   ): Promise<(Entry | undefined)[]> {
     const partitions = this.#shared
-    for (const key of keys) this.#sample(key)
+    for (const key of keys) this.sample(key)
     const found = partitions
       ? await this.#readShared(partitions, keys, reply, consistency)
       : readRecords(this.#options.store, keys, keys.length === 1 ? undefined : answerBytesMax)
@@ -160,8 +162,8 @@ export class Records {
       database: allDatabases ? undefined : 0,
     })) {
       found.push(...entries)
-      if (found.length >= scan.limit || bytes >= pageBytesMax) break
-      for (const { key, value } of entries) bytes += key.length + value.length
+      if (found.length >= scan.limit || (bytes >= pageBytesMax && entries.length > 0)) break
+      for (const entry of entries) bytes += entry.key.length + valueBytesOf(entry)
     }
     return found
   }
@@ -175,13 +177,18 @@ export class Records {
 
   /**
    * Writes many records, without a promise for all of them together: each partition does all its operations or none. With
-   * keys of many partitions, this takes much less time than `transact`.
+   * keys of many partitions, this takes much less time than `transact`. `chosen`: the indexes of those to do; all of them
+   * on a node that is alone.
    */
-  async writeParts(operations: readonly RecordOperation[], reply: FastifyReply): Promise<Done> {
+  async writeParts(
+    operations: readonly RecordOperation[],
+    chosen: readonly number[],
+    reply: FastifyReply,
+  ): Promise<Done> {
     const partitions = this.#shared
     if (partitions === undefined) return this.transact(operations, reply)
     const session = new SessionToken(sessionOf(reply))
-    const parts = [...partsOf(partitions, operations).values()]
+    const parts = [...indexesByPartition(chosen, (index) => partitionOf(partitions, operations[index]!.key)).values()]
     const done = await Promise.all(
       parts.map(async (indexes) => {
         const part = indexes.map((index) => operations[index]!)
@@ -204,7 +211,7 @@ export class Records {
 
   async #run(operations: readonly RecordOperation[], reply: FastifyReply, token?: Buffer): Promise<Done> {
     const partitions = this.#shared
-    for (const { key } of operations) this.#sample(key)
+    for (const { key } of operations) this.sample(key)
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
     if (partitions === undefined) return this.#runAlone(operations, token)
     const session = new SessionToken(sessionOf(reply))

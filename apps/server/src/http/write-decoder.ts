@@ -3,12 +3,17 @@ import { databaseOfKey, keyBytesMax, valueTag } from '@caskade/engine'
 import { type JsonScanner, type JsonSlice, utf8Of } from '../json/json-scanner.js'
 import { type RecordOperation, reservedKeys, withoutValue } from '../partitions/record-operations.js'
 import { type Condition, ifNotExists } from './condition.js'
+import { contextFrom } from './context-text.js'
 import { HttpError } from './http-error.js'
 
 /** One operation of a request. Key and value may be views of its body. */
 export interface Operation extends RecordOperation {
   readonly key: Buffer
   readonly value: Buffer
+  /** These two are for multi-master buckets. */
+  readonly context?: Uint8Array
+  /** Written instead of `value`. */
+  readonly siblings?: readonly Operation[]
 }
 
 export type OperationType = Operation['type']
@@ -131,7 +136,17 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
 }
 
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
-const operationMembers = ['type', 'key', ...putMembers]
+const operationMembers = ['type', 'key', ...putMembers, 'context', 'siblings']
+const siblingsMax = 255
+
+function readSiblings(scanner: JsonScanner, valueBytesMax: number): Operation[] | undefined {
+  const siblings: Operation[] = []
+  scanner.array(() => {
+    if (siblings.push(readOperation(scanner, valueBytesMax, ['put'], Buffer.alloc(0))) > siblingsMax)
+      throw new HttpError('CASKADE_TOO_LARGE', `a record has at most ${siblingsMax} siblings`)
+  })
+  return siblings.length === 0 ? undefined : siblings
+}
 
 /**
  * Reads one operation: the body of a `PUT`, `{"value", …}`, if `knownKey` is given; else one of a list, `{"key", "value", …}`
@@ -154,6 +169,8 @@ export function readOperation(
   const conditions: Condition[] = []
   let ttlSeconds: number | undefined
   let expiresAt: number | undefined
+  let context: Uint8Array | undefined
+  let siblings: Operation[] | undefined
   const seen = new Set<string>()
   if (scanner.peek() !== 0x7b) scanner.fail(`${where}: an object with ${members.join(', ')}`)
   scanner.object((name) => {
@@ -165,15 +182,17 @@ export function readOperation(
     else if (name === 'encoding') encoding = scanner.string()
     else if (name === 'condition') conditions.push(readCondition(scanner))
     else if (name === 'ttlSeconds') ttlSeconds = scanner.number()
+    else if (name === 'context') context = contextFrom(scanner.string())
+    else if (name === 'siblings') siblings = readSiblings(scanner, valueBytesMax)
     else expiresAt = scanner.number()
   })
   if (key === undefined) throw new HttpError('CASKADE_BAD_REQUEST', `${where} needs "key"`)
   if (type !== 'put') {
-    if (slice ?? encoding ?? ttlSeconds ?? expiresAt)
+    if (slice ?? encoding ?? ttlSeconds ?? expiresAt ?? siblings)
       throw new HttpError('CASKADE_BAD_REQUEST', `an operation of type "${type}" takes only "key" and "condition"`)
     if (type === 'check' && conditions.length === 0)
       throw new HttpError('CASKADE_BAD_REQUEST', 'an operation of type "check" needs "condition"')
-    return withoutValue(type, key, conditions)
+    return { ...withoutValue(type, key, conditions), context }
   }
   if (slice === undefined) throw new HttpError('CASKADE_BAD_REQUEST', `${where} needs "value"`)
   if (encoding !== undefined && encoding !== 'base64')
@@ -195,5 +214,7 @@ export function readOperation(
     expiresAt: expiresAt ?? 0,
     ttlMs: ttlSeconds === undefined ? 0 : ttlMsOf(ttlSeconds),
     conditions,
+    context,
+    siblings,
   }
 }

@@ -1,5 +1,9 @@
 import type { ClusterOverview } from '@caskade/cluster'
-import { type Entry, type Store, slotOfKey } from '@caskade/engine'
+import { type Store, slotOfKey } from '@caskade/engine'
+import { describeBucket } from '../buckets/bucket-settings.js'
+import { multiMasterSummary } from '../buckets/bucket-summary.js'
+import { isMultiMaster } from '../buckets/bucket-table.js'
+import { type BucketEntry, entryOf } from '../buckets/multi-master.js'
 import type { ClusterReport, CopyFacts, Explanation, NodeFacts, SlotsReport } from '../http/cluster-schema.js'
 import type { NodeSample } from '../live/node-sampler.js'
 import { asSeenAt } from './advertised-addresses.js'
@@ -128,7 +132,9 @@ export class ClusterView {
     const partition = partitions?.of(key, 0, key.length) ?? 0
     const { overview } = this
     const self = overview?.self ?? 0
-    const row = partitions?.node.topology?.rows[partition]?.at(-1)
+    const bucket = partitions?.buckets?.of(key)
+    const readers = isMultiMaster(bucket) ? partitions!.listing.recordsHere(bucket).readers(partition) : undefined
+    const row = readers ? { leader: readers[0]!, owners: readers } : partitions?.node.topology?.rows[partition]?.at(-1)
     const { leader, owners } = row ?? { leader: self, owners: [self] }
     const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))
     const copies = await Promise.all(
@@ -139,7 +145,8 @@ export class ClusterView {
       }),
     )
     const found = { partition, leader, copies }
-    return { summary: readSummary(found), slot: slotOfKey(key, 0, key.length), ...found }
+    const summary = isMultiMaster(bucket) ? multiMasterSummary(bucket, copies) : readSummary(found)
+    return { summary, slot: slotOfKey(key, 0, key.length), ...found, ...(bucket && { bucket: describeBucket(bucket) }) }
   }
 
   async #ask<Facts>(node: number, self: number, question: Question): Promise<Facts | undefined> {
@@ -164,6 +171,11 @@ export class ClusterView {
   #copyOf(key: Buffer): CopyFacts {
     const { partitions, store } = this.#options
     if (partitions?.areShared !== true) return { leads: true, complete: true, ...recordFacts(store.getEntry(key)) }
+    const bucket = partitions.buckets?.multiMasterOf(key)
+    if (bucket !== undefined) {
+      const found = partitions.listing.recordsHere(bucket).read(key, partitions.clock())
+      return { leads: false, complete: true, ...recordFacts(entryOf(key, found)) }
+    }
     const partition = partitions.of(key, 0, key.length)
     const { strong } = partitions.node
     const records = strong?.readHere(partition, 0, partitions.node.now)
@@ -188,7 +200,7 @@ const notJoined: ClusterReport = {
   nodes: [],
 }
 
-function recordFacts(entry: Entry | undefined): Pick<CopyFacts, 'record'> {
+function recordFacts(entry: BucketEntry | undefined): Pick<CopyFacts, 'record'> {
   if (entry === undefined) return {}
   const { version, writtenAt, expiresAt, value } = entry
   return {
@@ -197,6 +209,7 @@ function recordFacts(entry: Entry | undefined): Pick<CopyFacts, 'record'> {
       ...(writtenAt !== 0 && { timestamp: writtenAt }),
       ...(expiresAt !== 0 && { expiresAt }),
       valueBytes: value.length,
+      ...(entry.siblings && { siblings: entry.siblings.length }),
     },
   }
 }

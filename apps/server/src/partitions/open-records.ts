@@ -41,7 +41,7 @@ export async function openRecords(config: NodeConfig, directory: string, log: Lo
   if (config.store === 'bitcask' || config.peerPort === undefined) return alone()
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, log)
-    return { store: partitions.node.records, partitions, closeStore: () => partitions.node.close() }
+    return { store: partitions.node.records, partitions, closeStore: () => partitions.close() }
   } catch (error) {
     // The data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
@@ -57,7 +57,7 @@ async function openPartitions(
   open: (options: OpenOptions) => Promise<Store>,
   log: Logger,
 ): Promise<Partitions> {
-  const partitions = new Partitions(config.partitions, config.requestTimeoutMs)
+  const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
   partitions.node = await RunningNode.open({
     directory,
@@ -75,7 +75,9 @@ async function openPartitions(
     passBytesPerSecond: config.moveBytesPerSecond,
     run: partitions.runHere,
     tell: partitions.answer,
+    stateOptions: { durability: config.durability, syncIntervalMs: config.syncIntervalMs, mmap: config.mmap },
     sink: {
+      adopted: (topology) => partitions.adopt(topology),
       event: (name, details) => peerLog('info', details, name),
       removed: () => partitions.removal.abort(),
       failed(error) {

@@ -7,16 +7,23 @@ import {
   type RecordView,
   type RunCommand,
   type RunningNode,
+  type Topology,
   type Transaction,
   WriteCursor,
+  writeNothing,
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
 import { databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
+import { BucketChanges } from '../buckets/bucket-changes.js'
+import { BucketListing, type EntryPage } from '../buckets/bucket-listing.js'
+import { BucketStore } from '../buckets/bucket-store.js'
+import { BucketTable } from '../buckets/bucket-table.js'
+import { MultiMaster } from '../buckets/multi-master.js'
 import { batchVersion } from '../pubsub/published-message-format.js'
 import { continuation, isInDatabase } from './database-listing.js'
 import { Effects } from './effects.js'
 import { PartitionError } from './partition-error.js'
-import { commandKind, entryAt } from './passed-command-format.js'
+import { commandKind, decodeFence, entryAt } from './passed-command-format.js'
 import { type Observe, runRecordCommand, unobserved } from './record-operations.js'
 
 export interface Answer {
@@ -83,13 +90,21 @@ export class Partitions {
   readonly effects = new Effects()
   /** Aborted when the cluster has removed this node. */
   readonly removal = new AbortController()
+  /** `undefined`: all keys are in the default bucket. */
+  buckets: BucketTable | undefined
+  readonly multiMaster: MultiMaster = new MultiMaster(this)
+  readonly listing: BucketListing = new BucketListing(this)
+  readonly bucketChanges: BucketChanges = new BucketChanges(this)
+  /** Milliseconds since the epoch. */
+  readonly clock: () => number
   readonly count: number
   /** While a connection submits commands: for how long they have waited behind earlier ones of their pipeline. */
   waitedMs = 0
   readonly #timeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
-  constructor(count: number, timeoutMs: number) {
+  constructor(count: number, timeoutMs: number, clock: () => number) {
+    this.clock = clock
     this.count = count
     this.#timeoutMs = timeoutMs
   }
@@ -97,6 +112,17 @@ export class Partitions {
   /** For a command that is submitted now. Some time always remains, so that the end of a very long pipeline runs too. */
   get timeoutMs(): number {
     return Math.max(this.#timeoutMs - this.waitedMs, this.#timeoutMs / 20)
+  }
+
+  /** For the node: it has a new topology. */
+  adopt(topology: Topology): void {
+    this.buckets = topology.prefixes && new BucketTable(topology)
+    this.bucketChanges.adopted()
+  }
+
+  close(): Promise<void> {
+    this.bucketChanges.close()
+    return this.node.close()
   }
 
   /** False while this node is alone: then its store has all records, and commands use it directly. */
@@ -156,9 +182,16 @@ export class Partitions {
     return records && { records, version: strong!.status(partition)!.appliedTime }
   }
 
-  /** The next records of the whole cluster in key order. There may be none, although others follow. */
-  async page(range: ListedRange): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
+  /** The next records of the whole cluster: see `BucketListing` for their order. There may be none, although others follow. */
+  async page(range: ListedRange): Promise<EntryPage> {
     if (range.partitions?.size === 0) return { entries: [], last: undefined }
+    const strong = await this.#strongPage(range)
+    return this.buckets === undefined || range.database
+      ? strong
+      : this.listing.page({ ...everything, ...range }, strong)
+  }
+
+  async #strongPage(range: ListedRange): Promise<EntryPage> {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
@@ -169,7 +202,7 @@ export class Partitions {
     }
   }
 
-  /** The same without an object for each record. A page of database 0 may also have records of others. */
+  /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */
   async list({ database, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
       { ...everything, prefix: databasePrefixes[database ?? 0]!, ...range },
@@ -211,7 +244,12 @@ export class Partitions {
   }
 
   /** For the node: runs a command that this or another node has submitted. */
-  readonly runHere = (store: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
+  readonly runHere = (whole: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
+    if (command[0] === commandKind.fence) {
+      writeNothing(whole)
+      return Uint8Array.of(Number(this.node.topology!.epoch >= decodeFence(command)))
+    }
+    const store = this.buckets === undefined ? whole : new BucketStore(whole, this.buckets)
     this.effects.hold()
     try {
       return command[0]! < commandKind.reads

@@ -17,6 +17,7 @@ export const commandKind = {
   redis3: 3,
   reads: 4,
   operations: 5,
+  fence: 16,
 } as const
 
 const headerBytes = 6
@@ -138,6 +139,18 @@ export function decodeReplies(reply: Uint8Array): Uint8Array[] | undefined {
   while (reader.remaining > 0) replies.push(reader.longBytes())
   return replies
 }
+
+// Changes of buckets
+
+/** The reply is one byte: 1 if the leader has the topology of this epoch or a later one, else 0. */
+export function encodeFence(epoch: number): Uint8Array {
+  const writer = new ByteWriter()
+  writer.u8(commandKind.fence)
+  writer.varint(epoch)
+  return writer.copy()
+}
+
+export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
 
 // Reads of records, and operations
 

@@ -1,6 +1,8 @@
 import type { PartitionStore } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { BackupError } from '../backups.js'
+import { latin1Of, refusedByBucket } from '../buckets/command-policy.js'
+import { HttpError, type HttpErrorCode } from '../http/http-error.js'
 import { PartitionError } from '../partitions/partition-error.js'
 import { refusedToSubscriber } from '../pubsub/subscribe-commands.js'
 import {
@@ -97,6 +99,9 @@ export function refused(session: Session, command: Command, args: CommandArgumen
   if (notNow !== undefined) return notNow
   const { firstKey } = command
   if (firstKey !== 0 || command.script !== undefined) {
+    const buckets = session.node.partitions?.buckets
+    const byBucket = buckets && refusedByBucket(buckets, session, command, args)
+    if (byBucket !== undefined) return byBucket
     const database = session.transaction?.database ?? session.database
     if (firstKey !== 0 && command.lastKey === firstKey) return invalidKey(database, args, firstKey)
     const target = targetDatabase(command, args)
@@ -371,10 +376,11 @@ function unknownSubcommand(args: CommandArguments): string {
   return `ERR unknown subcommand '${args.shown(1, echoedMax)}'. Try ${args.text(0).toUpperCase()} HELP.`
 }
 
-const partitionErrors: Record<PartitionError['code'], string> = {
+const partitionErrors: Partial<Record<HttpErrorCode, string>> = {
+  CASKADE_OVERLOADED: 'TRYAGAIN',
+  CASKADE_READ_ONLY: 'MISCONF',
   CASKADE_UNAVAILABLE: 'TRYAGAIN',
   CASKADE_UNCERTAIN: 'UNCERTAIN',
-  CASKADE_TOO_LARGE: 'ERR',
   CASKADE_DISK_FULL: 'MISCONF',
 }
 
@@ -398,7 +404,8 @@ export function storeFailure(node: RespNode, command: string, error: unknown): s
     }
   }
   const reason = error instanceof Error ? error.message : String(error)
-  if (error instanceof PartitionError) return `${partitionErrors[error.code]} ${reason}`
+  if (error instanceof PartitionError || error instanceof HttpError)
+    return `${partitionErrors[error.code] ?? 'ERR'} ${latin1Of(reason)}`
   if (error instanceof RangeError || error instanceof BackupError) return `ERR ${reason}`
   node.onEvent('error', 'a command failed unexpectedly', {
     command,

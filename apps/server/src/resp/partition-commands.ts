@@ -1,6 +1,9 @@
 import { Buffer } from 'node:buffer'
 import type { PartitionStore, RunCommand } from '@caskade/cluster'
 import { CaskadeError, ownedCopy, versionOf } from '@caskade/engine'
+import { firstBucket } from '../buckets/command-policy.js'
+import { submitMultiMaster } from '../buckets/submit-command.js'
+import { HttpError } from '../http/http-error.js'
 import { transactionKeysMax } from '../partitions/partitions.js'
 import {
   commandKind,
@@ -39,6 +42,14 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   if (refused(session, command, args) !== undefined) return false
   if (command.submit !== undefined) return command.submit(session, command, args, replies)
   const partitions = node.partitions!
+  const { buckets } = partitions
+  if (
+    buckets !== undefined &&
+    !isMessage &&
+    session.database === 0 &&
+    firstBucket(buckets, command, args) !== undefined
+  )
+    return submitMultiMaster(session, command, args, replies)
   const isScript = command.script !== undefined
   if (isScript && lacksScript(node, command, args)) return false
   const at = isScript ? firstScriptKey : command.firstKey
@@ -139,7 +150,7 @@ export function commandRunner(node: RespNode): RunCommand {
       if (bytes[0] === commandKind.transaction) return scripts.time.together(() => transaction(bytes))
     } catch (error) {
       // The store has failed before a command has run.
-      if (error instanceof CaskadeError) return encodeFailure(error)
+      if (error instanceof CaskadeError || error instanceof HttpError) return encodeFailure(error)
       throw error
     }
     run(bytes)

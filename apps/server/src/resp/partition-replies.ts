@@ -1,4 +1,5 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
+import type { MultiMasterCommand } from '../buckets/multi-master-command.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespNode } from './session.js'
 
@@ -40,6 +41,8 @@ export class PartitionReplies implements Asker {
   readonly #silent = new Set<number>()
   readonly #reserved = new Set<string>()
   #missing = 0
+  /** By the hash of a key in a multi-master bucket: the latest command with it. */
+  readonly lastByKey = new Map<number, MultiMasterCommand>()
   /** Later commands must wait until these replies have come. */
   isClosed = false
   /** They are replies to PUBLISH. */
@@ -142,6 +145,7 @@ export class PartitionReplies implements Asker {
     this.#bytes = 0
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
+    if (this.lastByKey.size > 0) this.lastByKey.clear()
     if (this.#silent.size > 0) this.#silent.clear()
   }
 }

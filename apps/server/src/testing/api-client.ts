@@ -3,7 +3,7 @@ import type { Node } from '../node.js'
 
 const json = { 'content-type': 'application/json' }
 
-interface Answer {
+export interface Answer {
   status: number
   text: string
   headers: Response['headers']

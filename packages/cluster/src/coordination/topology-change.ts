@@ -16,6 +16,7 @@ import {
   retarget,
 } from './member-changes.js'
 import { type MoveStep, stepMoves } from './move-changes.js'
+import { type PrefixStep, stepPrefix } from './prefix-changes.js'
 import { type RowStep, stepRows } from './row-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { candidates } from './voter-policy.js'
@@ -40,6 +41,7 @@ export type TopologyChange =
     }
   | { readonly type: 'createBucket'; readonly name: string; readonly options: BucketOptions }
   | { readonly type: 'alterBucket'; readonly name: string; readonly options: Partial<BucketOptions> }
+  | ({ readonly type: 'prefix' } & PrefixStep)
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
   | { readonly type: 'moves'; readonly step: MoveStep; readonly partitions: readonly number[] }
@@ -95,6 +97,8 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       return createBucket(topology, change.name, change.options)
     case 'alterBucket':
       return alterBucket(topology, change.name, change.options)
+    case 'prefix':
+      return stepPrefix(topology, change)
     case 'setVoters':
       return setVoters(topology, change.voters)
     case 'setSettings':

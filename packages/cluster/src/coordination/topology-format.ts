@@ -3,7 +3,7 @@ import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../causality/actor.js'
 import type { Row, Rows } from '../journal/row.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Bucket, Member, MemberState, Move, Topology } from '../port/topology.js'
+import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
 import type { Resolution } from '../record/resolution.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
@@ -16,7 +16,8 @@ import { topologyLimits } from './topology-limits.js'
  * docs/cluster/topology-format.md
  *
  *   u32 magic "CPT1" | u32 CRC-32 of the rest | u53 epoch | u32 next member | u8 replicas | u32 movesMax | members |
- *   claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes | rows
+ *   claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes | rows |
+ *   prefixes
  */
 export const topologyMagic = 0x31545043
 export const topologyBytesMax = 4 << 20
@@ -24,6 +25,7 @@ export const topologyBytesMax = 4 << 20
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained']
 /** Added to the state of a member. */
 const withClientAddresses = 128
+const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
 /*
@@ -75,6 +77,9 @@ function write(writer: ByteWriter, topology: Topology): void {
   for (const id of topology.recentChanges) writeHex(writer, id)
   for (const [partition, rows] of topology.rows.entries())
     writeRows(writer, rows, ascending(topology.claim[partition]!))
+  if (topology.prefixes === undefined) return
+  writer.u16(topology.prefixes.length)
+  for (const prefix of topology.prefixes) writePrefix(writer, prefix)
 }
 
 /** @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded */
@@ -131,6 +136,7 @@ function read(bytes: Uint8Array): Topology {
     reader.remaining === 0
       ? []
       : claim.map((usual) => readRows(reader, ascending(usual), () => owners(topologyLimits.replicas + 1)))
+  const prefixes = reader.remaining === 0 ? [] : list(reader, reader.u16(), topologyLimits.prefixes, readPrefix)
   reader.expectEnd()
   return {
     epoch,
@@ -143,6 +149,7 @@ function read(bytes: Uint8Array): Topology {
     changedAt,
     rows,
     buckets,
+    ...(prefixes.length > 0 && { prefixes }),
     settings,
     voters,
     previousVoters,
@@ -216,6 +223,22 @@ function readBucket(reader: ByteReader): Bucket {
         : { rule, name: merge, siblingsMax: atLeast(reader, siblingsMax, 1, 'siblings') }
   return { name, number, n, r, w, copiesMin, ...(grownAt > 0 && { grownAt }), resolution }
 }
+
+function writePrefix(writer: ByteWriter, { prefix, multiMaster, ttlMs, state, since }: BucketPrefix): void {
+  writeText(writer, prefix)
+  writeText(writer, multiMaster)
+  writer.u53(ttlMs)
+  writer.u8(prefixStates.indexOf(state))
+  writer.u53(since)
+}
+
+const readPrefix = (reader: ByteReader): BucketPrefix => ({
+  prefix: readText(reader),
+  multiMaster: readText(reader),
+  ttlMs: reader.u53(),
+  state: prefixStates[atMost(reader, reader.u8(), prefixStates.length - 1, 'state')]!,
+  since: reader.u53(),
+})
 
 /** `usual`: the owners in the claim. They are not repeated here. */
 function writeRows(writer: ByteWriter, rows: Rows, usual: readonly MemberNumber[]): void {

@@ -5,6 +5,7 @@ export const topologyLimits = {
   /** Members that are `removed` but still remembered. */
   removed: 256,
   buckets: 4096,
+  prefixes: 256,
   replicas: 15,
   voters: 7,
   recentChanges: 64,

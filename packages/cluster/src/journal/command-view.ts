@@ -11,7 +11,7 @@ import {
   writtenAtOf,
 } from '@caskade/engine'
 import type { RecordReader } from './journal-storage.js'
-import { hiddenKey, type Locks, type OpenRecord } from './locks.js'
+import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
 import type { Owner } from './owner.js'
 import { keyText, type PendingWrites } from './pending-writes.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
@@ -49,6 +49,15 @@ export function entryOf(key: Uint8Array, record: BorrowedRecord): StoredEntry {
   const value = Uint8Array.prototype.slice.call(bytes, valueStart, valueEnd)
   const version = versionOf(record)
   return { key: new Uint8Array(key), value, sequence, expiresAt, tag, version, writtenAt: writtenAtOf(record) }
+}
+
+/**
+ * Makes a command an entry of the journal without changing a record: no token is empty. It is answered when all entries
+ * before it are committed. Not for transactions.
+ */
+export function writeNothing(store: PartitionStore): void {
+  const view = store as CommandView
+  view.deleteHidden(hiddenKind.token, new Uint8Array())
 }
 
 /** The part of it for commands that only read. */

@@ -85,13 +85,13 @@ export class RequestIntake {
 function readOf(
   request: GetRequest | GetManyRequest,
   bucket: Bucket,
-  clientKey: Uint8Array,
+  clientKeyOf: Uint8Array,
   context: Uint8Array | undefined,
   client: Read['client'],
   id: number,
 ): Read {
   const { level = 'quorum', deadlineMs } = request
-  const key = keyOf(bucket, clientKey)
+  const key = keyOf(bucket, clientKeyOf)
   const session = level === 'session' && context?.length ? decodeSession(context) : undefined
   if (session !== undefined) for (const each of session) checkContextKey(each, key)
   const r = request.r === undefined ? readNeeds[level] : wholeNumber('r', request.r, 1, bucket.n)

@@ -32,6 +32,8 @@ export interface Topology {
    */
   readonly rows: readonly Rows[]
   readonly buckets: readonly Bucket[]
+  /** The buckets that clients see. Absent: there are none. Only in a cluster with strong partitions. */
+  readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
   /** The members that keep the register. A majority of them has accepted this value, and must accept the next one. */
   readonly voters: readonly MemberNumber[]
@@ -106,6 +108,19 @@ export interface Bucket {
    */
   readonly grownAt?: number
   readonly resolution: Resolution
+}
+
+/** The keys that begin with `prefix` are a bucket. Keys without any such prefix are strong. */
+export interface BucketPrefix {
+  readonly prefix: string
+  /** The name of the `Bucket` that has the keys. Empty: they are in the strong partitions. */
+  readonly multiMaster: string
+  /** The expiry of writes that have none of their own. 0: none. */
+  readonly ttlMs: number
+  /** Only an active bucket takes requests. */
+  readonly state: 'creating' | 'active' | 'deleting'
+  /** The epoch in which its creation, or the latest attempt to delete it, began. */
+  readonly since: number
 }
 
 export interface Settings {

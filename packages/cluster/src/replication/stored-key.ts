@@ -24,6 +24,8 @@ export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   return stored
 }
 
+export const clientKeyOf = (stored: Uint8Array): Uint8Array => stored.subarray(bucketBytes)
+
 export const bucketOfKey = (stored: Uint8Array): number => (stored[0]! << 8) | stored[1]!
 
 export const partitionOf = (stored: Uint8Array, partitions: number): number =>

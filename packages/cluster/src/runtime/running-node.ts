@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openRecordLog, openStore, type Store } from '@caskade/engine'
+import { type OpenOptions, openRecordLog, openStore, type Store } from '@caskade/engine'
 import { type Asker, Command, type RunCommand, waitingBytesMax } from '../commands/command-router.js'
 import type { ListedPage } from '../commands/listing.js'
 import type { PageRange } from '../commands/page-format.js'
@@ -20,9 +20,11 @@ import type { Now } from '../port/now.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
+import type { ReplicaStore } from '../store/replica-store.js'
 import type { RecordListener } from './engine-strong-store.js'
 import type { Found } from './founding.js'
 import { HandshakeError } from './handshake.js'
+import { MultiMasterRequests } from './multi-master-requests.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
 import { type Address, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 import { endStoredTransactions } from './stored-transactions.js'
@@ -32,6 +34,8 @@ export interface RunningNodeOptions {
   readonly directory: string
   /** Opens the store for the records of the strong partitions. It must be ordered. */
   readonly openRecords: StrongDiskParts['openRecords']
+  /** For the store with the node's own state and the multi-master buckets. */
+  readonly stateOptions?: OpenOptions
   /** All nodes of a cluster have the same one. */
   readonly secret: string
   readonly listen: Address
@@ -60,6 +64,8 @@ export interface RunningNodeOptions {
 
 export interface RunningNodeSink {
   event(name: string, details: Readonly<Record<string, string | number>>): void
+  /** See `CoordinatedNodeSink.adopted`. */
+  adopted?(topology: Topology): void
   /** This node can take no more writes, and its process must end. */
   failed(error: unknown): void
   /** The cluster does not have this node any more, and its process should end. Absent: `failed`. */
@@ -94,6 +100,7 @@ const startAnew = 'start it with an empty data directory and --join'
 export class RunningNode {
   /** To all other nodes. */
   framesSent = 0
+  readonly requests: MultiMasterRequests = new MultiMasterRequests(() => this.#wake())
   readonly #options: RunningNodeOptions
   /** What is open, in the order of opening. */
   readonly #opened: { close(): Promise<void> }[] = []
@@ -154,6 +161,11 @@ export class RunningNode {
   /** The records of the strong partitions that this node has. */
   get records(): Store {
     return this.#records!
+  }
+
+  /** Has the records of the multi-master buckets. Only for reading. */
+  get replicaStore(): ReplicaStore | undefined {
+    return this.#state
   }
 
   /** Hears of each write to `records` while this node is not alone. */
@@ -292,7 +304,12 @@ export class RunningNode {
   }
 
   async #openState(): Promise<void> {
-    const engine = this.#add(await openStore(join(this.#options.directory, 'node'), replicaEngineOptions))
+    const engine = this.#add(
+      await openStore(join(this.#options.directory, 'node'), {
+        ...this.#options.stateOptions,
+        ...replicaEngineOptions,
+      }),
+    )
     const { failed } = this.#options.sink
     const state = new EngineReplicaStore(engine, { onDurable: () => this.#wake(), onSyncFailed: failed })
     const close = async () => {
@@ -354,9 +371,9 @@ export class RunningNode {
         },
         sendBulk: (to, frame) => transport.sendBulk(to, frame),
         isFull: (to) => transport.isFull(to),
-        reply: () => {},
+        reply: this.requests.reply,
         changed: (id, result) => this.#changes.get(id)?.(result),
-        adopted: () => {},
+        adopted: (topology) => sink.adopted?.(topology),
         event: sink.event,
       },
       strong: {
@@ -371,6 +388,12 @@ export class RunningNode {
     if (this.#clientAddresses !== undefined) this.#node.clientAddresses = this.#clientAddresses
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     this.#wake()
+  }
+
+  /** A node that is alone becomes a cluster of one node, which has a topology. It stays alone if its disk refuses that. */
+  async beginCluster(): Promise<void> {
+    if (this.#isAlone) this.#leaveAlone()
+    await this.#leavingAlone
   }
 
   /** Another node wants to join: nobody else sends anything to a node that is alone. */
@@ -559,6 +582,7 @@ export class RunningNode {
     const { now } = this
     const node = this.#node
     node?.onDurable(now)
+    if (node !== undefined) this.requests.run(node, now)
     node?.tick(now)
     if (node?.halted !== undefined) {
       const { sink } = this.#options

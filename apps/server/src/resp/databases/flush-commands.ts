@@ -38,6 +38,7 @@ async function flush(session: Session, database: Flushed): Promise<Reply> {
   node.counted.clear()
   if (partitions?.areShared === true) {
     session.writeStates.fill(writeState.answered)
+    if (!database) await partitions.listing.deleteAll()
     return deleteAtLeaders(partitions, database)
   }
   node.notifications.flushed(database)

@@ -1,0 +1,42 @@
+import { durationText } from '../../src/number-text.js'
+import type { Sibling } from '../api.js'
+import { ConfirmButton } from '../parts/confirm-button.js'
+import { JsonTree } from './json-tree.js'
+
+interface SiblingsProps {
+  siblings: Sibling[]
+  /** By the clock of the node. */
+  now: number
+  /** Replaces all by this one. Absent: they are only shown. */
+  keep?: (sibling: Sibling) => Promise<unknown>
+}
+
+/** The values of a key that were written concurrently. */
+export function Siblings({ siblings, now, keep }: SiblingsProps) {
+  return (
+    <>
+      <p class="notice">
+        <b>This key has {siblings.length} siblings.</b> Their writers did not know of each other. All stay until you
+        merge them, or keep one.
+      </p>
+      {siblings.map((sibling, i) => (
+        <div key={i} class="sibling">
+          <div class="row spread">
+            <h3>
+              Sibling {i + 1} <span class="hint">written {durationText(now - sibling.timestamp!)} ago</span>
+            </h3>
+            {keep && (
+              <ConfirmButton
+                label={`Keep only sibling ${i + 1}`}
+                question={`Keep only sibling ${i + 1}?`}
+                consequence="The other values that are shown here are removed."
+                action={() => keep(sibling)}
+              />
+            )}
+          </div>
+          <JsonTree text={sibling.text} />
+        </div>
+      ))}
+    </>
+  )
+}

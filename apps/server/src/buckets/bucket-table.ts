@@ -1,0 +1,73 @@
+import type { Bucket, BucketPrefix, Topology } from '@caskade/cluster'
+import { HttpError } from '../http/http-error.js'
+
+export interface KeyBucket extends BucketPrefix {
+  /** Of the prefix. */
+  readonly bytes: Buffer
+  /** `undefined`: the bucket is strong. */
+  readonly replication: Bucket | undefined
+}
+
+export interface MultiMasterBucket extends KeyBucket {
+  readonly replication: Bucket
+}
+
+export const isMultiMaster = (bucket: KeyBucket | undefined): bucket is MultiMasterBucket =>
+  bucket?.replication !== undefined
+
+/** The buckets of one topology, by their prefixes. No prefix begins with another one. */
+export class BucketTable {
+  /** In the order of their prefixes. */
+  readonly all: readonly KeyBucket[]
+  readonly multiMaster: readonly MultiMasterBucket[]
+
+  constructor({ prefixes = [], buckets }: Pick<Topology, 'prefixes' | 'buckets'>) {
+    this.all = prefixes
+      .map((each) => ({
+        ...each,
+        bytes: Buffer.from(each.prefix),
+        replication: buckets.find(({ name }) => name === each.multiMaster),
+      }))
+      .sort((a, b) => a.bytes.compare(b.bytes))
+    this.multiMaster = this.all.filter(isMultiMaster)
+  }
+
+  named(prefix: string): KeyBucket | undefined {
+    return this.all.find((each) => each.prefix === prefix)
+  }
+
+  /** `undefined`: the key is in the default bucket. */
+  of(key: Uint8Array, start = 0, end: number = key.length): KeyBucket | undefined {
+    for (let low = 0, high = this.all.length; low < high; ) {
+      const middle = (low + high) >> 1
+      const order = comparePrefix(key, start, end, this.all[middle]!.bytes)
+      if (order === 0) return this.all[middle]
+      if (order < 0) high = middle
+      else low = middle + 1
+    }
+    return undefined
+  }
+
+  /** `undefined`: the key is in a strong bucket. */
+  multiMasterOf(key: Uint8Array, start = 0, end: number = key.length): MultiMasterBucket | undefined {
+    const bucket = this.of(key, start, end)
+    return isMultiMaster(bucket) ? bucket : undefined
+  }
+}
+
+/** 0: the key has the prefix. Otherwise negative or positive, if it is before or after all keys that have it. */
+export function comparePrefix(key: Uint8Array, start: number, end: number, prefix: Uint8Array): number {
+  for (let i = 0; i < prefix.length; i++) {
+    const order = start + i < end ? key[start + i]! - prefix[i]! : -1
+    if (order !== 0) return order
+  }
+  return 0
+}
+
+export const nameOf = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`
+
+export const needsStrong = (what: string, bucket: KeyBucket): string =>
+  `${what} needs a strong bucket, and the key is in the multi-master ${nameOf(bucket)}`
+
+export const changingError = (bucket: Pick<KeyBucket, 'prefix'>): HttpError =>
+  new HttpError('CASKADE_UNAVAILABLE', `the ${nameOf(bucket)} is being created or deleted: try again`)

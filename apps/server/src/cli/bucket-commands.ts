@@ -1,0 +1,58 @@
+import type { BucketAnswer } from '../http/bucket-schema.js'
+import { percentEncode } from '../http/percent-bytes.js'
+import type { Command, CommandContext } from './command-context.js'
+import { exitCode } from './exit-code.js'
+import { type Ask, NodeClient } from './node-client.js'
+import { printable, Table } from './table.js'
+
+const pathOf = ({ args }: CommandContext) => `/api/v1/buckets/${percentEncode(Buffer.from(args[0]!))}`
+
+async function askAndPrint<Answer>({ config, out }: CommandContext, ask: Ask, forPeople: (answer: Answer) => string) {
+  const client = await NodeClient.from(config)
+  try {
+    const { body } = await client.ask(ask)
+    out.write(config.text('output') === 'table' ? forPeople(JSON.parse(body.toString())) : `${body}\n`)
+    return exitCode.ok
+  } finally {
+    client.close()
+  }
+}
+
+function bucketTable(buckets: readonly BucketAnswer[]): string {
+  const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
+  const table = new Table(columns, Number.POSITIVE_INFINITY)
+  const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds }) => [
+    printable(prefix),
+    state === 'active' ? kind : `${kind} (${state})`,
+    ...[n, r, w].map((count) => String(count ?? '-')),
+    siblingsMax === undefined ? rule : `${rule} (up to ${siblingsMax})`,
+    ttlSeconds === undefined ? '-' : `${ttlSeconds} s`,
+  ])
+  table.fit(rows)
+  return table.header() + table.rows(rows)
+}
+
+export const list: Command = (context) =>
+  askAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketAnswer[] }) =>
+    bucketTable([...buckets, { prefix: '(default)', kind: 'strong', state: 'active' }]),
+  )
+
+export const put: Command = (context) => {
+  const { config } = context
+  const body = JSON.stringify({
+    kind: config.optionalText('kind'),
+    n: config.optionalNumber('owners'),
+    r: config.optionalNumber('read-quorum'),
+    w: config.optionalNumber('write-quorum'),
+    rule: config.optionalText('rule'),
+    siblingsMax: config.optionalNumber('siblings-max'),
+    ttlSeconds: config.optionalNumber('ttl-seconds'),
+  })
+  const headers = { 'content-type': 'application/json' }
+  return askAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketAnswer) =>
+    bucketTable([bucket]),
+  )
+}
+
+export const del: Command = (context) =>
+  askAndPrint(context, { method: 'DELETE', path: pathOf(context) }, () => 'deleted\n')

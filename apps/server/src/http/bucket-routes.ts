@@ -1,0 +1,101 @@
+import { isUtf8 } from 'node:buffer'
+import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { noSuchBucket } from '../buckets/bucket-changes.js'
+import { describeBucket } from '../buckets/bucket-settings.js'
+import type { Partitions } from '../partitions/partitions.js'
+import { BucketAnswer, BucketSettings } from './bucket-schema.js'
+import { HttpError } from './http-error.js'
+import { jsonBody, readJsonBody } from './json-body.js'
+import { jsonType } from './kv-context.js'
+import { answers, NoQuery } from './kv-schema.js'
+import { revealKey } from './percent-bytes.js'
+import { Type } from './schema-type.js'
+
+const prefixBytesMax = 255
+const path = '/api/v1/buckets/:prefix'
+const ofOne = {
+  params: Type.Object({ prefix: Type.String({ description: 'What the keys begin with, percent-encoded.' }) }),
+  querystring: NoQuery,
+}
+
+function prefixOf(segment: string): string {
+  const bytes = revealKey(segment)
+  if (bytes.length > 0 && bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
+  throw new HttpError(
+    'CASKADE_BAD_REQUEST',
+    `the prefix of a bucket is text of 1 to ${prefixBytesMax} bytes that does not begin with a zero byte`,
+  )
+}
+
+/** `/api/v1/buckets`. `partitions` is absent if the node can have no others. */
+export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {
+  function changes() {
+    if (partitions !== undefined) return partitions.bucketChanges
+    throw new HttpError(
+      'CASKADE_BAD_REQUEST',
+      'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
+    )
+  }
+
+  return async (app) => {
+    app.get(
+      '/api/v1/buckets',
+      {
+        schema: {
+          summary: 'List the buckets',
+          description: 'All other keys are in the default bucket, which is strong.',
+          querystring: NoQuery,
+          response: answers(Type.Object({ buckets: Type.Array(BucketAnswer) }), []),
+        },
+      },
+      async (_request, reply) =>
+        reply.type(jsonType).send(JSON.stringify({ buckets: partitions?.buckets?.all.map(describeBucket) ?? [] })),
+    )
+
+    app.get(
+      path,
+      { schema: { ...ofOne, summary: 'The settings of a bucket', response: answers(BucketAnswer, [400, 404]) } },
+      async (request, reply) => {
+        const prefix = prefixOf(request.params.prefix)
+        const bucket = partitions?.buckets?.named(prefix)
+        if (bucket === undefined) throw noSuchBucket(prefix)
+        return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
+      },
+    )
+
+    app.put(
+      path,
+      {
+        schema: {
+          ...ofOne,
+          summary: 'Create a bucket, or change its settings',
+          description:
+            'A new bucket needs "kind", and a multi-master one a prefix without keys. Later, n, r, w and ttlSeconds can ' +
+            'change; what the body does not name stays. Strong buckets have only ttlSeconds.',
+          body: jsonBody(BucketSettings),
+          response: answers(BucketAnswer, [400, 409, 415, 503]),
+        },
+      },
+      async (request, reply) => {
+        const bucket = await changes().put(prefixOf(request.params.prefix), readJsonBody(request, BucketSettings))
+        return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
+      },
+    )
+
+    app.delete(
+      path,
+      {
+        schema: {
+          ...ofOne,
+          summary: 'Delete a bucket',
+          description: 'The keys of a strong bucket stay. A multi-master bucket must be empty, and all nodes alive.',
+          response: answers(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 503]),
+        },
+      },
+      async (request, reply) => {
+        await changes().delete(prefixOf(request.params.prefix))
+        return reply.type(jsonType).send('{"success":true}')
+      },
+    )
+  }
+}

@@ -1,0 +1,27 @@
+import type { Node } from '../node.js'
+import { clientOf } from './api-client.js'
+
+/** `clientOf` with requests for buckets. */
+export function bucketClient({ server }: { server: Node }) {
+  const client = clientOf(server)
+  const { ask } = client
+  return {
+    ...client,
+    create: (prefix: string, settings: object = {}) =>
+      ask('PUT', `/api/v1/buckets/${prefix}`, JSON.stringify({ kind: 'multi-master', ...settings })),
+    drop: (prefix: string) => ask('DELETE', `/api/v1/buckets/${prefix}`),
+    set: (key: string, value: unknown, context?: string) =>
+      client.put(key, JSON.stringify({ value }), context === undefined ? {} : { 'caskade-context': context }),
+    del: (key: string) => ask('DELETE', `/api/v1/kv/${key}`),
+    /** The keys of all pages. */
+    async keys(query: string): Promise<string[]> {
+      const keys: string[] = []
+      for (let cursor = ''; cursor !== undefined; ) {
+        const { body } = await ask('GET', `/api/v1/kv?${query}${cursor && `&cursor=${cursor}`}`)
+        keys.push(...body.items.map(({ key }: { key: string }) => key))
+        cursor = body.cursor
+      }
+      return keys
+    },
+  }
+}

@@ -1,0 +1,93 @@
+import type { CoordinatedNode } from '../node/coordinated-node.js'
+import type { ClientRequest } from '../port/client-request.js'
+import type { Now } from '../port/now.js'
+import type { KeyResult, Result } from '../port/result.js'
+
+interface OpenRequest {
+  readonly request: ClientRequest
+  readonly done: (result: KeyResult) => void
+  result: KeyResult | undefined
+  /** The next one that waits. */
+  next: OpenRequest | undefined
+}
+
+/** Well below `requestsInFlightMax` and `peerBytesMax`, which requests of other nodes need too. */
+const runningMax = 1024
+const runningBytesMax = 4 << 20
+
+const bytesOf = (request: ClientRequest) => (request.type === 'put' ? request.value.length : 0)
+const tooLate: KeyResult = {
+  status: 'error',
+  code: 'CASKADE_UNAVAILABLE',
+  message: 'the node was too busy to begin the request: try again',
+}
+
+/**
+ * The requests of this process to multi-master buckets. They wait here while too many run, and their results are passed
+ * on outside of the node's calls, so that a result can lead to the next request.
+ */
+export class MultiMasterRequests {
+  readonly #wake: () => void
+  readonly #running = new Map<number, OpenRequest>()
+  #runningBytes = 0
+  #first: OpenRequest | undefined
+  #last: OpenRequest | undefined
+  #answered: OpenRequest[] = []
+  #id = 0
+
+  /** After `wake`, `run` must be called soon. */
+  constructor(wake: () => void) {
+    this.#wake = wake
+  }
+
+  nextId(): number {
+    this.#id = (this.#id + 1) & 0x3fff_ffff
+    return this.#id
+  }
+
+  /** For one key. Its deadline is by `performance.now()`. `done` is called later. */
+  submit(request: ClientRequest, done: OpenRequest['done']): void {
+    const open = { request, done, result: undefined, next: undefined }
+    if (this.#first === undefined) this.#first = open
+    else this.#last!.next = open
+    this.#last = open
+    this.#wake()
+  }
+
+  /** Whether a write to the bucket may still be acknowledged. */
+  isWriting(bucket: string): boolean {
+    const writes = ({ request }: OpenRequest) => request.bucket === bucket && request.type !== 'get'
+    for (let open = this.#first; open !== undefined; open = open.next) if (writes(open)) return true
+    return [...this.#running.values()].some(writes)
+  }
+
+  /** For `NodeSink.reply`. */
+  readonly reply = (id: number, result: Result): void => {
+    const open = this.#running.get(id)!
+    this.#running.delete(id)
+    this.#runningBytes -= bytesOf(open.request)
+    open.result = result as KeyResult
+    if (this.#answered.push(open) === 1) this.#wake()
+  }
+
+  /** Passes on the results, and begins waiting requests. */
+  run(node: Pick<CoordinatedNode, 'request'>, now: Now): void {
+    const answered = this.#answered
+    if (answered.length > 0) this.#answered = []
+    for (const { done, result } of answered) done(result!)
+    while (this.#first !== undefined && this.#hasRoom) {
+      const open = this.#first
+      const { request } = open
+      this.#first = open.next
+      open.next = undefined
+      this.#running.set(request.id, open)
+      this.#runningBytes += bytesOf(request)
+      if (request.deadlineMs <= now.monotonicMs) this.reply(request.id, tooLate)
+      else node.request(request, now)
+    }
+  }
+
+  get #hasRoom(): boolean {
+    return this.#running.size + this.#answered.length < runningMax && this.#runningBytes < runningBytesMax
+  }
+}
