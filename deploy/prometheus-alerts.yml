@@ -34,6 +34,14 @@ groups:
           summary: Node {{ $labels.instance }} sees partitions with too few copies.
           description: Start the nodes that are dead. The admin page shows whether copies are being made.
 
+      - alert: CaskadeEtcdUnusable
+        expr: caskade_cluster_etcd_unusable == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} cannot use etcd, so it cannot replace a dead leader.
+          description: Run "caskade status" for the reason. Restart no node while etcd is away.
+
       - alert: CaskadeNotReady
         expr: caskade_ready == 0
         for: 5m

@@ -33,6 +33,7 @@ const histories = {
   CaskadePartitionsWithoutLeader: ['caskade_cluster_partitions_without_leader', '0x29 341x31'],
   CaskadeWritesRefused: ['caskade_store_writes_refused', '0x30 1x30'],
   CaskadeFewerCopies: ['caskade_cluster_partitions_with_fewer_copies', '0x25 1024x35'],
+  CaskadeEtcdUnusable: ['caskade_cluster_etcd_unusable', '0x30 1x30'],
   CaskadeNotReady: ['caskade_ready', '1x30 0x30'],
   CaskadeOverloaded: ['caskade_event_loop_delay_p99_seconds', '0.01x30 0.3x30'],
   CaskadeCompactionBehind: ['caskade_store_lsm_paused_seconds', '0+1x30 31+30x30'],

@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
 import { ClassicLevel } from 'classic-level'
 import { open as openLmdb } from 'lmdb'
 import { expect, test } from 'vitest'
@@ -120,6 +121,7 @@ test.for(pages.filter((page) => blocksOf(page).length > 0))('%s', async (page, {
   const commands = blocks.flatMap(({ language, text }) => (language === 'console' ? stepsOf(text) : []))
   const isTyped = (pattern: RegExp) => commands.some(({ command }) => pattern.test(command))
   if (!hasRedis && isTyped(/redis-|6379/)) skip('it needs redis-server and redis-cli')
+  if (isTyped(/etcd/) && !hasEtcd()) skip('it needs etcd and etcdctl')
 
   // In the directory of a package, Node finds the package itself and its dependencies.
   const isPackage = page.startsWith('packages/')
@@ -132,10 +134,12 @@ test.for(pages.filter((page) => blocksOf(page).length > 0))('%s', async (page, {
   const names = ['7379', '7380', '7381', '6379', '3000'] as const
   const ports = await freePorts(names.length)
   const portOf: Record<string, number> = Object.fromEntries(names.map((name, i) => [name, ports[i]!]))
+  await using etcd = isTyped(/etcd/) ? await new EtcdProcess().start() : undefined
   const here = (text: string) =>
     text
       .replace(/7379|7380|7381|6379|3000/g, (port) => String(portOf[port]))
       .replaceAll('0.0.0.0', '127.0.0.1')
+      .replace(/http:\/\/etcd-\d:2379/g, etcd?.url ?? '')
       // Machines of a cluster.
       .replaceAll('10.0.0.', '127.0.7.')
       .replace(/(?<![\w.])\/(?=(?:etc|srv|var)\/)/g, `${directory.path}/`)

@@ -1,7 +1,8 @@
 import { hostname } from 'node:os'
-import { type Address, addressFrom, type RunningNodeOptions } from '@caskade/cluster'
+import { type Address, addressFrom, type EtcdOptions, type RunningNodeOptions } from '@caskade/cluster'
 import type { Durability, StoreKind } from '@caskade/engine'
 import { ConfigError } from './config/config-error.js'
+import { etcdFrom } from './config/etcd-config.js'
 import { passwordFrom } from './config/load-config.js'
 import type { Config } from './config/resolve-config.js'
 import { type SettingName, settingNamed } from './config/settings.js'
@@ -38,6 +39,8 @@ export interface NodeConfig {
   advertiseClusterClient?: string | undefined
   /** The same of nodes in a cluster that this node is to join. */
   join: readonly string[]
+  /** Keeps the topology of the cluster. Absent: the nodes do. */
+  etcd?: EtcdOptions | undefined
   /** Names of the machine and of its place: copies of a record are kept apart. */
   machine: string
   zone: string
@@ -131,6 +134,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     advertiseHttp: advertisedFrom(config, 'advertise-http'),
     advertiseClusterClient: advertisedFrom(config, 'advertise-cluster-client'),
     join: config.optionalText('join')?.split(',') ?? [],
+    etcd: await etcdFrom(config),
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
     requestTimeoutMs: config.number('request-timeout-ms'),

@@ -30,6 +30,7 @@ export { joinContexts } from './record/context-format.js'
 export { BucketRecords, type KeyPage } from './replication/bucket-records.js'
 export { clientKeyOf, storedKey } from './replication/stored-key.js'
 export { hiddenKeys, isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
+export type { EtcdOptions } from './runtime/etcd/etcd-client.js'
 export { foundTogether } from './runtime/founding.js'
 export type { Address } from './runtime/peer-transport.js'
 export {

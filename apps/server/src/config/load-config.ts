@@ -48,12 +48,15 @@ export async function loadConfig(
   return new Config(resolveConfig({ flags, environment, file }))
 }
 
-/** From `password` or `password-file`. */
-export async function passwordFrom(config: Config): Promise<string | undefined> {
-  const password = config.optionalText('password')
-  const path = config.optionalText('password-file')
+/** From the setting itself, or from the one with `-file` after its name. */
+export async function passwordFrom(
+  config: Config,
+  name: 'password' | 'etcd-password' = 'password',
+): Promise<string | undefined> {
+  const password = config.optionalText(name)
+  const path = config.optionalText(`${name}-file`)
   if (password !== undefined && path !== undefined)
-    throw new ConfigError('both password and password-file are set: give one of them')
-  if (password === '') throw new ConfigError('the password is empty: leave it out, or give one')
+    throw new ConfigError(`both ${name} and ${name}-file are set: give one of them`)
+  if (password === '') throw new ConfigError(`the ${name} is empty: leave it out, or give one`)
   return path === undefined ? password : readPasswordFile(path)
 }

@@ -242,6 +242,38 @@ export const settings = [
     help: 'milliseconds that running requests have to end when the node stops',
     commands: server,
   },
+  // etcd
+  {
+    name: 'etcd',
+    type: 'text',
+    unset: 'none: the nodes keep it',
+    help: 'URLs of the members of an etcd that keeps the topology of the cluster, with commas',
+    commands: server,
+  },
+  { name: 'etcd-prefix', type: 'text', default: '/caskade', help: 'beginning of the key in etcd', commands: server },
+  { name: 'etcd-user', type: 'text', help: 'user in etcd', commands: server },
+  {
+    name: 'etcd-password',
+    type: 'text',
+    secret: true,
+    help: 'password of etcd-user; etcd-password-file is safer',
+    commands: server,
+  },
+  {
+    name: 'etcd-password-file',
+    type: 'path',
+    help: 'file with the password of etcd-user on its first line (mode 0600)',
+    commands: server,
+  },
+  {
+    name: 'etcd-cacert',
+    type: 'path',
+    unset: 'those of Node',
+    help: 'certificates of the authorities that are trusted for etcd',
+    commands: server,
+  },
+  { name: 'etcd-cert', type: 'path', help: 'certificate that this node shows to etcd', commands: server },
+  { name: 'etcd-key', type: 'path', help: 'private key of etcd-cert', commands: server },
   // Log
   {
     name: 'log-level',

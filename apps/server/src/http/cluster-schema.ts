@@ -42,6 +42,8 @@ export const ClusterAnswer = Type.Object({
       },
     ),
   ),
+  etcd: Type.Optional(Type.String({ description: 'The etcd that keeps the topology: its cluster id and the prefix.' })),
+  etcdProblem: Type.Optional(Type.String({ description: 'Why the node that answers cannot use it now.' })),
   nodes: Type.Array(
     Type.Object({
       node: NodeNumber,

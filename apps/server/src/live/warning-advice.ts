@@ -11,6 +11,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check that all nodes have the same password and version, and that no client uses the port for other nodes.',
   ],
   [
+    /^etcd-unusable$/,
+    'The node could not use etcd. Meanwhile a dead leader gets no successor.',
+    'Check etcd, and restart no node until it works. "caskade status" shows the reason.',
+  ],
+  [
     /^peer-port-taken$/,
     'The port for other nodes is taken, so none can join.',
     'For a cluster, start this node again with another --peer-port.',

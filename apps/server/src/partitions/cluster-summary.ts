@@ -33,6 +33,8 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     sentences.push(`${some(withFewerCopies)} have ${few}${reason}.`)
   }
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
+  if (report.etcdProblem !== undefined)
+    sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
   if (withoutLeader === 0 && report.pair === undefined) sentences.push(spareSentence(report.spareNodes, dead.length))
   return [...sentences, ...pairSentences(report.pair)]
 }

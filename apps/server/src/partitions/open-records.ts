@@ -64,6 +64,7 @@ async function openPartitions(
     openRecords: open,
     clock: config.clock,
     ...config.testCluster,
+    etcd: config.etcd,
     secret: config.password ?? '',
     listen: { host: config.peerHost, port: config.peerPort! },
     advertise: advertisedToPeers(config),
@@ -78,7 +79,7 @@ async function openPartitions(
     stateOptions: { durability: config.durability, syncIntervalMs: config.syncIntervalMs, mmap: config.mmap },
     sink: {
       adopted: (topology) => partitions.adopt(topology),
-      event: (name, details) => peerLog('info', details, name),
+      event: (name, details) => peerLog(name === 'etcd-unusable' ? 'warn' : 'info', details, name),
       removed: () => partitions.removal.abort(),
       failed(error) {
         log.fatal({ event: 'cluster-failed', err: error }, 'this node can take no more writes, and ends')

@@ -55,14 +55,15 @@ export class ChangeRun implements RegisterReply {
 
   failed(uncertain: boolean, now: Now): void {
     this.#proposed ||= uncertain
+    const silent = this.#register.silence
     this.#done(
       this.#proposed
         ? {
             status: 'error',
             code: 'CASKADE_UNCERTAIN',
-            message: 'too few voters answered, and the change may be made nevertheless: retry with the same change id',
+            message: `${silent}, and the change may be made nevertheless: retry with the same change id`,
           }
-        : { status: 'error', code: 'CASKADE_UNAVAILABLE', message: 'too few voters answered: nothing was changed' },
+        : { status: 'error', code: 'CASKADE_UNAVAILABLE', message: `${silent}: nothing was changed` },
       now,
     )
   }

@@ -11,6 +11,7 @@ import { topologyLimits } from './topology-limits.js'
  * on disk.
  */
 
+const etcdBytesMax = 255
 const base = messageTypeBase.coordination
 
 export const coordinationType = {
@@ -23,6 +24,8 @@ export const coordinationType = {
   join: base + 6,
   joinRefused: base + 7,
   hello: base + 8,
+  keyLost: base + 9,
+  keyLostToo: base + 10,
 } as const
 
 /**
@@ -57,6 +60,8 @@ export interface JoinMessage {
   readonly life: string
   /** The newest incarnation of this node that it was told of; 0 if none. */
   readonly after: number
+  /** The etcd that the node would use. Empty: none. */
+  readonly etcd: string
   readonly host: string
   readonly zone: string
   readonly address: string
@@ -71,6 +76,23 @@ export interface JoinRefusedMessage {
   /** The newest incarnation of the node in the topology. */
   readonly incarnation: number
 }
+
+/** The sender has found no usable topology in this etcd, and knows none after this epoch. The answer repeats it. */
+export interface KeyLostMessage {
+  readonly round: number
+  readonly epoch: number
+  readonly etcd: string
+}
+
+export const encodeKeyLost = ({ round, epoch, etcd }: KeyLostMessage): Uint8Array =>
+  written((writer) => {
+    writer.u32(round)
+    writer.u53(epoch)
+    writer.shortBytes(Buffer.from(etcd, 'utf8'))
+  })
+
+export const decodeKeyLost = (body: Uint8Array): KeyLostMessage =>
+  read(body, (reader) => ({ round: reader.u32(), epoch: reader.u53(), etcd: readText(reader, etcdBytesMax) }))
 
 export const encodePrepare = ({ voter, ballot }: PrepareMessage): Uint8Array =>
   written((writer) => {
@@ -123,11 +145,11 @@ export const decodePromise = (body: Uint8Array): PromiseMessage =>
 export const encodeFetch = (epoch: number): Uint8Array => written((writer) => writer.u53(epoch))
 export const decodeFetch = (body: Uint8Array): number => read(body, (reader) => reader.u53())
 
-export const encodeJoin = ({ life, after, host, zone, address, replaces }: JoinMessage): Uint8Array =>
+export const encodeJoin = ({ life, after, etcd, host, zone, address, replaces }: JoinMessage): Uint8Array =>
   written((writer) => {
     writer.bytes(Buffer.from(life, 'hex'))
     writer.u32(after)
-    for (const text of [host, zone, address]) writer.shortBytes(Buffer.from(text, 'utf8'))
+    for (const text of [etcd, host, zone, address]) writer.shortBytes(Buffer.from(text, 'utf8'))
     if (replaces !== undefined) writer.u32(replaces)
   })
 
@@ -135,6 +157,7 @@ export const decodeJoin = (body: Uint8Array): JoinMessage =>
   read(body, (reader) => ({
     life: Buffer.from(reader.bytes(8)).toString('hex'),
     after: reader.u32(),
+    etcd: readText(reader, etcdBytesMax),
     host: readText(reader, topologyLimits.name),
     zone: readText(reader, topologyLimits.name),
     address: readText(reader, topologyLimits.name),

@@ -21,9 +21,11 @@ import {
   encodePrepare,
   encodePromise,
 } from './coordination-format.js'
+import { type EtcdKey, otherRegister } from './etcd-key.js'
+import { EtcdRegister } from './etcd-register.js'
 import { newestIncarnation } from './member-changes.js'
 import { Proposer, type ProposerConfig, type ProposerSink } from './proposer.js'
-import type { RegisterReply } from './register.js'
+import type { Register, RegisterReply } from './register.js'
 import type { TopologyChange } from './topology-change.js'
 import type { ChangeResult } from './topology-change-request.js'
 import { TopologyExchange } from './topology-exchange.js'
@@ -44,6 +46,8 @@ export interface CoordinationParts {
   readonly sink: NodeSink
   readonly random: () => number
   readonly config: ProposerConfig
+  /** Needed if the topology names an etcd. */
+  readonly etcdKey?: EtcdKey | undefined
   /** Called with each newer topology, in order. */
   readonly adopt: (topology: Topology, now: Now) => void
 }
@@ -64,7 +68,10 @@ const ignored: RegisterReply = { done() {}, conflict() {}, failed() {} }
 export class Coordination implements ColdReceiver {
   readonly #parts: CoordinationParts
   readonly #acceptor: Acceptor | undefined
-  readonly #proposer: Proposer
+  /** One of the next two. */
+  readonly #register: Register
+  readonly #proposer: Proposer | undefined
+  readonly #etcd: EtcdRegister | undefined
   readonly #exchange: TopologyExchange
   /** Answers of this node's acceptor to its own proposer, delivered when their ticket is durable. */
   readonly #own: { readonly ticket: number; readonly type: number; readonly body: Uint8Array }[] = []
@@ -88,10 +95,22 @@ export class Coordination implements ColdReceiver {
         this.#toVoter(voter, coordinationType.accept, encodeAccept({ voter: voter.number, ballot, value })),
       chosen: (topology, now) => this.#exchange.learn(topology, now),
     }
-    this.#proposer = new Proposer(self, parts.topology, parts.config, parts.random, toVoters)
+    const { send, random, sink, etcdKey } = parts
+    if (parts.topology.etcd !== undefined) {
+      const { chosen } = toVoters
+      this.#etcd = new EtcdRegister(parts.topology, {
+        self: identity.id,
+        key: etcdKey!,
+        send,
+        random,
+        event: sink.event,
+        chosen,
+      })
+    } else this.#proposer = new Proposer(self, parts.topology, parts.config, random, toVoters)
+    this.#register = this.#etcd ?? this.#proposer!
     this.#exchange = new TopologyExchange(parts.topology, parts, (topology, now) => {
       parts.adopt(topology, now)
-      this.#proposer.learn(topology, now)
+      this.#register.learn(topology, now)
     })
   }
 
@@ -99,12 +118,17 @@ export class Coordination implements ColdReceiver {
     return this.#exchange.topology
   }
 
+  /** See `EtcdRegister.problem`. */
+  get etcdProblem(): string | undefined {
+    return this.#etcd?.problem
+  }
+
   get wakeAtMs(): number {
-    return Math.min(this.#proposer.wakeAtMs, this.#checksAtMs)
+    return Math.min(this.#register.wakeAtMs, this.#checksAtMs)
   }
 
   onTimer(now: Now): void {
-    if (this.#proposer.wakeAtMs <= now.monotonicMs) this.#proposer.onTimer(now)
+    if (this.#register.wakeAtMs <= now.monotonicMs) this.#register.onTimer(now)
     this.#checkAccepted(now)
   }
 
@@ -117,7 +141,7 @@ export class Coordination implements ColdReceiver {
     else if (now.monotonicMs >= this.#checksAtMs || this.#checksAtMs === Number.POSITIVE_INFINITY) {
       const isDue = now.monotonicMs >= this.#checksAtMs
       this.#checksAtMs = now.monotonicMs + checkAcceptedMs * (1 + this.#parts.random())
-      if (isDue) this.#proposer.read(this.#checksAtMs, ignored, now)
+      if (isDue) this.#register.read(this.#checksAtMs, ignored, now)
     }
   }
 
@@ -157,13 +181,15 @@ export class Coordination implements ColdReceiver {
       this.#changes--
       done(result, at)
     }
-    new ChangeRun(this.#proposer, change, id, deadlineMs, ended).start(this.topology, now)
+    new ChangeRun(this.#register, change, id, deadlineMs, ended).start(this.topology, now)
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
     if (type === coordinationType.prepare || type === coordinationType.accept) this.#toAcceptor(from, type, body)
     else if (type === coordinationType.promise || type === coordinationType.accepted) this.#toProposer(type, body, now)
     else if (type === coordinationType.join) this.#join(from, body, now)
+    else if (type === coordinationType.keyLost || type === coordinationType.keyLostToo)
+      this.#etcd?.receive(from, type, body)
     else this.#exchange.receive(from, type, body, now)
   }
 
@@ -210,8 +236,8 @@ export class Coordination implements ColdReceiver {
   }
 
   #toProposer(type: number, body: Uint8Array, now: Now): void {
-    if (type === coordinationType.promise) this.#proposer.onPromise(decodePromise(body), now)
-    else this.#proposer.onAccepted(decodeAccepted(body), now)
+    if (type === coordinationType.promise) this.#proposer?.onPromise(decodePromise(body), now)
+    else this.#proposer?.onAccepted(decodeAccepted(body), now)
   }
 
   /**
@@ -219,7 +245,14 @@ export class Coordination implements ColdReceiver {
    * one member.
    */
   #join(from: NodeId, body: Uint8Array, now: Now): void {
-    const { life, after, host, zone, address, replaces } = decodeJoin(body)
+    const { life, after, etcd, host, zone, address, replaces } = decodeJoin(body)
+    if (etcd !== (this.topology.etcd ?? '')) {
+      this.#refuse(from, {
+        code: 'CASKADE_OTHER_REGISTER',
+        message: otherRegister(this.topology.etcd, etcd || undefined),
+      })
+      return
+    }
     const id = `${from}${life}`
     if (this.#joining.has(id) || this.#joining.size >= changesMax) return
     this.#joining.add(id)

@@ -21,6 +21,8 @@ export interface NewCluster {
   readonly settings?: Settings
   /** The partitions are strong ones too: each has a leader. */
   readonly strong?: boolean
+  /** See `Topology.etcd`. */
+  readonly etcd?: string | undefined
 }
 
 export const firstLife = '0'.repeat(16)
@@ -35,6 +37,7 @@ export function createTopology({
   buckets = [],
   settings = defaultSettings,
   strong = false,
+  etcd,
 }: NewCluster): Topology {
   const members = nodes.map(
     ({ id, host, zone, address }, index): Member => ({
@@ -65,6 +68,7 @@ export function createTopology({
     voters,
     previousVoters: voters,
     recentChanges: [],
+    ...(etcd !== undefined && { etcd }),
   }
   return pairOf(topology) === undefined ? topology : { ...topology, rows: firstRows(wantedOwners(topology)) }
 }

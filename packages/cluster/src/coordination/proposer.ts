@@ -4,8 +4,8 @@ import type { Member, Topology } from '../port/topology.js'
 import { majority } from '../replication/quorum.js'
 import { type Ballot, compareBallots, noBallot } from './ballot.js'
 import type { AcceptedMessage, PromiseMessage } from './coordination-format.js'
-import type { Register, RegisterReply } from './register.js'
-import { decodeTopology, encodeTopology } from './topology-format.js'
+import type { Register, RegisterOperation, RegisterReply } from './register.js'
+import { decodeTopology, encodeTopology, sameTopology } from './topology-format.js'
 
 export interface ProposerConfig {
   /** Voters that have not answered are asked again after this time. */
@@ -37,15 +37,6 @@ export interface ProposerSink {
 }
 
 type VoterSet = readonly MemberNumber[]
-
-interface Operation {
-  /** `undefined` for a read. */
-  readonly value: Topology | undefined
-  readonly deadlineMs: number
-  readonly reply: RegisterReply
-  /** The value was sent to voters. From then on it may be chosen. */
-  proposed: boolean
-}
 
 interface Attempt {
   readonly ballot: Ballot
@@ -80,6 +71,7 @@ interface Attempt {
 export class Proposer implements Register {
   /** How often an attempt lost against a higher ballot. */
   races = 0
+  readonly silence = 'too few voters answered'
   readonly #self: { readonly member: MemberNumber; readonly boot: number }
   readonly #config: ProposerConfig
   readonly #random: () => number
@@ -87,7 +79,7 @@ export class Proposer implements Register {
   /** The newest topology that is known to be chosen. */
   #base: Topology
   #counter = 0
-  readonly #waiting: Operation[] = []
+  readonly #waiting: RegisterOperation[] = []
   #attempt: Attempt | undefined
   /** When the next attempt begins, if none is running. */
   #retryAtMs = 0
@@ -177,7 +169,7 @@ export class Proposer implements Register {
     else if (now.monotonicMs >= this.#resendAtMs) this.#ask(attempt, now)
   }
 
-  #enqueue(operation: Operation, now: Now): void {
+  #enqueue(operation: RegisterOperation, now: Now): void {
     this.#waiting.push(operation)
     if (this.#waiting.length === 1 && now.monotonicMs >= this.#retryAtMs) this.#begin(now)
   }
@@ -300,12 +292,6 @@ function votersOf({ base, newest }: Attempt, sets: readonly VoterSet[], answered
   const silent = new Set(sets.flat().filter((voter) => !answered.has(voter)))
   return (newest ?? base).members.filter(({ number }) => silent.has(number))
 }
-
-/**
- * Compares the encoded bytes if the objects differ, because a topology that comes back from a voter was decoded again.
- */
-const sameTopology = (a: Topology, b: Topology) =>
-  a === b || (a.epoch === b.epoch && Buffer.compare(encodeTopology(a), encodeTopology(b)) === 0)
 
 function hasMajority(set: VoterSet, answered: ReadonlySet<MemberNumber>): boolean {
   let count = 0

@@ -5,12 +5,16 @@ import type { Topology } from '../port/topology.js'
  * Holds the current topology. It is changed only by compare-and-set on the epoch, and is linearizable: at most one
  * value is chosen per epoch, and a read that begins after a value was chosen returns that one or a later one.
  *
- * A state machine: each call is answered once through `reply`, at once or after a later input. The implementation is
- * `Proposer`. An external store such as etcd would fit too (compare-and-set on the revision of the key).
+ * A state machine: each call is answered once through `reply`, at once or after a later input. The implementations are
+ * `Proposer` and `EtcdRegister`.
  */
 export interface Register {
   readonly wakeAtMs: number
+  /** Why calls fail, for error messages. */
+  readonly silence: string
   onTimer(now: Now): void
+  /** Another node has told of this chosen value. */
+  learn(topology: Topology, now: Now): void
   /** The newest value. */
   read(deadlineMs: number, reply: RegisterReply, now: Now): void
   /** Sets `value` if the epoch is still `value.epoch - 1`. */
@@ -25,6 +29,16 @@ export interface RegisterReply {
    * epoch is later than the requested one, the requested value may have been chosen in between.
    */
   conflict(topology: Topology, now: Now): void
-  /** No majority answered before the deadline. If `uncertain`, the value may have been set or may still be set. */
+  /** There was no answer before the deadline. If `uncertain`, the value may have been set or may still be set. */
   failed(uncertain: boolean, now: Now): void
+}
+
+/** A call that has no answer yet. */
+export interface RegisterOperation {
+  /** `undefined` for a read. */
+  readonly value: Topology | undefined
+  readonly deadlineMs: number
+  readonly reply: RegisterReply
+  /** The value was sent. From then on it may be chosen. */
+  proposed: boolean
 }

@@ -21,6 +21,8 @@ import { topologyLimits } from './topology-limits.js'
  */
 export const topologyMagic = 0x31545043
 export const topologyBytesMax = 4 << 20
+/** Added to the number of replicas if the name of an etcd follows it. */
+const withEtcd = 128
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained']
 /** Added to the state of a member. */
@@ -45,12 +47,16 @@ export function encodeTopology(topology: Topology): Uint8Array {
   return new Uint8Array(encoded.bytes)
 }
 
+export const sameTopology = (a: Topology, b: Topology): boolean =>
+  a === b || (a.epoch === b.epoch && Buffer.compare(encodeTopology(a), encodeTopology(b)) === 0)
+
 function write(writer: ByteWriter, topology: Topology): void {
   writer.u32(topologyMagic)
   writer.u32(0)
   writer.u53(topology.epoch)
   writer.u32(topology.nextMember)
-  writer.u8(topology.settings.replicas)
+  writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd))
+  if (topology.etcd !== undefined) writeText(writer, topology.etcd)
   writer.u32(topology.settings.movesMax)
   writer.u16(topology.members.length)
   for (const member of topology.members) writeMember(writer, member)
@@ -98,7 +104,9 @@ function read(bytes: Uint8Array): Topology {
   if (reader.u32() !== crc32(bytes.subarray(8))) throw new MalformedFrameError(4, 'checksum does not match')
   const epoch = atLeast(reader, reader.u53(), 1, 'epoch')
   const nextMember = atMost(reader, reader.u32(), memberNumberMax + 1, 'next member')
-  const replicas = atMost(reader, reader.u8(), topologyLimits.replicas, 'replicas')
+  const flagged = reader.u8()
+  const register = flagged >= withEtcd && { etcd: readText(reader) }
+  const replicas = atMost(reader, flagged % withEtcd, topologyLimits.replicas, 'replicas')
   const settings = { replicas: atLeast(reader, replicas, 1, 'replicas'), movesMax: reader.u32() }
   const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, readMember)
   expectAscending(
@@ -152,6 +160,7 @@ function read(bytes: Uint8Array): Topology {
     ...(prefixes.length > 0 && { prefixes }),
     settings,
     voters,
+    ...register,
     previousVoters,
     recentChanges,
   }

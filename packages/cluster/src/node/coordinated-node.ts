@@ -2,6 +2,7 @@ import { strongType } from '../commands/command-format.js'
 import { type StrongOptions, StrongPartitions } from '../commands/strong-partitions.js'
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
+import type { EtcdKey } from '../coordination/etcd-key.js'
 import { hasAddresses } from '../coordination/member-changes.js'
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
@@ -63,6 +64,8 @@ export interface CoordinatedNodeOptions {
    * the disk already has an identity.
    */
   readonly create?: Topology
+  /** Absent: the voters keep the register. */
+  readonly etcdKey?: EtcdKey | undefined
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Absent: the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
@@ -149,6 +152,16 @@ export class CoordinatedNode {
   set clientAddresses(addresses: ClientAddresses) {
     this.#clientAddresses = addresses
     this.#readdressAtMs = 0
+  }
+
+  /** See `JoiningNode.refusal`. */
+  get joinRefusal(): string | undefined {
+    return this.#joining?.refusal
+  }
+
+  /** See `EtcdRegister.problem`. */
+  get etcdProblem(): string | undefined {
+    return this.#coordination?.etcdProblem
   }
 
   /** The address that the node itself has announced, or else the one in the topology. */
@@ -258,6 +271,7 @@ export class CoordinatedNode {
       store,
       sink,
       random,
+      etcd: this.#options.etcdKey?.name,
       joined: (topology) => this.#join(topology),
     })
   }
@@ -364,6 +378,7 @@ export class CoordinatedNode {
       sink,
       random,
       config: config.proposer,
+      etcdKey: this.#options.etcdKey,
       adopt: (topology, now) => {
         node.adoptTopology(topology, now)
         sink.adopted(topology)

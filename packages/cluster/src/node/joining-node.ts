@@ -26,6 +26,8 @@ export interface JoiningNodeParts {
   readonly identity: StoredIdentity
   readonly labels: Omit<JoinMessage, 'life' | 'after'>
   readonly seeds: readonly NodeId[]
+  /** See `Topology.etcd`. */
+  readonly etcd: string | undefined
   readonly store: ReplicaStore
   readonly sink: NodeSink
   readonly random: () => number
@@ -36,6 +38,8 @@ export interface JoiningNodeParts {
 /** A node that is not a member yet. It asks random seeds to let it join, and ignores everything but their answers. */
 export class JoiningNode {
   wakeAtMs = 0
+  /** Why this node can never join with its settings. */
+  refusal: string | undefined
   readonly #parts: JoiningNodeParts
   readonly #outbox: Outbox
   readonly #header: FrameHeader
@@ -81,7 +85,7 @@ export class JoiningNode {
     if (seed === undefined) return
     const queue = this.#queues.get(seed) ?? new PeerQueue(seed)
     this.#queues.set(seed, queue)
-    const body = encodeJoin({ life: identity.life, after: this.#after, ...labels })
+    const body = encodeJoin({ life: identity.life, after: this.#after, etcd: this.#parts.etcd ?? '', ...labels })
     // Sent after a sync: the random `life` in the message must be durable, or a restart could join a second time.
     this.#outbox.begin(queue, coordinationType.join, body.length, true)?.bytes(body)
     this.#outbox.end()
@@ -105,6 +109,7 @@ export class JoiningNode {
 
   #refused(from: NodeId, refusal: JoinRefusedMessage, now: Now): void {
     const { code, incarnation } = refusal
+    if (code === 'CASKADE_OTHER_REGISTER') this.refusal = refusal.message
     if (code !== 'CASKADE_OTHER_LIFE') {
       this.#parts.sink.event('join-refused', { from, ...refusal })
       this.wakeAtMs = now.monotonicMs + refusedIntervalMs

@@ -35,6 +35,8 @@ export interface Topology {
   /** The buckets that clients see. Absent: there are none. Only in a cluster with strong partitions. */
   readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
+  /** The register is in etcd, and the voters do not vote: etcd's cluster id in hex, a colon, and the prefix of the key. */
+  readonly etcd?: string
   /** The members that keep the register. A majority of them has accepted this value, and must accept the next one. */
   readonly voters: readonly MemberNumber[]
   /** The voters of the previous epoch. A majority of them has accepted this value too. */

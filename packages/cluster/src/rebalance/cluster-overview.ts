@@ -33,6 +33,10 @@ export interface ClusterOverview {
   readonly spareNodes: number
   /** With exactly two nodes: which one votes, and which one only keeps a copy. */
   readonly pair?: Pair
+  /** See `Topology.etcd`. */
+  readonly etcd?: string
+  /** Why this node cannot use it now. */
+  readonly etcdProblem?: string
 }
 
 /**
@@ -55,7 +59,7 @@ export function clusterOverview(
   const spareOf = (nodes: readonly MemberNumber[]) =>
     Math.max(0, nodes.filter((node) => isAlive(alive, node)).length - majorityOf(nodes))
   // A majority of the voters appoints new leaders.
-  let spareNodes = spareOf(topology.voters)
+  let spareNodes = topology.etcd === undefined ? spareOf(topology.voters) : topology.members.length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
   for (const [partition, { owners }] of last.entries()) {
     const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
@@ -93,6 +97,7 @@ export function clusterOverview(
     copyingTo: [...copyingTo].sort((a, b) => a - b),
     spareNodes,
     ...(pair && { pair }),
+    ...(topology.etcd !== undefined && { etcd: topology.etcd }),
   }
 }
 

@@ -22,6 +22,8 @@ import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { RecordListener } from './engine-strong-store.js'
+import type { EtcdClient, EtcdOptions } from './etcd/etcd-client.js'
+import { openEtcd } from './etcd/open-etcd.js'
 import type { Found } from './founding.js'
 import { HandshakeError } from './handshake.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
@@ -45,6 +47,8 @@ export interface RunningNodeOptions {
   readonly join: readonly Address[]
   /** For a node without data that begins a cluster together with others: see `foundTogether`. */
   readonly found?: Found
+  /** Keeps the topology. Absent: the nodes do that themselves. */
+  readonly etcd?: EtcdOptions | undefined
   readonly connect?: PeerTransportOptions['connect']
   /** Milliseconds since 1970. Absent: `Date.now`. */
   readonly clock?: () => number
@@ -108,6 +112,7 @@ export class RunningNode {
   #transport!: PeerTransport
   #records: Store | undefined
   #state: EngineReplicaStore | undefined
+  #etcd: EtcdClient | undefined
   #disk: StrongDisk | undefined
   #node: CoordinatedNode | undefined
   #onRecord: RecordListener | undefined
@@ -174,6 +179,10 @@ export class RunningNode {
     if (this.#disk !== undefined) this.#disk.store.onRecord = listener
   }
 
+  get joinRefusal(): string | undefined {
+    return this.#node?.joinRefusal
+  }
+
   get topology(): Topology | undefined {
     return this.#node?.topology
   }
@@ -185,7 +194,8 @@ export class RunningNode {
 
   /** `undefined` until this node takes part in the partitions. */
   get overview(): ClusterOverview | undefined {
-    return this.strong?.overview(this.now)
+    const [overview, etcdProblem] = [this.strong?.overview(this.now), this.#node?.etcdProblem]
+    return overview === undefined || etcdProblem === undefined ? overview : { ...overview, etcdProblem, spareNodes: 0 }
   }
 
   /** Where other nodes reach this one. */
@@ -222,6 +232,8 @@ export class RunningNode {
     const identity = this.#state && storedIdentity(this.#state)
     if (this.#state !== undefined && hasForgottenLife(this.#state)) throw new RangeError(`${supplanted}: ${startAnew}`)
     this.#id = identity?.id ?? this.#id
+    this.#etcd = await openEtcd(this.#options.etcd, this.#state)
+    if (this.#etcd !== undefined) this.#add(this.#etcd)
     await this.#listen(identity?.clusterId)
     if (identity === undefined && found !== undefined) return this.#found(found)
     if (identity === undefined && members.length === 0) {
@@ -239,14 +251,21 @@ export class RunningNode {
     await this.#openDisk(openRecords, false)
     if (identity === undefined && this.records.stats().sequence > 0) throw new RangeError(hasRecords)
     await this.#takePart()
-    while (this.topology === undefined) await sleep(joinedMs)
+    while (this.topology === undefined && this.joinRefusal === undefined) await sleep(joinedMs)
+    if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
   }
 
   async #found(found: Found): Promise<void> {
     const { host, zone, openRecords } = this.#options
     await this.#openState()
     await this.#openDisk(openRecords, false)
-    const { clusterId, topology } = await found({ id: this.#id, host, zone, address: this.address })
+    const { clusterId, topology } = await found({
+      id: this.#id,
+      host,
+      zone,
+      address: this.address,
+      etcd: this.#etcd?.name,
+    })
     this.#transport.clusterId = clusterId
     await this.#takePart(topology)
   }
@@ -359,11 +378,17 @@ export class RunningNode {
       ...labels,
       clusterId: transport.clusterId!,
       config: defaultCoordinatedNodeConfig,
+      etcdKey: this.#etcd?.keyOf(transport.clusterId!, (input) => {
+        if (!this.#isClosed) input(this.now)
+        this.#wake()
+      }),
       random: Math.random,
       store: this.#state!,
       seeds: [...this.#seeds.keys()],
       replaces: this.#replaces,
-      ...(this.#seeds.size === 0 && { create: first ?? createTopology({ nodes: [labels], partitions, strong: true }) }),
+      ...(this.#seeds.size === 0 && {
+        create: first ?? createTopology({ nodes: [labels], partitions, strong: true, etcd: this.#etcd?.name }),
+      }),
       sink: {
         send: (to, frame) => {
           this.framesSent++

@@ -1,0 +1,47 @@
+import type { EtcdOptions } from '@caskade/cluster'
+import { ConfigError } from './config-error.js'
+import { passwordFrom } from './load-config.js'
+import type { Config } from './resolve-config.js'
+
+const prefixBytesMax = 200
+
+/** From the settings that begin with `etcd`. */
+export async function etcdFrom(config: Config): Promise<EtcdOptions | undefined> {
+  if (!config.has('etcd')) {
+    // A cluster that begins without etcd cannot get it later.
+    for (const [name, { from }] of config.resolved)
+      if (name.startsWith('etcd-') && from !== undefined) throw new ConfigError(`--${name} needs --etcd with its URLs`)
+    return undefined
+  }
+  const [user, password] = [config.optionalText('etcd-user'), await passwordFrom(config, 'etcd-password')]
+  if ((user === undefined) !== (password === undefined))
+    throw new ConfigError('give both --etcd-user and --etcd-password-file, or none of them')
+  if (config.has('etcd-cert') !== config.has('etcd-key'))
+    throw new ConfigError('give both --etcd-cert and --etcd-key, or none of them')
+  const prefix = config.text('etcd-prefix').replace(/\/$/, '')
+  if (Buffer.byteLength(prefix) > prefixBytesMax)
+    throw new ConfigError(`--etcd-prefix has at most ${prefixBytesMax} bytes`)
+  const hasCertificates = config.has('etcd-cacert') || config.has('etcd-cert')
+  const urls = config.text('etcd').split(',')
+  return {
+    endpoints: urls.map((text) => endpointFrom(text.trim(), hasCertificates)),
+    prefix,
+    user,
+    password,
+    caFile: config.optionalText('etcd-cacert'),
+    certFile: config.optionalText('etcd-cert'),
+    keyFile: config.optionalText('etcd-key'),
+  }
+}
+
+/** As with etcdctl, the scheme may be left out. */
+function endpointFrom(text: string, hasCertificates: boolean): string {
+  if (text.includes('@')) throw new ConfigError('--etcd takes no user in a URL: use --etcd-user')
+  const parts = /^(?:(https?):\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/.exec(text) ?? []
+  const [, scheme = hasCertificates ? 'https' : 'http', host = '', port = '2379'] = parts
+  const endpoint = `${scheme}://${host}:${port}`
+  if (!URL.canParse(endpoint)) throw new ConfigError(`--etcd takes URLs such as https://10.0.0.1:2379, not "${text}"`)
+  if (hasCertificates && scheme === 'http')
+    throw new ConfigError(`--etcd ${text} would not use the certificates: begin it with https://`)
+  return endpoint
+}

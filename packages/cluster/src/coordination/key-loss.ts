@@ -1,0 +1,37 @@
+import type { SendCold } from '../port/cold-messages.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { Topology } from '../port/topology.js'
+import { coordinationType, decodeKeyLost, encodeKeyLost, type KeyLostMessage } from './coordination-format.js'
+
+/**
+ * One round of asking all members whether etcd has lost the topology for them too. If all agree, nobody knows a newer one
+ * and nobody uses another etcd, so this node may write its own there. A majority would not do: a single node may have
+ * made the latest change.
+ */
+export class KeyLoss {
+  readonly #question: KeyLostMessage
+  readonly #send: SendCold
+  readonly #silent = new Map<NodeId, MemberNumber>()
+
+  /** Asks at once. `round`: 32 random bits. */
+  constructor(topology: Topology, etcd: string, round: number, self: NodeId, send: SendCold) {
+    this.#question = { round, epoch: topology.epoch, etcd }
+    this.#send = send
+    for (const { id, number, state } of topology.members)
+      if (id !== self && state !== 'removed') this.#silent.set(id, number)
+    for (const id of this.#silent.keys()) send(id, coordinationType.keyLost, encodeKeyLost(this.#question), false)
+  }
+
+  /** The members that have not agreed. */
+  get silent(): MemberNumber[] {
+    return [...this.#silent.values()]
+  }
+
+  receive(from: NodeId, type: number, body: Uint8Array): void {
+    const message = decodeKeyLost(body)
+    const { round, epoch, etcd } = this.#question
+    if (message.epoch !== epoch || message.etcd !== etcd) return
+    if (type === coordinationType.keyLost) this.#send(from, coordinationType.keyLostToo, encodeKeyLost(message), false)
+    else if (message.round === round) this.#silent.delete(from)
+  }
+}
