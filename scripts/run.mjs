@@ -26,6 +26,7 @@ const commands = {
   'bench:native': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'native-main.js' },
   pictures: { filter: '@caskade/test...', project: 'test', entry: 'page/pictures-main.js', hasPage: true },
   'bench:page': { filter: '@caskade/bench...', project: 'bench', entry: 'page/page-main.js' },
+  'bench:test-cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'test-cluster/start-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
 }
 

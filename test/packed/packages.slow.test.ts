@@ -41,7 +41,7 @@ beforeAll(async () => {
   const files = readdirSync(tarballs).map((name) => join(tarballs, name))
   // fastify 5 is for Node 20, but one of its dependencies asks for 22 and runs on 20 too: npm only warns of it.
   const flags = ['--no-audit', '--no-fund', '--no-engine-strict']
-  await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2'], { cwd: project })
+  await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6'], { cwd: project })
 }, 300_000)
 
 const tarballOf = (name: string) =>
@@ -184,6 +184,14 @@ test('npx @caskade/server runs a node, and its other commands', async () => {
   expect((await caskade('get', 'greeting')).stdout).toBe('hello')
   process.kill(Number(/process (\d+)/.exec(output)![1]))
   await once(node, 'exit')
+})
+
+test('the guide to test clusters runs with node:test, in the oldest and the newest Node', async () => {
+  const [, text] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, 'docs/guides/test-cluster.md'), 'utf8'))!
+  for (const { install, command } of [runtimes[0]!, runtimes.findLast(({ name }) => name.startsWith('Node'))!]) {
+    install()
+    expect(await runProgram(command, 'mjs', text!)).toMatch(/pass 2\n. fail 0/)
+  }
 })
 
 test('npm refuses to publish from the directory of a package', async () => {

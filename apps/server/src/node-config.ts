@@ -61,7 +61,7 @@ export interface NodeConfig {
   /** For tests. */
   httpLimits: Partial<HttpLimits>
   /** Only in `createTestCluster`. */
-  testCluster?: Pick<RunningNodeOptions, 'connect' | 'found'>
+  testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder'>
   /** Of the cluster. All its nodes need the same number, so only tests change it. */
   partitions: number
   /** Milliseconds since the epoch. */

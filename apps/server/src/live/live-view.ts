@@ -26,7 +26,6 @@ export interface LiveSources {
 export const viewersMax = 64
 /** A busy node waits twice as long. */
 const everyMs = 1000
-const pause = () => sleep(everyMs, undefined, { ref: false })
 /** A node stops measuring when nobody has asked for so long. */
 const watchedMs = 4000
 
@@ -41,7 +40,7 @@ export class LiveView {
   #isSending = false
   #sampler: NodeSampler | undefined
   #unwatch: NodeJS.Timeout | undefined
-  #isClosed = false
+  readonly #closing = new AbortController()
 
   constructor(sources: LiveSources) {
     this.#sources = sources
@@ -61,13 +60,14 @@ export class LiveView {
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#closing.abort()
     this.#stopSampling()
     this.#dropViewers()
   }
 
   async #sendWhileWatched(): Promise<void> {
     this.#isSending = true
+    const pause = () => sleep(everyMs, undefined, { ref: false, signal: this.#closing.signal }).catch(() => {})
     try {
       const { UpdateBuilder } = await import('./update-builder.js')
       const builder = new UpdateBuilder(this.#sources)
@@ -104,7 +104,7 @@ export class LiveView {
   async #keepSampling(): Promise<void> {
     if (this.#sampler === undefined) {
       const { NodeSampler } = await import('./node-sampler.js')
-      if (this.#isClosed) return
+      if (this.#closing.signal.aborted) return
       this.#sampler ??= new NodeSampler(this.#sources)
       this.#sources.traffic.isWatched = true
     }

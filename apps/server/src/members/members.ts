@@ -104,6 +104,7 @@ export class Members {
     })
     const deadlineMs = performance.now() + changeMs
     while (node.strong === undefined) {
+      if (node.joinRefusal !== undefined) throw refusal(`${node.joinRefusal}, and with --join`)
       if (performance.now() > deadlineMs)
         throw new HttpError(
           'CASKADE_UNCERTAIN',

@@ -69,6 +69,7 @@ export class NodeRunner implements TestClusterNode {
         testCluster: { ...this.#config.testCluster, connect: (address) => this.#network.connect(this, address) },
       })
       this.#server = server
+      void server.removed.then(() => this.stop())
       this.port = server.resp.port
       this.#httpPort = server.http.port
       this.#clusterClientPort = server.clusterClientPort

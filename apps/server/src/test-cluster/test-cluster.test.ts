@@ -1,6 +1,10 @@
+import { execFile } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { redisClient } from '../testing/redis-client.js'
+import { temporaryDirectory } from '../testing/test-node.js'
 import { createTestCluster, type TestClusterNode, type TestClusterOptions } from './index.js'
 
 const patiently = { timeout: 60_000 }
@@ -107,8 +111,7 @@ test.each([1, 3])('advance lets keys of %i nodes expire, and changes no leader',
   for (const query of ['', '?consistency=eventual'])
     expect((await fetch(`${cluster.url}/api/v1/kv/day${query}`)).status).toBe(404)
   expect(await last('MSET a 1 b 2', 'SET new 1 EX 3600', 'EXISTS a b new ever')).toBe(':4')
-  // Each node has told its addresses, and nothing else has changed.
-  expect(cluster.node(1).server.partitions!.node.topology?.epoch).toBe(nodes === 1 ? undefined : 1 + nodes)
+  expect(cluster.node(1).server.partitions!.node.topology?.epoch).toBe(nodes === 1 ? undefined : 1)
 })
 
 test('a node alone gets two more, and is then not needed', async () => {
@@ -119,6 +122,17 @@ test('a node alone gets two more, and is then not needed', async () => {
   await cluster.ready()
   await cluster.kill(1)
   expect(await run(third, 'GET a')).toBe('1')
+})
+
+test('a closed cluster leaves no timer, descriptor, listener or file; an open one leaves no file at the exit', async () => {
+  const program = fileURLToPath(new URL('../testing/left-behind-process.js', import.meta.url))
+  const directory = await temporaryDirectory()
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [program], { env: { TMPDIR: directory } })
+  const { before, during, after } = JSON.parse(stdout)
+  expect(during.timers.length).toBeGreaterThan(0)
+  expect(during.files).toHaveLength(1)
+  expect(after).toEqual({ ...before, timers: [], files: [] })
+  expect([stderr, readdirSync(directory)]).toEqual(['', []])
 })
 
 test('wrong arguments get an error that says what is right', async () => {

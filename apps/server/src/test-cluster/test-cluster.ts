@@ -32,14 +32,15 @@ export class TestCluster implements AsyncDisposable {
   static async start(options: TestClusterOptions): Promise<TestCluster> {
     const { nodes, partitions, configOf } = resolveOptions(options)
     const cluster = new TestCluster(partitions, configOf)
-    const { founders, fail } = foundTogether(nodes, partitions)
     try {
       // One node is alone, as a server is until another one joins it.
-      const runners = founders.map((found) => cluster.#newNode(nodes > 1 ? { testCluster: { found } } : {}))
+      const isFounder = nodes > 1
+      const runners = Array.from({ length: nodes }, () => cluster.#newNode({ testCluster: { isFounder } }))
       await Promise.all(runners.map((node) => node.start()))
+      const founders = isFounder ? runners.map(({ server }) => server.partitions!.node.founder) : []
+      if (isFounder) await foundTogether(founders, partitions)
       await cluster.ready()
     } catch (error) {
-      fail(error)
       await cluster.close()
       throw error
     }

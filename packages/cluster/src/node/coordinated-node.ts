@@ -454,9 +454,7 @@ export class CoordinatedNode {
     const { member } = this.#identity
     const { address } = this.#options
     const change = { type: 'readdress', member, address, clientAddresses: this.#clientAddresses } as const
-    const { members, epoch } = this.#node!.topology
-    // Members that found a cluster together take turns: changes at the same time delay each other.
-    if (this.#clientAddresses !== undefined && epoch < member) return
+    const { members } = this.#node!.topology
     this.#readdressAtMs = Number.POSITIVE_INFINITY
     if (!members.some((each) => each.number === member && !hasAddresses(each, change))) return
     const ended = ({ status }: ChangeResult) => {

@@ -24,7 +24,7 @@ const refusedIntervalMs = 10_000
 
 export interface JoiningNodeParts {
   readonly identity: StoredIdentity
-  readonly labels: Omit<JoinMessage, 'life' | 'after'>
+  readonly labels: Omit<JoinMessage, 'life' | 'after' | 'etcd'>
   readonly seeds: readonly NodeId[]
   /** See `Topology.etcd`. */
   readonly etcd: string | undefined

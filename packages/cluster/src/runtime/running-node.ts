@@ -24,7 +24,7 @@ import type { ReplicaStore } from '../store/replica-store.js'
 import type { RecordListener } from './engine-strong-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd/etcd-client.js'
 import { openEtcd } from './etcd/open-etcd.js'
-import type { Found } from './founding.js'
+import type { Founder } from './founding.js'
 import { HandshakeError } from './handshake.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
@@ -45,8 +45,8 @@ export interface RunningNodeOptions {
   readonly advertise?: Address
   /** Members of a cluster. A node without records joins it. */
   readonly join: readonly Address[]
-  /** For a node without data that begins a cluster together with others: see `foundTogether`. */
-  readonly found?: Found
+  /** A node without data waits until `foundTogether` is called with it and others. */
+  readonly isFounder?: boolean
   /** Keeps the topology. Absent: the nodes do that themselves. */
   readonly etcd?: EtcdOptions | undefined
   readonly connect?: PeerTransportOptions['connect']
@@ -227,7 +227,7 @@ export class RunningNode {
   // Opening
 
   async #open(): Promise<void> {
-    const { directory, join: members, openRecords, found } = this.#options
+    const { directory, join: members, openRecords, isFounder } = this.#options
     if (existsSync(join(directory, 'node'))) await this.#openState()
     const identity = this.#state && storedIdentity(this.#state)
     if (this.#state !== undefined && hasForgottenLife(this.#state)) throw new RangeError(`${supplanted}: ${startAnew}`)
@@ -235,7 +235,10 @@ export class RunningNode {
     this.#etcd = await openEtcd(this.#options.etcd, this.#state)
     if (this.#etcd !== undefined) this.#add(this.#etcd)
     await this.#listen(identity?.clusterId)
-    if (identity === undefined && found !== undefined) return this.#found(found)
+    if (identity === undefined && isFounder === true) {
+      await this.#openState()
+      return this.#openDisk(openRecords, false)
+    }
     if (identity === undefined && members.length === 0) {
       this.#transport.clusterId = randomId()
       const beforeFlush = async () => this.#disk?.storage.noteStore()
@@ -255,19 +258,18 @@ export class RunningNode {
     if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
   }
 
-  async #found(found: Found): Promise<void> {
-    const { host, zone, openRecords } = this.#options
-    await this.#openState()
-    await this.#openDisk(openRecords, false)
-    const { clusterId, topology } = await found({
-      id: this.#id,
-      host,
-      zone,
-      address: this.address,
+  /** See `isFounder`. */
+  get founder(): Founder {
+    const { host, zone } = this.#options
+    return {
+      self: { id: this.#id, host, zone, address: this.address },
+      clientAddresses: this.#clientAddresses,
       etcd: this.#etcd?.name,
-    })
-    this.#transport.clusterId = clusterId
-    await this.#takePart(topology)
+      begin: (clusterId, topology) => {
+        this.#transport.clusterId = clusterId
+        return this.#takePart(topology)
+      },
+    }
   }
 
   /** The node from which this data directory was copied may still run where the others reach this node. */

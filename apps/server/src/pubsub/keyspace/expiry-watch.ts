@@ -20,7 +20,7 @@ export class ExpiryWatch {
   readonly #node: RespNode
   readonly #expired: (key: string) => void
   readonly #schedule: ExpirySchedule
-  #isStopped = false
+  readonly #stopping = new AbortController()
   /** When the latest scan ended. */
   #scannedAt: number | undefined
 
@@ -33,7 +33,11 @@ export class ExpiryWatch {
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#stopping.abort()
+  }
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted
   }
 
   /** Call it for each write that has reached the store. `expiresAt` is 0 for a deletion. */
@@ -50,8 +54,9 @@ export class ExpiryWatch {
   }
 
   async #repeat(work: () => Promise<void>): Promise<void> {
+    const pause = () => sleep(groupMs, undefined, { ref: false, signal: this.#stopping.signal }).catch(() => {})
     // The watch may begin inside a transaction.
-    for (await setImmediate(); !this.#isStopped; await sleep(groupMs, undefined, { ref: false }))
+    for (await setImmediate(); !this.#isStopped; await pause())
       await work().catch((error: unknown) => {
         if (!this.#isStopped) this.#node.onEvent('warn', 'expired keys may be missed', { reason: String(error) })
       })
