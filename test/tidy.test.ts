@@ -61,17 +61,19 @@ describe('each rule finds a violation', () => {
     expect(found(rules.onlyIoTouchesFiles, planted, ...allowed)).toEqual([planted.path])
   })
 
-  test('a circle between folders of the engine, and an import from one backend to the other', () => {
+  test('a circle between folders, and an import from one backend to the other', () => {
     const at = (path: string, specifier: string) => ({
       path: `packages/engine/src/${path}`,
       text: `import { x } from '${specifier}'`,
     })
     const below = [at('log/frames.ts', '../bytes/checksum.js'), at('lsm/memtable.ts', '../log/frames.js')]
-    expect(found(rules.engineFoldersFormNoCircle, ...below)).toEqual([])
+    expect(found(rules.foldersFormNoCircle, ...below)).toEqual([])
     const back = [at('log/frames.ts', '../manifest/state.js'), at('manifest/state.ts', '../log/frames.js')]
-    expect(found(rules.engineFoldersFormNoCircle, ...back)).toEqual(back.map(({ path }) => path))
+    expect(found(rules.foldersFormNoCircle, ...back)).toEqual(back.map(({ path }) => path))
+    const inCluster = back.map((file) => ({ ...file, path: file.path.replace('engine', 'cluster') }))
+    expect(found(rules.foldersFormNoCircle, ...inCluster)).toHaveLength(2)
     const across = at('bitcask/keydir.ts', '../lsm/memtable.js')
-    expect(found(rules.engineFoldersFormNoCircle, across)).toEqual([across.path])
+    expect(found(rules.foldersFormNoCircle, across)).toEqual([across.path])
   })
 
   test('an import by path from another package', () => {

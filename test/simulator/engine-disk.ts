@@ -1,19 +1,18 @@
 import { EngineReplicaStore, type ReplicaStore, replicaEngineOptions } from '@caskade/cluster/testing'
-import type { Store, StoreKind } from '@caskade/engine'
+import type { Store } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
-import { openInline, openInlineBitcask, PowerCutStorage, storeDirectory, tableDataEnd } from '@caskade/engine/testing'
+import { openInline, PowerCutStorage, storeDirectory, tableDataEnd } from '@caskade/engine/testing'
 import type { After, Disk } from './disk.js'
 import { randomStream } from './random-stream.js'
 import type { MakeDisk } from './world.js'
 
-/** Small sizes, so that every run includes flushes and compactions. Bitcask's files are of 16 KiB too. */
+/** Small sizes, so that every run includes flushes and compactions. */
 const lsmOptions = {
   durability: 'sync',
   cacheBytes: 64 << 10,
   tables: { blockBytes: 256, bloomBitsPerKey: 10, compression: 'lz4' },
   ...replicaEngineOptions,
 } as const
-const bitcaskOptions = { durability: 'sync' } as const
 /** Keys from here on are metadata of the node and of `EngineReplicaStore`. */
 const metaFrom = Uint8Array.of(0xff, 0xfe)
 
@@ -24,7 +23,6 @@ interface Flip {
 }
 
 export interface EngineDiskOptions {
-  readonly kind: StoreKind
   readonly random: SeededRandom
   readonly syncMs: readonly [min: number, max: number]
   /** Schedules a task. Promises that the task resolves are awaited before the next task. */
@@ -37,7 +35,7 @@ export interface EngineDiskOptions {
 }
 
 /**
- * A disk over the real engine: an LSM or Bitcask store on files in memory, which lose unsynced data at a power cut. The
+ * A disk over the real engine: an LSM store on files in memory, which lose unsynced data at a power cut. The
  * engine's background jobs and syncs end in later tasks. The world awaits all promises before the next task, so that
  * the same seed gives the same run. Jobs of a process that has died have no effect.
  */
@@ -118,7 +116,7 @@ export class EngineDisk implements Disk {
   }
 
   /**
-   * Flips bits in data blocks of tables. Bitcask stores have none and stay intact.
+   * Flips bits in data blocks of tables.
    *
    * The next open undoes flips that damage a node's metadata or prevent the store from opening. Such a node would have
    * to join as a new member with an empty disk, which is the separate fault `disk-lost`.
@@ -167,14 +165,11 @@ export class EngineDisk implements Disk {
   }
 
   async #openEngine(): Promise<Store> {
-    const { random, kind } = this.#options
+    const { random } = this.#options
     const storage = this.#storage
     const salt = () => random.between(1, 0x7fff_ffff)
     const later = this.#later(() => random.next() * 2)
-    const open = (): Promise<Store> =>
-      kind === 'lsm'
-        ? openInline(storage, { ...lsmOptions, salt }, later)
-        : openInlineBitcask(storage, { ...bitcaskOptions, salt }, later)
+    const open = (): Promise<Store> => openInline(storage, { ...lsmOptions, salt }, later)
     for (; this.#flips.length > 0; this.#flip(this.#flips.pop()!)) {
       const engine = await open().catch(() => undefined)
       // The node has crashed meanwhile. Nobody uses the opened store, and the next open checks the damage again.
@@ -212,21 +207,18 @@ export class EngineDisk implements Disk {
   }
 }
 
-/** Disks over the engine, for hundreds of seeds: stores of one kind, or of a random kind for each node. */
-export const engineDisks =
-  (kind: StoreKind | undefined): MakeDisk =>
-  (world, index, onDurable) =>
-    new EngineDisk({
-      kind: kind ?? (randomStream(world.options.seed, `store ${index}`).chance(0.5) ? 'lsm' : 'bitcask'),
-      random: randomStream(world.options.seed, `disk ${index}`),
-      syncMs: world.options.syncMs,
-      after: (delayMs, task) => world.after(delayMs, task),
-      awaitPromises: () => {
-        world.hasPromises = true
-      },
-      onDurable,
-      failed: (error) => world.failures.push(`disk ${index} at ${world.nowMs.toFixed(3)}: ${text(error)}`),
-    })
+/** Disks over the engine, for hundreds of seeds. */
+export const engineDisk: MakeDisk = (world, index, onDurable) =>
+  new EngineDisk({
+    random: randomStream(world.options.seed, `disk ${index}`),
+    syncMs: world.options.syncMs,
+    after: (delayMs, task) => world.after(delayMs, task),
+    awaitPromises: () => {
+      world.hasPromises = true
+    },
+    onDurable,
+    failed: (error) => world.failures.push(`disk ${index} at ${world.nowMs.toFixed(3)}: ${text(error)}`),
+  })
 
 function canRead(engine: Store, gte: Uint8Array): boolean {
   try {

@@ -20,10 +20,10 @@ test('the same seed gives the same run over the engine too', { timeout: 600_000 
 })
 
 test('owners replace damaged tables from each other', { timeout: 600_000 }, async () => {
-  const rotting: SeedRunOptions = { ...options, fidelity: 'lsm', faults: ['bit-rot', 'crash'] }
+  const rotting: SeedRunOptions = { ...options, faults: ['bit-rot', 'crash'] }
   for (const seed of [39, 51]) {
     const { violations, counts } = await runPlan(planOf(seed, rotting), rotting)
     expect(violations).toEqual([])
-    expect(counts['event.partition-healed'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)
+    expect(counts['event.partition-refilled'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)
   }
 })

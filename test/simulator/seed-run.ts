@@ -1,7 +1,7 @@
 import type { Violation } from '@caskade/cluster/checking'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
-import { engineDisks } from './engine-disk.js'
+import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
@@ -22,10 +22,9 @@ export interface SeedRunOptions {
 
 /**
  * - `model`: `ModelReplicaStore`, which is a map in memory.
- * - `lsm`, `bitcask`: stores of the engine on simulated files.
- * - `engine`: one of these two, chosen at random for each node.
+ * - `engine`: an LSM store on simulated files.
  */
-export type Fidelity = 'model' | 'engine' | 'lsm' | 'bitcask'
+export type Fidelity = 'model' | 'engine'
 
 /** The result of one seed. */
 export interface SeedSummary {
@@ -45,14 +44,10 @@ const clusters: Record<SeedRunOptions['cluster'], MakeCluster> = {
 const withoutFaults: Record<Fidelity, readonly string[]> = {
   model: [],
   engine: ['disk-full'],
-  lsm: ['disk-full'],
-  bitcask: ['disk-full', 'bit-rot'],
 }
 const makeDisks: Record<Fidelity, MakeDisk> = {
   model: modelDisk,
-  engine: engineDisks(undefined),
-  lsm: engineDisks('lsm'),
-  bitcask: engineDisks('bitcask'),
+  engine: engineDisk,
 }
 
 export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(makeDisks, name)

@@ -17,8 +17,7 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
-  --fidelity F     under the nodes: model (maps, the default), or stores of the engine on files that lose power:
-                   lsm, bitcask, or engine (either, drawn for each node)
+  --fidelity F     under the nodes: model (maps, the default), or engine (LSM stores on files that lose power)
   --threads N      seeds to run at the same time, default: one per core
   --no-shrink      do not look for the smallest history that fails like the first failing seed
   --json           only the JSON line; standard error says how many seeds have ended
@@ -69,7 +68,7 @@ const faults = values.faults?.split(',').filter((name) => name !== '')
 for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no fault ${fault}`)
 
 const { fidelity } = values
-if (!isFidelity(fidelity)) fail(`--fidelity must be model, engine, lsm or bitcask, not ${fidelity}`)
+if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
 const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
 const print = (line: string) => values.json || console.log(line)

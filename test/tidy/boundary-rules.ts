@@ -76,11 +76,13 @@ export const onlyIoTouchesFiles: Rule = (tree) =>
     )
 
 /**
- * In the engine, a folder and its neighbours do not import each other in a circle, so that a reader of a
+ * In the engine and the cluster, folders do not import each other in a circle, so that a reader of a
  * folder needs to know only the folders below it. `lsm/` and `bitcask/` do not import each other.
  */
-export const engineFoldersFormNoCircle: Rule = (tree) => {
-  const root = 'packages/engine/src'
+export const foldersFormNoCircle: Rule = (tree) =>
+  ['packages/engine/src', 'packages/cluster/src'].flatMap((root) => circlesUnder(root, tree))
+
+function circlesUnder(root: string, tree: readonly SourceFile[]): Violation[] {
   const sources = tree.filter(({ path }) => path.startsWith(`${root}/`) && /\.ts$/.test(path) && !isTest(path))
   const edges = sources.flatMap(({ path, text }) =>
     imports(text)
@@ -187,7 +189,7 @@ export const namesArePlain: Rule = (tree) => {
 export const rules = {
   layersPointDown,
   onlyIoTouchesFiles,
-  engineFoldersFormNoCircle,
+  foldersFormNoCircle,
   noPathsAcrossPackages,
   formatsHavePages,
   clusterIsPure,

@@ -101,7 +101,8 @@ export class BucketChanges {
   async #alter(bucket: KeyBucket, wanted: BucketSettings): Promise<void> {
     const settings = changedSettings(bucket, wanted)
     const options = replicationOf(settings, this.#replicas)
-    if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== bucket.replication![name]))
+    const present = bucket.replication?.change ?? bucket.replication
+    if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== present![name]))
       await this.#change({ type: 'alterBucket', name: bucket.multiMaster, options })
     const ttlMs = ttlMsOf(settings)
     if (ttlMs !== bucket.ttlMs) await this.#step({ step: 'expire', prefix: bucket.prefix, ttlMs })

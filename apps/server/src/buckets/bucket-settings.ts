@@ -6,7 +6,7 @@ import { type KeyBucket, nameOf } from './bucket-table.js'
 export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket): BucketAnswer {
   const expiry = ttlMs === 0 ? {} : { ttlSeconds: ttlMs / 1000 }
   if (replication === undefined) return { prefix, kind: 'strong', state, ...expiry }
-  const { n, r, w, resolution } = replication
+  const { n, r, w, resolution } = { ...replication, ...replication.change }
   const rule =
     resolution.rule === 'lww' ? resolution : { rule: 'siblings' as const, siblingsMax: resolution.siblingsMax }
   return { prefix, kind: 'multi-master', state, n, r, w, ...rule, ...expiry }

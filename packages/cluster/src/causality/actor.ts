@@ -17,3 +17,13 @@ export function actorOf(member: MemberNumber, epoch: number): Actor {
 
 export const memberOfActor = (actor: Actor): MemberNumber => Math.floor(actor / epochs)
 export const epochOfActor = (actor: Actor): number => actor % epochs
+
+/**
+ * Nothing is minted in epoch 0. In a version vector, an entry for it is a fold: it covers all dots of the member's
+ * epochs up to its counter, and these epochs have no entries of their own.
+ */
+export const foldOf = (actor: Actor): Actor => actor - (actor >>> 0)
+
+/** Whether this entry of a vector is a fold that covers the actor. */
+export const folds = (entry: Actor, counter: number, actor: Actor): boolean =>
+  entry < actor && entry === foldOf(actor) && actor - entry <= counter

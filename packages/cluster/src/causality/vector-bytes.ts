@@ -1,3 +1,4 @@
+import { folds } from './actor.js'
 import type { VersionVector } from './version-vector.js'
 
 /**
@@ -99,24 +100,34 @@ export function vectorOrder(
 ): number {
   const aEnd = aAt + aEntries * vectorEntryBytes
   const bEnd = bAt + bEntries * vectorEntryBytes
+  const aStart = aAt
+  const bStart = bAt
   let order = 0
   while (aAt < aEnd && bAt < bEnd) {
     const byActor = readActor(a, aAt) - readActor(b, bAt)
     if (byActor === 0) {
       const byCounter = readCounter(a, aAt) - readCounter(b, bAt)
       if (byCounter !== 0) order |= byCounter > 0 ? leftKnowsMore : rightKnowsMore
-    } else order |= byActor < 0 ? leftKnowsMore : rightKnowsMore
+    } else if (byActor < 0) order |= isFolded(b, bAt, bStart, readActor(a, aAt)) ? 0 : leftKnowsMore
+    else order |= isFolded(a, aAt, aStart, readActor(b, bAt)) ? 0 : rightKnowsMore
     if (byActor <= 0) aAt += vectorEntryBytes
     if (byActor >= 0) bAt += vectorEntryBytes
   }
-  if (aAt < aEnd) order |= leftKnowsMore
-  if (bAt < bEnd) order |= rightKnowsMore
+  if (aAt < aEnd && !isFolded(b, bAt, bStart, readActor(a, aEnd - vectorEntryBytes))) order |= leftKnowsMore
+  if (bAt < bEnd && !isFolded(a, aAt, aStart, readActor(b, bEnd - vectorEntryBytes))) order |= rightKnowsMore
   return order
 }
 
-/** The counter of an actor in an encoded vector; 0 if the actor is not in it. */
+/** Whether the entry before `at` is a fold that covers the actor. */
+const isFolded = (bytes: Uint8Array, at: number, start: number, actor: number) =>
+  at > start && folds(readActor(bytes, at - vectorEntryBytes), readCounter(bytes, at - vectorEntryBytes), actor)
+
+/** `counterOf` for an encoded vector. */
 export function findCounter(bytes: Uint8Array, at: number, entries: number, actor: number): number {
-  for (let entry = at; entries > 0; entries--, entry += vectorEntryBytes)
-    if (readActor(bytes, entry) === actor) return readCounter(bytes, entry)
+  for (let entry = at; entries > 0; entries--, entry += vectorEntryBytes) {
+    const found = readActor(bytes, entry)
+    if (found === actor) return readCounter(bytes, entry)
+    if (folds(found, readCounter(bytes, entry), actor)) return Number.POSITIVE_INFINITY
+  }
   return 0
 }

@@ -13,7 +13,7 @@ import {
 } from './vector-bytes.js'
 import { counterOf, covers, descends, emptyVector, joinVectors, type VersionVector, withDot } from './version-vector.js'
 
-const actors = [actorOf(1, 0), actorOf(1, 1), actorOf(2, mintingEpochMax), actorOf(memberNumberMax, mintingEpochMax)]
+const actors = [actorOf(1, 1), actorOf(1, 2), actorOf(2, mintingEpochMax), actorOf(memberNumberMax, mintingEpochMax)]
 const vectors: fc.Arbitrary<VersionVector> = fc
   .tuple(...actors.map(() => fc.nat(3)))
   .map((counters) => counters.flatMap((counter, i) => (counter === 0 ? [] : [actors[i]!, counter])))

@@ -126,7 +126,7 @@ export class StrongPartitions implements ColdReceiver {
     })
     const pass = (to: MemberNumber, type: number, body: Uint8Array) => {
       const id = this.#ids.get(to)
-      return id !== undefined && send(id, type, body, false, true)
+      return id !== undefined && send(id, type, body, true)
     }
     this.#router = new CommandRouter(self, boot, this.#node, run, now, {
       sendCommands: (to, body) => pass(to, strongType.commands, body),
@@ -271,7 +271,7 @@ export class StrongPartitions implements ColdReceiver {
     const body = this.#written((writer) => {
       for (const step of steps) writeStep(writer, step)
     })
-    this.#options.send(this.#ids.get(proposer)!, strongType.rows, body, false)
+    this.#options.send(this.#ids.get(proposer)!, strongType.rows, body)
   }
 
   #propose(steps: readonly RowStep[], now: Now): void {
@@ -298,7 +298,7 @@ export class StrongPartitions implements ColdReceiver {
       sendBulk(id, strongType.partitions, writer.buffer.subarray(start, writer.length))
       writer.length = start
     }
-    if (writer.length > 0) send(id, strongType.partitions, writer.buffer.subarray(0, writer.length), false)
+    if (writer.length > 0) send(id, strongType.partitions, writer.buffer.subarray(0, writer.length))
   }
 
   /** Valid until the next message. */
@@ -343,7 +343,7 @@ export class StrongPartitions implements ColdReceiver {
     writer.clear()
     writer.varint(id)
     writer.bytes(bytes)
-    this.#options.send(node, type, writer.buffer.subarray(0, writer.length), false)
+    this.#options.send(node, type, writer.buffer.subarray(0, writer.length))
   }
 
   /** There is no connection to the node. What was sent there may be lost. `hasLeft`: it may also have arrived. */

@@ -1,18 +1,13 @@
+import { storedKey } from '../replication/stored-key.js'
+import { singleRecord } from '../testing/single-record.js'
 import { HashTree } from './hash-tree.js'
-import { noRecord, recordHash, treePlaceOf } from './record-hash.js'
 
-const key = Buffer.from('user:0123456789:name')
-const record = Buffer.alloc(151, 'record ')
+const key = storedKey(1, Buffer.from('user:0123456789:name'))
+const record = singleRecord({ value: Buffer.alloc(100, 'value ') })
 
 export const cases = {
-  'hash tree: hash a record of 151 bytes': () => {
-    const hash = { high: 0, low: 0 }
-    return () => recordHash(key, record, hash)
-  },
-  'hash tree: update': () => {
-    const tree = new HashTree(3)
-    const hash = recordHash(key, record, { high: 0, low: 0 })
-    const place = treePlaceOf(key)
-    return () => tree.update(place, noRecord, hash)
+  'hash tree: add a record with 100 bytes of value': () => {
+    const tree = new HashTree()
+    return () => tree.toggle(key, record)
   },
 }

@@ -1,91 +1,81 @@
-import type { RecordHash } from './record-hash.js'
+import { readSiblingEnd, readValueStart, siblingsAt } from '../record/record-format.js'
+import { leafOfKey } from '../replication/stored-key.js'
 
-/** Children per node. Comparing the children of one node narrows a difference down to 1/16. */
-export const treeFanout = 16
-const fanoutBits = 4
+/** Levels below the root. Each node has 16 children, so there are 4096 leaves. */
+export const treeLevels = 3
+const fanout = 16
+/** For each level, the number of nodes above it. */
+const firstOf = [0, 1, 17, 273, 4369]
 
 /**
- * Summarizes the records of one replica of a partition, to find out in which ranges of keys two replicas differ. They
- * compare the hashes of the roots, then only the children of nodes that differ, down to the leaves. Then they list the
- * keys of these leaves. So the cost of a comparison grows with the differences, and is a single hash if there are none.
- *
- * The hash of a node is the XOR of the hashes of all records under it. A write therefore changes one hash per level,
- * the order of writes does not matter, and nothing is ever recomputed from the children. After Merkle (1987) as used by
- * Dynamo; XOR is enough because the tree must detect accidental differences, not forgery.
- *
- * Memory: 8 bytes × 16^levels × 16/15, which is 35 KB with 3 levels. With 3 levels and 300,000 keys in the partition, a
- * leaf covers about 73 keys, which must be listed for one difference.
+ * Summarizes the records of one replica of a partition in 35 KB (docs/cluster/hash-tree.md). The hash of a node is the
+ * XOR of the 64-bit hashes of all records under it. A write therefore changes one hash per level, the order of writes
+ * does not matter, and nothing is ever recomputed from the children. After Merkle (1987) as used by Dynamo.
  */
 export class HashTree {
-  readonly levels: number
-  /** Two halves (high, low) of the hash of every node, level by level from the root. */
-  readonly #hashes: Uint32Array
-  /** For each level, the index of its first node. */
-  readonly #firstOf: number[]
+  /** The two halves of the hash of every node, level by level from the root. */
+  readonly #hashes = new Uint32Array(2 * firstOf[treeLevels + 1]!)
 
-  /** `levels` counts the levels below the root, from 1 to 5. The tree has 16^levels leaves. */
-  constructor(levels: number) {
-    if (!(Number.isInteger(levels) && levels >= 1 && levels <= 5))
-      throw new RangeError(`a hash tree must have 1 to 5 levels, not ${levels}`)
-    this.levels = levels
-    this.#firstOf = Array.from({ length: levels + 1 }, (_, level) => (treeFanout ** level - 1) / (treeFanout - 1))
-    this.#hashes = new Uint32Array(2 * (this.#firstOf[levels]! + treeFanout ** levels))
+  get isEmpty(): boolean {
+    return this.#hashes[0] === 0 && this.#hashes[1] === 0
   }
 
-  get leaves(): number {
-    return treeFanout ** this.levels
-  }
-
-  /** The leaf of a key, given by the high bits of its place. */
-  leafOf(place: number): number {
-    return place >>> (32 - fanoutBits * this.levels)
-  }
-
-  /** Replaces the record of a key in the hashes. `noRecord` stands for an absent record. */
-  update(place: number, before: Readonly<RecordHash>, after: Readonly<RecordHash>): void {
-    const high = before.high ^ after.high
-    const low = before.low ^ after.low
-    for (let level = this.levels, index = this.leafOf(place); level >= 0; level--, index >>>= fanoutBits) {
-      const at = 2 * (this.#firstOf[level]! + index)
+  /** Adds a record to the hashes, or takes it out again. Its values are not read: dots and stamps identify them. */
+  toggle(key: Uint8Array, record: Uint8Array): void {
+    hash[0] = finish(0x2545f491 + key.length)
+    hash[1] = finish(0x4f6cdd1d + record.length)
+    absorb(key, 0, key.length)
+    for (let from = 0, at = siblingsAt(record); at < record.length; from = at) {
+      absorb(record, from, readValueStart(record, at))
+      at = readSiblingEnd(record, at)
+    }
+    const high = finish(hash[0] ^ (hash[1] >>> 15))
+    const low = finish(hash[1] + high)
+    for (let level = treeLevels, index = leafOfKey(key); level >= 0; level--, index >>>= 4) {
+      const at = 2 * (firstOf[level]! + index)
       this.#hashes[at]! ^= high
       this.#hashes[at + 1]! ^= low
     }
   }
 
   /** The hashes of the given nodes of a level (0 is the root), two halves each. */
-  hashesOf(level: number, indexes: readonly number[]): Uint32Array {
-    const hashes = new Uint32Array(2 * indexes.length)
-    for (const [i, index] of indexes.entries()) {
-      const at = this.#at(level, index)
-      hashes[2 * i] = this.#hashes[at]!
-      hashes[2 * i + 1] = this.#hashes[at + 1]!
-    }
-    return hashes
+  hashesOf(level: number, indexes: readonly number[]): number[] {
+    const hashes = this.#hashes.subarray(2 * firstOf[level]!)
+    return indexes.flatMap((index) => [hashes[2 * index]!, hashes[2 * index + 1]!])
   }
 
-  /**
-   * The given nodes whose hashes differ from `theirs`, the result of `hashesOf` for the same nodes on another replica.
-   */
-  differing(level: number, indexes: readonly number[], theirs: Uint32Array): number[] {
-    if (theirs.length !== 2 * indexes.length)
-      throw new RangeError(`${indexes.length} nodes have ${2 * indexes.length} half hashes, not ${theirs.length}`)
+  /** The given nodes whose hashes differ from `theirs`, the result of `hashesOf` on another replica. */
+  differing(level: number, indexes: readonly number[], theirs: readonly number[]): number[] {
     const own = this.hashesOf(level, indexes)
     return indexes.filter((_, i) => own[2 * i] !== theirs[2 * i] || own[2 * i + 1] !== theirs[2 * i + 1])
   }
-
-  /** Empties the tree. */
-  clear(): void {
-    this.#hashes.fill(0)
-  }
-
-  #at(level: number, index: number): number {
-    const first = this.#firstOf[level]
-    if (first === undefined || !(Number.isInteger(index) && index >= 0 && index < treeFanout ** level))
-      throw new RangeError(`no node ${index} on level ${level} of a tree with ${this.levels} levels`)
-    return 2 * (first + index)
-  }
 }
+
+export const isTreeNode = (level: number, index: number): boolean => level <= treeLevels && index < fanout ** level
 
 /** The children of the given nodes, on the next level. */
 export const childrenOf = (indexes: readonly number[]): number[] =>
-  indexes.flatMap((index) => Array.from({ length: treeFanout }, (_, child) => index * treeFanout + child))
+  indexes.flatMap((index) => Array.from({ length: fanout }, (_, child) => index * fanout + child))
+
+/** The hash being computed: two halves in the manner of MurmurHash3, with different multipliers. */
+const hash = new Int32Array(2)
+
+function absorb(bytes: Uint8Array, start: number, end: number): void {
+  let high = hash[0]!
+  let low = hash[1]!
+  for (let i = start; i < end; ) {
+    let word = bytes[i++]!
+    if (i + 3 <= end) word |= (bytes[i++]! << 8) | (bytes[i++]! << 16) | (bytes[i++]! << 24)
+    high = Math.imul(high ^ word, 0xcc9e2d51)
+    high ^= high >>> 15
+    low = Math.imul(((low ^ word) << 15) | ((low ^ word) >>> 17), 0x1b873593) ^ high
+  }
+  hash[0] = high
+  hash[1] = low
+}
+
+function finish(half: number): number {
+  let mixed = Math.imul(half ^ (half >>> 16), 0x85ebca6b)
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
+  return mixed ^ (mixed >>> 16)
+}

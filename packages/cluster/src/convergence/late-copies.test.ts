@@ -67,7 +67,7 @@ test('a late hint that is sent to other owners than its target', () => {
     const of = cluster({ nodes: 4, config: { resendIntervalMs: 3000 } })
     of.ask(1, { type: 'put', key: text('key'), value: text('value'), deadlineMs: of.nowMs + 10_000 })
     taken(of, 1, 3)
-    of.run(100)
+    of.run(3)
     expect(of.stored(3, 'key')).toBeUndefined()
     remove(of, 2)
     of.run(2500)
@@ -102,6 +102,8 @@ test('a late answer to an owner that pulls', () => {
   of.link = () => false
   of.put(1, 'key', 'value'.repeat(200), { level: 'one' })
   of.link = () => true
+  // Beside the pulls of the rounds, which go on while it waits.
+  of.nodes[3]!.repair.pulls.pull(0, [{ n: 3, member: 1 }], 'repair', () => {})
   const listing = ({ from, to, frame }: { from: number; to: number; frame: Uint8Array }) =>
     from === 1 && to === 3 && frame.length > 1000
   for (let i = 0; i < 2000 && !of.sent.some(listing); i++) of.run(1)
@@ -130,9 +132,7 @@ test('an owner added by a larger n may lack records that were never deleted, and
   const of = cluster({ buckets: [two] })
   const sessionContext = contextOf(of.put(1, 'key', 'value', { level: 'session' }))
   of.run(3000)
-  const grown = { ...two, n: 3, r: 2, copiesMin: 2, grownAt: 2 }
-  // End the rounds in progress, so that no repair has included member 3.
-  for (const node of of.nodes) node?.repair.rounds.adopt()
+  const grown = { ...two, n: 3, r: 2, change: { n: 3, r: 2, w: 2, ownersMin: 2, copiesMin: 2 } }
   of.adopt({ ...of.topology, epoch: 2, buckets: [grown], changedAt: [2] })
   expect(of.stored(3, 'key')).toBeUndefined()
   expect(valuesOf(of.get(3, 'key', { level: 'session', sessionContext }))).toEqual(['value'])

@@ -1,42 +1,25 @@
+import { isTransient } from '../record/collectable.js'
 import type { RecordObserver } from '../replication/local-replica.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import type { ReplicaStore } from '../store/replica-store.js'
-import { storeErrorCode } from '../store/store-error.js'
-import { isTransient } from './collectable.js'
+import { storeErrorOf } from '../store/store-error.js'
 import { HashTree } from './hash-tree.js'
-import { noRecord, recordHash, treePlaceOf } from './record-hash.js'
 
-/** 4096 leaves, see docs/cluster/hash-tree.md. Must be the same on every node. */
-export const treeLevels = 3
 const pageSize = 128
 
-/**
- * The hash trees of one partition. Buckets with different `n` have different owners, so there is one tree for each `n`.
- */
+/** The hash trees of one partition. Buckets with different `n` have different owners, so each `n` has its own. */
 export class PartitionTree {
-  /** The last key that was scanned; `undefined` if none. */
-  cursor: Uint8Array | undefined
+  /** The last key that was scanned. */
+  cursor: Uint8Array = new Uint8Array(0)
   isReady = false
-  /** The scan found an unreadable record. The tree cannot be used until the record is healed. */
-  isDamaged = false
   /** Number of records that can become collectable without another write. */
   transientRecords = 0
-  /** Hash trees by `n`. */
-  readonly classes: (HashTree | undefined)[] = []
+  readonly #trees: HashTree[] = []
 
   of(n: number): HashTree {
-    let tree = this.classes[n]
-    if (tree === undefined) {
-      tree = new HashTree(treeLevels)
-      this.classes[n] = tree
-    }
-    return tree
-  }
-
-  holdsAny(n: number): boolean {
-    const root = this.classes[n]?.hashesOf(0, [0])
-    return root !== undefined && (root[0] !== 0 || root[1] !== 0)
+    this.#trees[n] ??= new HashTree()
+    return this.#trees[n]
   }
 }
 
@@ -45,16 +28,12 @@ export class PartitionTree {
  * change. During the scan only changes to keys that were already scanned are applied; the scan will read the others.
  */
 export class PartitionTrees implements RecordObserver {
+  /** Partitions in which a read or a scan has failed. They have no tree. */
+  readonly unreadable = new Set<number>()
   readonly #store: ReplicaStore
   #routes: RoutingTable
   readonly #trees: (PartitionTree | undefined)[] = []
-  /** Partitions whose tree is damaged. */
-  readonly unreadable = new Set<number>()
-  /** Called when the scan of a partition has read all its records. */
-  onReadable: (partition: number) => void = () => {}
   readonly #building = new Set<number>()
-  readonly #before = { high: 0, low: 0 }
-  readonly #after = { high: 0, low: 0 }
 
   constructor(store: ReplicaStore, routes: RoutingTable) {
     this.#store = store
@@ -65,42 +44,26 @@ export class PartitionTrees implements RecordObserver {
     return this.#building.size > 0
   }
 
-  /** Starts to build the tree if there is none. It can be used when `isReady`. */
-  of(partition: number): PartitionTree {
-    let tree = this.#trees[partition]
-    if (tree === undefined) {
-      tree = new PartitionTree()
-      this.#trees[partition] = tree
+  /** `undefined` while the partition is being scanned, which the first call starts, and while it is unreadable. */
+  of(partition: number): PartitionTree | undefined {
+    if (this.#trees[partition] === undefined && !this.unreadable.has(partition)) {
+      this.#trees[partition] = new PartitionTree()
       this.#building.add(partition)
+      this.#scan(partition)
     }
-    return tree
+    return this.#trees[partition]?.isReady ? this.#trees[partition] : undefined
   }
 
-  /** Takes two hashes of a record and four XORs, or nothing if no tree was asked for. */
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     const tree = this.#trees[partition]
-    if (tree === undefined || tree.isDamaged) return
-    if (!tree.isReady && !this.#isScanned(partition, tree, key)) return
-    this.#update(tree, key, before, after)
+    if (tree === undefined || (!tree.isReady && Buffer.compare(key, tree.cursor) > 0)) return
+    if (before !== undefined) this.#count(tree, key, before, -1)
+    if (after !== undefined) this.#count(tree, key, after, 1)
   }
 
-  #isScanned(partition: number, { cursor }: PartitionTree, key: Uint8Array): boolean {
-    return cursor !== undefined && this.#store.compareKeys(partition, key, cursor) <= 0
-  }
-
-  #update(tree: PartitionTree, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    const bucket = this.#routes.bucketNumbered(bucketOfKey(key))
-    if (bucket === undefined) return
-    if (before !== undefined && isTransient(before)) tree.transientRecords--
-    if (after !== undefined && isTransient(after)) tree.transientRecords++
-    const out = before === undefined ? noRecord : recordHash(key, before, this.#before)
-    const into = after === undefined ? noRecord : recordHash(key, after, this.#after)
-    tree.of(bucket.n).update(treePlaceOf(key), out, into)
-  }
-
-  /** The old record is unreadable, so its hash cannot be taken out of the tree. */
   damaged(partition: number): void {
     this.forget(partition)
+    this.unreadable.add(partition)
   }
 
   /** Drops the tree. It is built again when it is next asked for. */
@@ -110,44 +73,36 @@ export class PartitionTrees implements RecordObserver {
     this.unreadable.delete(partition)
   }
 
-  /**
-   * Drops the tree and starts to build it again at once, because a read found damage that the tree does not know of, or
-   * because damage was healed.
-   */
-  rebuild(partition: number): PartitionTree {
-    this.forget(partition)
-    return this.of(partition)
-  }
-
-  /** Drops all trees if the `n` of a bucket has changed. */
+  /** Drops all trees if a bucket is new or has another `n`. */
   adopt(routes: RoutingTable): void {
-    const changed = routes.topology.buckets.some(({ number, n }) => {
-      const before = this.#routes.bucketNumbered(number)
-      return before === undefined || before.n !== n
-    })
+    const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketNumbered(number)?.n !== n)
     this.#routes = routes
     if (!changed) return
     this.#trees.length = 0
     this.#building.clear()
-    this.unreadable.clear()
   }
 
   /** Scans one page for each tree under construction. */
   build(): void {
-    for (const partition of this.#building) {
-      const tree = this.#trees[partition]!
-      try {
-        const page = this.#store.scan(partition, tree.cursor, pageSize)
-        for (const { key, record } of page) this.#update(tree, key, undefined, record)
-        if (page.length > 0) tree.cursor = page[page.length - 1]!.key
-        tree.isReady = page.length < pageSize
-        if (tree.isReady) this.onReadable(partition)
-      } catch (error) {
-        if (storeErrorCode(error) === undefined) throw error
-        tree.isDamaged = true
-        this.unreadable.add(partition)
-      }
-      if (tree.isReady || tree.isDamaged) this.#building.delete(partition)
-    }
+    for (const partition of this.#building) this.#scan(partition)
+  }
+
+  #scan(partition: number): void {
+    const tree = this.#trees[partition]!
+    const error = storeErrorOf(() => {
+      const page = this.#store.scan(partition, tree.cursor, pageSize)
+      for (const { key, record } of page) this.#count(tree, key, record, 1)
+      tree.isReady = page.length < pageSize
+      if (tree.isReady) this.#building.delete(partition)
+      else tree.cursor = page.at(-1)!.key
+    })
+    if (error !== undefined) this.damaged(partition)
+  }
+
+  #count(tree: PartitionTree, key: Uint8Array, record: Uint8Array, records: 1 | -1): void {
+    const bucket = this.#routes.bucketNumbered(bucketOfKey(key))
+    if (bucket === undefined) return
+    if (isTransient(record)) tree.transientRecords += records
+    tree.of(bucket.n).toggle(key, record)
   }
 }

@@ -2,85 +2,42 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import {
-  decodeCompare,
-  decodeCompared,
-  decodeFetch,
-  decodeFetched,
-  decodeList,
-  decodeListed,
-  decodeRoundMessage,
-  encodeCompare,
-  encodeCompared,
-  encodeFetch,
-  encodeFetched,
-  encodeList,
-  encodeListed,
-  encodeRoundMessage,
+  decodePull,
+  decodePulled,
+  decodeRepairReport,
+  encodePull,
+  encodePulled,
+  encodeRepairReport,
 } from './repair-format.js'
 
-const header = { from: 3, to: 4, partition: 517, since: 9 }
-const pull = { ...header, n: 3, ask: 77 }
 const key = Uint8Array.of(0, 1, 0x6b)
-const record = Uint8Array.of(0xc1, 1, 2)
+const pull = { ask: 77, partition: 517, since: 9, n: 3, level: 1, indexes: [15], hashes: [1, 2], bucket: 1, after: key }
 
 const cases = [
   {
-    message: { ...pull, level: 1, indexes: [2, 15], hashes: Uint32Array.of(1, 2, 3, 0xffff_ffff) },
-    encode: encodeCompare,
-    decode: decodeCompare,
-    golden: '030000000400000005020900000000000000034d00000001020002000f00010000000200000003000000ffffffff',
+    message: pull,
+    encode: encodePull,
+    decode: decodePull,
+    golden: '4d00000005020900000000000000030101000f00020001000000020000000100030000016b',
   },
   {
-    message: { ...pull, status: 0, differing: [15] },
-    encode: encodeCompared,
-    decode: decodeCompared,
-    golden: '030000000400000005020900000000000000034d0000000001000f00',
+    message: { ask: 77, status: 7, differing: [15], records: [{ key, record: Uint8Array.of(0xc1) }], hasMore: true },
+    encode: encodePulled,
+    decode: decodePulled,
+    golden: '4d0000000701000f000100030000016b01000000c101',
   },
   {
-    message: { ...pull, leaves: [4095], after: key, readable: false },
-    encode: encodeList,
-    decode: decodeList,
-    golden: '030000000400000005020900000000000000034d00000001030000016b0100ff0f',
-  },
-  {
-    message: { ...pull, leaves: undefined, after: undefined, readable: true },
-    encode: encodeList,
-    decode: decodeList,
-    golden: '030000000400000005020900000000000000034d0000000600000000',
-  },
-  {
-    message: {
-      ...pull,
-      status: 0,
-      isLast: true,
-      upTo: key,
-      keys: [{ key, high: 1, low: 2 }],
-      records: [{ key, record }],
-    },
-    encode: encodeListed,
-    decode: decodeListed,
-    golden:
-      '030000000400000005020900000000000000034d0000000001030000016b0100030000016b01000000020000000100030000016b03000000c10102',
-  },
-  {
-    message: { ...pull, keys: [key] },
-    encode: encodeFetch,
-    decode: decodeFetch,
-    golden: '030000000400000005020900000000000000034d0000000100030000016b',
-  },
-  {
-    message: { ...pull, status: 6, looked: 2, records: [{ key, record }] },
-    encode: encodeFetched,
-    decode: decodeFetched,
-    golden: '030000000400000005020900000000000000034d0000000602000100030000016b03000000c10102',
-  },
-  {
-    message: { ...header, throughMs: 1_700_000_000_000, status: 7 },
-    encode: encodeRoundMessage,
-    decode: decodeRoundMessage,
-    golden: '0300000004000000050209000000000000000068e5cf8b01000007',
+    message: { epoch: 9, wallMs: 3, fencedMs: 2, blocked: new Set([517]), pulledMs: new Map([[4, 1]]) },
+    encode: encodeRepairReport,
+    decode: decodeRepairReport,
+    golden: '09000000000000000300000000000000020000000000000001000502010004000100000000000000',
   },
 ]
+
+test('nodes that no hash tree has are refused', () => {
+  for (const wrong of [{ level: 4 }, { indexes: [16] }])
+    expect(() => decodePull(encodePull({ ...pull, ...wrong }))).toThrow(MalformedFrameError)
+})
 
 test.each(cases)('golden %#: $golden', ({ message, encode, decode, golden }) => {
   const bytes = (encode as (message: unknown) => Uint8Array)(message)

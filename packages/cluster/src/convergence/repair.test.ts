@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { NodeConfig } from '../port/node-config.js'
 import type { KeyResult } from '../port/result.js'
 import { joinContexts } from '../record/context-format.js'
+import { storedKey } from '../replication/stored-key.js'
 import { SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
 const config: Partial<NodeConfig> = { repairIntervalMs: 500, tombstoneGraceMs: 300, hintBytesMax: 0 }
@@ -21,7 +22,6 @@ function without3(of: SmallCluster, happens: () => void): void {
   of.run(700)
   of.link = () => true
 }
-const rounds = (of: SmallCluster) => of.nodes.reduce((sum, node) => sum + node.repair.rounds.completed, 0)
 const pulledBytes = (of: SmallCluster) => of.nodes.reduce((sum, node) => sum + node.repair.pulls.bytes, 0)
 
 test('an owner receives what it missed, without a read', () => {
@@ -62,9 +62,11 @@ test('the cost of repair grows with the differences, not with the records', () =
   expect(quiet / 60).toBeLessThan(100)
   without3(of, () => of.put(1, 'key7', 'changed'))
   const again = pulledBytes(of)
+  for (const member of [1, 2, 3]) of.stores[member]!.scanned = 0
   of.run(1500)
   expect(isSame(of, 'key7')).toBe(true)
   expect(pulledBytes(of) - again).toBeLessThan(20_000)
+  expect(of.stores.reduce((sum, { scanned }) => sum + scanned, 0)).toBeLessThan(20)
 })
 
 test('repair completes despite lost messages and restarts', () => {
@@ -85,12 +87,11 @@ test('repair rounds complete, and their results are durable', () => {
   const of = cluster()
   of.put(1, 'key', 'value')
   of.run(2000)
-  expect(rounds(of)).toBeGreaterThan(1)
   for (const member of [1, 2, 3]) {
-    const repairedMs = of.nodes[member]!.local.stamps!.repairedMs[0]!
+    const repairedMs = of.nodes[member]!.local.stamps.repairedMs[0]!
     expect(repairedMs).toBeGreaterThan(1_700_000_000_000)
     of.crash(member)
-    expect(of.nodes[member]!.local.stamps!.repairedMs[0]).toBeGreaterThanOrEqual(repairedMs)
+    expect(of.nodes[member]!.local.stamps.repairedMs[0]).toBeGreaterThanOrEqual(repairedMs)
   }
 })
 
@@ -143,8 +144,10 @@ test('after a collection the node mints dots that no earlier context covers', ()
   of.answer(of.ask(1, { type: 'delete', bucket: 's', key: text('key'), context: read.context }))
   of.run(4000)
   expect(of.stored(1, 'key', 1)).toBeUndefined()
+  of.stores[1]!.restart()
+  of.start(1)
   of.put(1, 'key', 'new', { bucket: 's' })
-  // The old context covers dots of an earlier minting epoch, but not the new write.
+  // The old context covers earlier counters, but not that of the new write.
   of.put(2, 'key', 'newer', { bucket: 's', context: read.context })
   expect(valuesOf(of.get(3, 'key', { bucket: 's' })).sort()).toEqual(['new', 'newer'])
 })
@@ -174,13 +177,13 @@ test('a session can read a key that was collected since it saw it', () => {
   const ours = contextOf(of.put(1, 'key', 'ours', { level: 'session' }))
   sessionContext = joinContexts(sessionContext, ours)
   of.link = (from, to) => ![1, 2].includes(from) && ![1, 2].includes(to)
-  of.stores[3]!.remove(0, Uint8Array.of(0, 0, ...text('key')))
+  of.stores[3]!.remove(0, storedKey(0, text('key')))
   expect(of.get(3, 'key', { level: 'session', sessionContext })).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
 })
 
 test('a session read fails if no owner has what the session saw, and it was not collected', () => {
   const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
   const sessionContext = contextOf(of.put(1, 'key', 'value', { level: 'all' }))
-  for (const member of [1, 2, 3]) of.stores[member]!.remove(0, Uint8Array.of(0, 0, ...text('key')))
+  for (const member of [1, 2, 3]) of.stores[member]!.remove(0, storedKey(0, text('key')))
   expect(of.get(1, 'key', { level: 'session', sessionContext })).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
 })

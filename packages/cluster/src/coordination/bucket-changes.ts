@@ -1,5 +1,5 @@
+import type { Resolution } from '../port/resolution.js'
 import type { Bucket, Topology } from '../port/topology.js'
-import type { Resolution } from '../record/resolution.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -28,41 +28,48 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
 }
 
 /**
- * Refuses a change after which a read of `r` owners could miss a write that was acknowledged under an earlier `n` or
- * `w`. When `n` changes, the owners of the bucket's keys change, so all partitions get a new `changedAt` and requests
- * in flight start again.
+ * Nodes learn of a topology at different times, so `n`, `r` and `w` change in two steps. This one gives the bucket
+ * quorums that meet both the old and the wanted ones, and starts a move of every partition, usually to the same owners.
+ * In a move all owners learn of the epoch and pull from each other. Then `endAlterations` sets the wanted values.
  */
 export function alterBucket(topology: Topology, name: string, change: Partial<BucketOptions>): Topology {
   const bucket = topology.buckets.find((each) => each.name === name)
   if (bucket === undefined)
     throw new ChangeRefusal('CASKADE_NO_SUCH_BUCKET', `there is no bucket ${JSON.stringify(name)}: create it first`)
-  const options: BucketOptions = {
-    n: change.n ?? bucket.n,
-    r: change.r ?? bucket.r,
-    w: change.w ?? bucket.w,
-    resolution: change.resolution ?? bucket.resolution,
-  }
-  checkOptions(topology, options)
-  const copiesMin = (bucket.copiesMin ?? bucket.w) - Math.max(0, bucket.n - options.n)
-  if (copiesMin + options.r <= options.n)
-    throw new ChangeRefusal(
-      'CASKADE_BAD_REQUEST',
-      `a read of ${options.r} owners could miss earlier writes: r must be at least ${options.n - copiesMin + 1}`,
-    )
-  const grownAt = options.n > bucket.n ? topology.epoch + 1 : bucket.grownAt
-  const altered: Bucket = {
-    name,
-    number: bucket.number,
-    ...options,
-    copiesMin: Math.min(copiesMin, options.w),
-    ...(grownAt !== undefined && { grownAt }),
-  }
-  return {
-    ...topology,
-    buckets: topology.buckets.map((each) => (each === bucket ? altered : each)),
-    ...(options.n === bucket.n ? {} : { changedAt: topology.claim.map(() => topology.epoch + 1) }),
-  }
+  const before = bucket.change ?? { ...bucket, ownersMin: bucket.n, copiesMin: bucket.w }
+  const { n = before.n, r = before.r, w = before.w, resolution = bucket.resolution } = change
+  checkOptions(topology, { n, r, w, resolution })
+  const bucketsWith = (fields: Partial<Bucket>) =>
+    topology.buckets.map((each) => (each === bucket ? { ...bucket, ...fields, resolution } : each))
+  if (n === before.n && r === before.r && w === before.w) return { ...topology, buckets: bucketsWith({}) }
+  const owners = Math.max(n, bucket.n)
+  const buckets = bucketsWith({
+    n: owners,
+    r: owners - Math.min(n - r, bucket.n - bucket.r),
+    w: owners - Math.min(n - w, bucket.n - bucket.w),
+    change: { n, r, w, ownersMin: Math.min(n, before.ownersMin), copiesMin: before.copiesMin },
+  })
+  const moves = topology.target.map((to, partition) => ({ partition, to, phase: 'readOld' as const }))
+  return withNewOwners({ ...topology, buckets, moves })
 }
+
+export const isAltering = ({ buckets }: Topology): boolean => buckets.some(({ change }) => change !== undefined)
+
+/** When no move is left, buckets that are being altered get their wanted values. */
+export function endAlterations(topology: Topology): Topology {
+  if (topology.moves.length > 0 || !isAltering(topology)) return topology
+  const buckets = topology.buckets.map(({ change, ...bucket }) => {
+    const { n, r, w } = change ?? bucket
+    return { ...bucket, n, r, w }
+  })
+  return withNewOwners({ ...topology, buckets })
+}
+
+/** Requests in flight start again, and owners refuse those of earlier epochs. */
+const withNewOwners = (topology: Topology): Topology => ({
+  ...topology,
+  changedAt: topology.claim.map(() => topology.epoch + 1),
+})
 
 function checkOptions({ settings }: Topology, { n, r, w, resolution }: BucketOptions): void {
   const whole = [n, r, w].every((each) => Number.isInteger(each) && each >= 1)

@@ -2,7 +2,7 @@ import type { MemberNumber } from '../port/identity.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import { messageTypeBase } from '../wire/message-type.js'
+import { messageType, messageTypeBase } from '../wire/message-type.js'
 import { type Ballot, noBallot } from './ballot.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -16,9 +16,9 @@ const base = messageTypeBase.coordination
 
 export const coordinationType = {
   prepare: base,
-  promise: base + 1,
+  promise: messageType.promise,
   accept: base + 2,
-  accepted: base + 3,
+  accepted: messageType.accepted,
   fetch: base + 4,
   topology: base + 5,
   join: base + 6,

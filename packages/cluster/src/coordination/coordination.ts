@@ -208,7 +208,7 @@ export class Coordination implements ColdReceiver {
   #toVoter(voter: Member, type: number, body: Uint8Array): void {
     const { identity, send } = this.#parts
     if (voter.number === identity.member) this.#toAcceptor(identity.id, type, body)
-    else send(voter.id, type, body, false)
+    else send(voter.id, type, body)
   }
 
   #toAcceptor(from: NodeId, type: number, body: Uint8Array): void {
@@ -227,7 +227,7 @@ export class Coordination implements ColdReceiver {
     }
     if (!isPrepare) this.#rememberEpoch(this.#acceptor.accepted)
     const answerType = isPrepare ? coordinationType.promise : coordinationType.accepted
-    if (from !== identity.id) send(from, answerType, answer, true)
+    if (from !== identity.id) send(from, answerType, answer)
     else this.#own.push({ ticket: store.ticket, type: answerType, body: answer })
   }
 
@@ -269,6 +269,6 @@ export class Coordination implements ColdReceiver {
 
   #refuse(node: NodeId, { code, message }: { readonly code: string; readonly message: string }): void {
     const body = encodeJoinRefused({ code, message, incarnation: newestIncarnation(this.topology, node) })
-    this.#parts.send(node, coordinationType.joinRefused, body, false)
+    this.#parts.send(node, coordinationType.joinRefused, body)
   }
 }

@@ -1,4 +1,5 @@
 import type { Move, Topology } from '../port/topology.js'
+import { endAlterations, isAltering } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { same } from './member-changes.js'
 
@@ -8,7 +9,8 @@ import { same } from './member-changes.js'
  * - `start`: writes go to the old and the new owners, reads to the old ones.
  * - `advance`: reads go to the new owners, writes still to both.
  * - `finish`: the new owners remain.
- * - `abort`, from either phase: the old owners remain. They have received every write.
+ * - `abort`, from either phase: the old owners remain. They have received every write. While a bucket is being
+ *   altered, each partition must complete a move, so it starts again at once.
  *
  * Several partitions can take the same step in one epoch.
  */
@@ -23,7 +25,9 @@ export function stepMoves(topology: Topology, step: MoveStep, partitions: readon
   for (const partition of partitions) {
     const next = step === 'start' ? begin(topology, partition) : after(moveOf(moves, partition), step)
     if (step === 'finish') claim[partition] = moves.get(partition)!.to
-    if (next === undefined) moves.delete(partition)
+    if (step === 'abort' && isAltering(topology))
+      moves.set(partition, { partition, to: topology.target[partition]!, phase: 'readOld' })
+    else if (next === undefined) moves.delete(partition)
     else moves.set(partition, next)
     changedAt[partition] = topology.epoch + 1
   }
@@ -32,7 +36,8 @@ export function stepMoves(topology: Topology, step: MoveStep, partitions: readon
       'CASKADE_TOO_MANY',
       `${moves.size} moves at the same time, at most ${topology.settings.movesMax} are allowed`,
     )
-  return { ...topology, claim, changedAt, moves: [...moves.values()].sort((a, b) => a.partition - b.partition) }
+  const ascending = [...moves.values()].sort((a, b) => a.partition - b.partition)
+  return endAlterations({ ...topology, claim, changedAt, moves: ascending })
 }
 
 /** Partitions whose owners differ from the target and that are not moving yet, ascending. */

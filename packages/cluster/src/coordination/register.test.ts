@@ -1,11 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
-import { lww } from '../record/resolution.js'
 import { type ChangeSeen, CoordinationWorld, type Faults } from '../testing/coordination-world.js'
 import { type Ballot, noBallot } from './ballot.js'
 import { createTopology } from './create-topology.js'
 import { defaultProposerConfig, Proposer } from './proposer.js'
+import { decodeTopology, encodeTopology } from './topology-format.js'
 
 const noFaults: Faults = { loss: 0, duplicate: 0, delayMaxMs: 5, crash: 0, sync: 0.5 }
 const options = { n: 1, r: 1, w: 1, resolution: lww }
@@ -185,4 +186,34 @@ test('without faults a change reaches all nodes within 150 ms', () => {
   world.run(150)
   expect(world.changes[0]!.result).toEqual({ status: 'ok', epoch: 2 })
   for (let member = 1; member <= world.nodes; member++) expect(world.topologyOf(member)!.epoch).toBe(2)
+})
+
+test.each([
+  [1, 2, 3],
+  [2, 1, 3],
+  [3, 2, 0],
+])('a proposer at epoch %i does not go back to epoch %i of a voter with a higher ballot', (known, old, newest) => {
+  const nodes = [1, 2, 3].map((i) => ({ id: String(i).repeat(16), host: `host${i}`, zone: '', address: '' }))
+  const at = (epoch: number) => ({ ...createTopology({ nodes, partitions: 1 }), epoch })
+  const now = { monotonicMs: 0, wallMs: 0 }
+  const ballot = { counter: 1, member: 3, boot: 1 }
+  const promises = [newest, old].map((epoch, i) => ({
+    voter: i + 1,
+    ballot,
+    promised: ballot,
+    acceptedAt: epoch === 0 ? noBallot : { ...ballot, member: i + 1 },
+    value: epoch === 0 ? new Uint8Array() : encodeTopology(at(epoch)),
+  }))
+  for (const order of [promises, promises.toReversed()]) {
+    const proposed: number[] = []
+    const accept = (_voter: unknown, _ballot: Ballot, bytes: Uint8Array) => proposed.push(decodeTopology(bytes).epoch)
+    const proposer = new Proposer({ member: 3, boot: 1 }, at(known), defaultProposerConfig, () => 1, {
+      prepare() {},
+      accept,
+      chosen() {},
+    })
+    proposer.read(1e9, { done() {}, conflict() {}, failed() {} }, now)
+    for (const promise of order) proposer.onPromise(promise, now)
+    expect(proposed).toEqual([3, 3, 3])
+  }
 })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
-import { lww } from '../record/resolution.js'
 import { createTopology } from './create-topology.js'
 import { movesWanted } from './move-changes.js'
 import type { RowStep } from './row-changes.js'
@@ -149,16 +149,14 @@ describe('buckets', () => {
     changed(cluster(3), { type: 'createBucket', name: 'b', options: { n, r, w, resolution: lww } })
   const alter = (topology: Topology, options: object) => changed(topology, { type: 'alterBucket', name: 'b', options })
 
-  test('a bucket cannot be altered so that a read could miss an acknowledged write', () => {
-    const weak = create(3, 3, 1)
-    expect(refusal(weak, { type: 'alterBucket', name: 'b', options: { r: 1, w: 3 } })).toBe('CASKADE_BAD_REQUEST')
-    const both = alter(weak, { w: 3 })
-    // Writes made with w=1 may still be on one owner only.
-    expect(refusal(both, { type: 'alterBucket', name: 'b', options: { r: 2 } })).toBe('CASKADE_BAD_REQUEST')
-    expect(alter(create(3, 1, 3), { r: 3, w: 1 }).buckets[0]).toMatchObject({ r: 3, w: 1, copiesMin: 1 })
-    expect(refusal(create(3, 2, 2), { type: 'alterBucket', name: 'b', options: { n: 2, r: 1, w: 2 } })).toBe(
-      'CASKADE_BAD_REQUEST',
-    )
+  test('an altered bucket has quorums that meet the old and the new ones, until all partitions have moved', () => {
+    let topology = alter(create(3, 3, 1), { n: 2, r: 1, w: 2 })
+    const partitions = [...topology.claim.keys()]
+    for (const step of ['advance', 'abort', 'advance', 'finish'] as const) {
+      expect(topology.buckets[0]).toMatchObject({ n: 3, r: 3, w: 3 })
+      topology = changed(topology, { type: 'moves', step, partitions })
+    }
+    expect(topology.buckets).toEqual(create(2, 1, 2).buckets)
   })
 
   test('a change of n sets changedAt of every partition', () => {

@@ -67,7 +67,7 @@ export class TopologyExchange implements ColdReceiver {
     if (epoch <= this.#fetchingEpoch && now.monotonicMs < this.#fetchedAtMs + fetchAgainMs) return
     this.#fetchedAtMs = now.monotonicMs
     this.#fetchingEpoch = epoch
-    this.#send(from, coordinationType.fetch, encodeFetch(this.#topology.epoch), false)
+    this.#send(from, coordinationType.fetch, encodeFetch(this.#topology.epoch))
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
@@ -77,7 +77,7 @@ export class TopologyExchange implements ColdReceiver {
   }
 
   sendTo(node: NodeId): void {
-    this.#send(node, coordinationType.topology, this.#bytes, false)
+    this.#send(node, coordinationType.topology, this.#bytes)
   }
 
   /** The topology must be chosen, not merely accepted. Older ones are ignored. */
@@ -90,7 +90,7 @@ export class TopologyExchange implements ColdReceiver {
     const others = topology.members.filter(({ id, state }) => state !== 'removed' && id !== this.#self)
     for (let i = 0; i < helloFanout && others.length > 0; i++) {
       const [other] = others.splice(Math.floor(this.#random() * others.length), 1)
-      this.#send(other!.id, coordinationType.hello, new Uint8Array(0), false)
+      this.#send(other!.id, coordinationType.hello, new Uint8Array(0))
     }
   }
 

@@ -22,8 +22,7 @@ const small: Topology = {
       n: 2,
       r: 1,
       w: 2,
-      copiesMin: 1,
-      grownAt: 2 ** 33 + 7,
+      change: { n: 2, r: 1, w: 2, ownersMin: 2, copiesMin: 1 },
       resolution: { rule: 'merge', name: 'union', siblingsMax: 64 },
     },
   ],
@@ -34,7 +33,7 @@ const small: Topology = {
 
 const golden = [
   '43505431', // magic
-  'eba06332', // checksum
+  'f362f2ea', // checksum
   '0500000002000000', // epoch
   '03000000', // next member
   '03', // replicas
@@ -47,7 +46,7 @@ const golden = [
   '0100 0100 02 01000000 02000000', // target of partition 1
   '0100 0100 01 02 01000000 02000000', // its move
   '0100000000000000 0500000002000000', // changedAt
-  '0100 010061 0100 02 01 02 01 0700000002000000 02 40 0500756e696f6e', // bucket
+  '0100 010061 0100 02 01 02 01 0201020201 02 40 0500756e696f6e', // bucket
   '02 01000000 02000000', // previous voters
   '01 01000000', // voters
   '01 00000000000000ff', // recent changes

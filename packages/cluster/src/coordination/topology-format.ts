@@ -1,10 +1,10 @@
 import { crc32 } from 'node:zlib'
 import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../causality/actor.js'
-import type { Row, Rows } from '../journal/row.js'
 import type { MemberNumber } from '../port/identity.js'
+import type { Resolution } from '../port/resolution.js'
+import type { Row, Rows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
-import type { Resolution } from '../record/resolution.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
@@ -200,14 +200,15 @@ function readMember(reader: ByteReader): Member {
   }
 }
 
-function writeBucket(writer: ByteWriter, { name, number, n, r, w, copiesMin, grownAt, resolution }: Bucket): void {
+function writeBucket(writer: ByteWriter, { name, number, n, r, w, change, resolution }: Bucket): void {
   writeText(writer, name)
   writer.u16(number)
   writer.u8(n)
   writer.u8(r)
   writer.u8(w)
-  writer.u8(copiesMin ?? w)
-  writer.u53(grownAt ?? 0)
+  writer.u8(change === undefined ? 0 : 1)
+  if (change !== undefined)
+    writer.bytes(Uint8Array.of(change.n, change.r, change.w, change.ownersMin, change.copiesMin))
   writer.u8(rules.indexOf(resolution.rule))
   writer.u8(resolution.rule === 'lww' ? 0 : resolution.siblingsMax)
   writeText(writer, resolution.rule === 'merge' ? resolution.name : '')
@@ -219,8 +220,9 @@ function readBucket(reader: ByteReader): Bucket {
   const n = atMost(reader, reader.u8(), topologyLimits.replicas, 'n')
   const r = atMost(reader, atLeast(reader, reader.u8(), 1, 'r'), n, 'r')
   const w = atMost(reader, atLeast(reader, reader.u8(), 1, 'w'), n, 'w')
-  const copiesMin = reader.u8()
-  const grownAt = reader.u53()
+  const owners = () => atMost(reader, atLeast(reader, reader.u8(), 1, 'owners'), n, 'owners')
+  const isAltered = atMost(reader, reader.u8(), 1, 'change') === 1
+  const change = isAltered && { n: owners(), r: owners(), w: owners(), ownersMin: owners(), copiesMin: owners() }
   const rule = rules[atMost(reader, reader.u8(), rules.length - 1, 'rule')]!
   const siblingsMax = reader.u8()
   const merge = readText(reader)
@@ -230,7 +232,7 @@ function readBucket(reader: ByteReader): Bucket {
       : rule === 'siblings'
         ? { rule, siblingsMax: atLeast(reader, siblingsMax, 1, 'siblings') }
         : { rule, name: merge, siblingsMax: atLeast(reader, siblingsMax, 1, 'siblings') }
-  return { name, number, n, r, w, copiesMin, ...(grownAt > 0 && { grownAt }), resolution }
+  return { name, number, n, r, w, ...(change && { change }), resolution }
 }
 
 function writePrefix(writer: ByteWriter, { prefix, multiMaster, ttlMs, state, since }: BucketPrefix): void {

@@ -1,9 +1,9 @@
 import { hybridTimeOf } from '@caskade/engine'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import { reachedByMajority } from '../port/row.js'
 import type { Office } from './office.js'
 import type { Owner } from './owner.js'
-import { reachedByMajority } from './row.js'
 import type { Beat, Beaten } from './strong-message.js'
 
 export interface LeaseConfig {

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
+import type { Row } from '../port/row.js'
 import { PendingWrites } from './pending-writes.js'
-import type { Row } from './row.js'
 import type { SnapshotSender } from './snapshot-sender.js'
 import type { Promised } from './strong-message.js'
 

@@ -1,10 +1,10 @@
 import type { MemberNumber } from '../port/identity.js'
+import type { Row, Rows } from '../port/row.js'
 import { type EntryId, noEntry } from './entry.js'
 import type { Receipt } from './following.js'
 import type { Locks } from './locks.js'
 import type { Office } from './office.js'
 import type { PartitionJournal } from './partition-journal.js'
-import type { Row, Rows } from './row.js'
 import type { Eraser } from './store-pass.js'
 
 /** What a node knows of one strong partition that it owns, owned or learns. */

@@ -1,8 +1,8 @@
 import type { MemberNumber } from '../port/identity.js'
+import { majorityOf, ownersSinceSettled, rowsSinceSettled } from '../port/row.js'
 import { Office } from './office.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
-import { majorityOf, ownersSinceSettled, rowsSinceSettled } from './row.js'
 import type { Ask, Fetch, Fetched, Promised } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 

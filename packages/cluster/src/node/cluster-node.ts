@@ -1,7 +1,5 @@
 import { HybridClock } from '../causality/hybrid-clock.js'
-import { Repair } from '../convergence/repair.js'
-import { repairType } from '../convergence/repair-format.js'
-import { RepairStamps } from '../convergence/repair-stamps.js'
+import { Repair, repairTypes } from '../convergence/repair.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { NodeId, NodeIdentity } from '../port/identity.js'
@@ -10,8 +8,8 @@ import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { inWholeMs, type Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
+import { Absences } from '../rebalance/absences.js'
 import { moveType } from '../rebalance/move-format.js'
-import { PartitionDrop } from '../rebalance/partition-drop.js'
 import { Rebalance } from '../rebalance/rebalance.js'
 import type { MergeFunction } from '../replication/answer.js'
 import { Forwarder } from '../replication/forwarder.js'
@@ -23,11 +21,13 @@ import { Messenger } from '../replication/messenger.js'
 import { Minter } from '../replication/minter.js'
 import { MintingEpoch } from '../replication/minting-epoch.js'
 import { Peers } from '../replication/peers.js'
+import { RepairStamps } from '../replication/repair-stamps.js'
 import { Replica } from '../replication/replica.js'
 import { RoutingTable } from '../replication/route.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { FrameHeader } from '../wire/frame-format.js'
+import { waitsForSync } from '../wire/message-type.js'
 import { Outbox } from '../wire/outbox.js'
 import { FrameReceiver } from './frame-receiver.js'
 import { RequestIntake } from './request-intake.js'
@@ -62,6 +62,7 @@ export class ClusterNode {
   readonly hintReplay: HintReplay
   readonly repair: Repair
   readonly rebalance: Rebalance
+  readonly absences: Absences
   readonly outbox: Outbox
   readonly local: LocalReplica
   readonly epoch: MintingEpoch
@@ -70,7 +71,6 @@ export class ClusterNode {
   readonly #intake: RequestIntake
   readonly #header: FrameHeader
   readonly #store: ReplicaStore
-  readonly #drop: PartitionDrop
   #syncedTicket = 0
   #seenDurable = 0
 
@@ -83,7 +83,8 @@ export class ClusterNode {
     this.#store = store
     this.epoch = new MintingEpoch(store, identity.member)
     const clock = new HybridClock(config.clockSkewMaxMs)
-    this.local = new LocalReplica(store, this.epoch, clock, sink)
+    const stamps = new RepairStamps(store, topology.partitions)
+    this.local = new LocalReplica(store, this.epoch, clock, stamps, sink)
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
@@ -114,17 +115,14 @@ export class ClusterNode {
     this.gets = new GetCoordinator(this.#parts, this.messenger)
     this.minter = new Minter(this.#parts, this.messenger, this.hints)
     this.forwarder = new Forwarder(this.#parts, this.messenger, this.minter)
-    const stamps = new RepairStamps(store, topology.partitions)
-    this.local.stamps = stamps
-    this.replica = new Replica(this.#parts, this.messenger, this.hints, stamps)
+    this.replica = new Replica(this.#parts, this.messenger, this.hints)
     this.hintReplay = new HintReplay(this.#parts, this.messenger, this.hints)
     this.#frames = new FrameReceiver(this.#parts, this.#header, this)
-    this.repair = new Repair(this.#parts, stamps, this.hints, this.epoch, this.send)
+    this.repair = new Repair(this.#parts, this.hints, this.epoch, this.send)
     this.local.observer = this.repair.trees
-    this.register(Object.values(repairType), this.repair)
+    this.register(repairTypes, this.repair)
     this.rebalance = new Rebalance(this.#parts, this.repair.pulls, this.send)
-    this.repair.healing.gone = () => this.rebalance.lostMembers()
-    this.#drop = new PartitionDrop(this.#parts, this.repair.trees, stamps, this.epoch)
+    this.absences = new Absences(this.#parts)
     this.register(Object.values(moveType), this.rebalance)
     this.#intake = new RequestIntake(this.#parts, this.gets, this.forwarder)
   }
@@ -145,7 +143,6 @@ export class ClusterNode {
     this.minter.onTopology(inWholeMs(now))
     this.repair.adopt()
     this.rebalance.adopt()
-    this.#drop.adopt()
   }
 
   /** Messages of these types are passed on to `receiver`. */
@@ -160,8 +157,8 @@ export class ClusterNode {
     this.#frames.newerEpoch = listener
   }
 
-  readonly send: SendCold = (to, type, body, afterSync, canWait) => {
-    const writer = this.outbox.begin(this.#parts.peers.queueOf(to), type, body.length, afterSync, canWait)
+  readonly send: SendCold = (to, type, body, canWait) => {
+    const writer = this.outbox.begin(this.#parts.peers.queueOf(to), type, body.length, waitsForSync(type), canWait)
     if (writer === undefined) return false
     writer.bytes(body)
     this.outbox.end()
@@ -219,7 +216,7 @@ export class ClusterNode {
     this.hintReplay.onTimer(now)
     this.repair.onTimer(now)
     this.rebalance.onTimer(now)
-    this.#drop.onTimer(now)
+    this.absences.onTimer(now, this.rebalance.propose)
     this.messenger.onTimer(now)
     const { ticket } = this.#store
     if (ticket !== this.#syncedTicket) {
@@ -240,7 +237,7 @@ export class ClusterNode {
       this.hintReplay.wakeAtMs,
       this.repair.wakeAtMs,
       this.rebalance.wakeAtMs,
-      this.#drop.wakeAtMs,
+      this.absences.wakeAtMs,
     )
   }
 }

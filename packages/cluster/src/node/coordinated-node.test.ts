@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { lww } from '../record/resolution.js'
+import { lww } from '../port/resolution.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
 import { ModelReplicaStore } from '../testing/model-replica-store.js'
 import { idOf } from '../testing/small-cluster.js'

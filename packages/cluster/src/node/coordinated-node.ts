@@ -355,7 +355,7 @@ export class CoordinatedNode {
         config: config.membership,
         random,
         sink: {
-          send: (to, type, body) => this.#node!.send(to, type, body, false),
+          send: (to, type, body) => this.#node!.send(to, type, body),
           changed: (node, verdict) => {
             sink.event('verdict', { node, verdict })
             this.#strong?.onVerdict()

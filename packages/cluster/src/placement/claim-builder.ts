@@ -1,5 +1,5 @@
+import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Claim } from './claim.js'
 import { fairShares, hostOf, type Spread, spreadOf, zoneOf } from './quota-policy.js'
 import { buildRing, membersFrom, type PlacementMember, pointOf } from './ring.js'
 

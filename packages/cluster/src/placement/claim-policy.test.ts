@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { type Claim, loadsOf, ownerChanges } from '../port/claim.js'
 import { describeClaim } from '../testing/describe-claim.js'
-import { type Claim, loadsOf, ownerChanges } from './claim.js'
 import { claimPartitions } from './claim-policy.js'
 import { fairShares, hostOf, spreadOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'

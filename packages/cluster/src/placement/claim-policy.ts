@@ -1,4 +1,4 @@
-import type { Claim } from './claim.js'
+import type { Claim } from '../port/claim.js'
 import { type Candidate, ClaimBuilder } from './claim-builder.js'
 import { checkPartitions } from './partition.js'
 import type { PlacementMember } from './ring.js'

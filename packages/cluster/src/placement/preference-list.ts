@@ -1,5 +1,5 @@
+import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Claim } from './claim.js'
 import { membersFrom, pointOf, type Ring } from './ring.js'
 
 /**

@@ -12,7 +12,7 @@ export interface ColdReceiver {
 }
 
 /**
- * Adds such a message to the next frame. With `afterSync`, the message waits until everything written so far is
- * durable. Returns false if there is no room for it: sooner with `canWait`, for a caller that then tries it again.
+ * Adds such a message to the next frame. Its type decides whether it waits for the store (`waitsForSync`).
+ * Returns false if there is no room for it: sooner with `canWait`, for a caller that then tries it again.
  */
-export type SendCold = (to: NodeId, type: number, body: Uint8Array, afterSync: boolean, canWait?: boolean) => boolean
+export type SendCold = (to: NodeId, type: number, body: Uint8Array, canWait?: boolean) => boolean

@@ -25,6 +25,8 @@ export interface NodeConfig {
    * Deleted and expired records are kept at least this long. A write that takes longer to reach an owner is refused.
    */
   readonly tombstoneGraceMs: number
+  /** In a cluster with buckets, a member that is away for longer is removed. Infinity: never. */
+  readonly awayMaxMs: number
   /** Whether this node may drive moves. If no node may, an administrator has to propose each step. */
   readonly drivesMoves: boolean
   /** A remote stamp that is further ahead of this node's wall clock does not advance the hybrid clock. */
@@ -43,6 +45,7 @@ export const defaultNodeConfig: NodeConfig = {
   repairIntervalMs: 600_000,
   repairBytesPerSecond: 16 << 20,
   tombstoneGraceMs: 60_000,
+  awayMaxMs: 7 * 24 * 3600 * 1000,
   drivesMoves: true,
   clockSkewMaxMs: 5000,
 }

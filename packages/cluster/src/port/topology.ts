@@ -1,7 +1,7 @@
-import type { Rows } from '../journal/row.js'
-import type { Claim } from '../placement/claim.js'
-import type { Resolution } from '../record/resolution.js'
+import type { Claim } from './claim.js'
 import type { MemberNumber, NodeId } from './identity.js'
+import type { Resolution } from './resolution.js'
+import type { Rows } from './row.js'
 
 /**
  * Everything that all nodes agree on, as one immutable value. A change makes a new value with the next epoch
@@ -81,6 +81,9 @@ export interface ClientAddresses {
   readonly clusterClient: string
 }
 
+/** Whether the member gives its partitions away. Nobody waits for it if it is dead. */
+export const isDeparting = ({ state }: Member): boolean => state !== 'joining' && state !== 'up'
+
 /**
  * A partition that moves from `claim[partition]` to other owners. Writes go to both sets of owners. Reads go to the old
  * owners in the phase `readOld`, and to the new ones in the phase `readNew`.
@@ -101,14 +104,8 @@ export interface Bucket {
   /** How many owners must answer a read (`r`) and a write (`w`) at the level `quorum`: r + w > n. */
   readonly r: number
   readonly w: number
-  /**
-   * Each acknowledged write is on at least this many of the present owners, whatever `w` was at that time. Absent: `w`.
-   */
-  readonly copiesMin?: number
-  /**
-   * The epoch in which n was last raised. Repairs before it did not include the owners that were added. Absent: never.
-   */
-  readonly grownAt?: number
+  /** Present while the bucket is being altered. `n`, `r` and `w` then fit both the old and the wanted values. */
+  readonly change?: BucketChange
   readonly resolution: Resolution
 }
 
@@ -123,6 +120,14 @@ export interface BucketPrefix {
   readonly state: 'creating' | 'active' | 'deleting'
   /** The epoch in which its creation, or the latest attempt to delete it, began. */
   readonly since: number
+}
+
+/** The values that a bucket gets when all moves have ended. */
+export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
+  /** So many of the first owners own the bucket before and after the change. Only they mint. */
+  readonly ownersMin: number
+  /** Each write of a quorum is on at least so many owners: the `w` before the change. */
+  readonly copiesMin: number
 }
 
 export interface Settings {

@@ -1,7 +1,7 @@
 import { type Pair, pairOf } from '../coordination/two-nodes.js'
-import { majorityOf, type Rows } from '../journal/row.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
+import { majorityOf, type Rows } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
 import { type Alive, isAlive, works } from './row-policy.js'
 

@@ -1,7 +1,9 @@
+import { isAltering } from '../coordination/bucket-changes.js'
 import { movesWanted } from '../coordination/move-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Member, Move, Topology } from '../port/topology.js'
+import type { Move, Topology } from '../port/topology.js'
+import { isDeparting } from '../port/topology.js'
 
 /** What the driver knows in addition to the topology. */
 export interface MoveView {
@@ -32,7 +34,8 @@ export function nextMoveStep(topology: Topology, view: MoveView): TopologyChange
   if (finished.length > 0) return step('finish', finished)
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return step('advance', advanced)
-  const room = settings.movesMax - moves.length
+  // The change of a bucket ends when no move is left.
+  const room = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const wanted = movesWanted(topology)
     .filter((partition) => target[partition]!.every(view.isAlive))
     .slice(0, Math.max(0, room))
@@ -58,8 +61,6 @@ export const hasMoves = (topology: Topology) => topology.moves.length > 0 || mov
 export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive']): Set<MemberNumber> {
   return new Set(members.filter((member) => isDeparting(member) && !isAlive(member.number)).map(({ number }) => number))
 }
-
-const isDeparting = ({ state }: Member) => state !== 'joining' && state !== 'up'
 
 const sameOwners = (a: readonly number[], b: readonly number[]) =>
   a.length === b.length && a.every((each, i) => each === b[i])

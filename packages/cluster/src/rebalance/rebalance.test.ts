@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import type { Topology } from '../port/topology.js'
+import { storedKey } from '../replication/stored-key.js'
+import { singleRecord } from '../testing/single-record.js'
 import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
 /** Four nodes. Members 1 to 3 own the only partition. Instead of the register, a variable holds the topology. */
@@ -74,18 +76,17 @@ test('a member that owned the partition, but not the bucket, gets its records', 
   moveTo([2, 1, 3])
   run(4000)
   expect(of.topology.claim).toEqual([[2, 1, 3]])
+  expect(records(of, 1)).toBe(0)
   expect(valuesOf(of.get(1, 'key'))).toEqual(['value'])
 })
 
-test('a write that only one old owner has is moved too', () => {
+test.each([1, 2, 3])('a new owner gets the copy that only the old owner %i has', (holder) => {
   const { of, run, moveTo } = cluster()
-  of.link = () => false
-  of.answer(of.ask(1, { type: 'put', key: text('key'), value: text('alone'), level: 'one' }))
-  of.run(1500)
-  of.link = () => true
-  moveTo([2, 3, 4])
+  of.stores[holder]!.put(0, storedKey(0, text('key')), singleRecord({ value: text('alone') }))
+  // No old owner stays, so none can pass the copy on.
+  moveTo([4])
   run(4000)
-  expect(valuesOf(of.get(4, 'key', { level: 'one' }))).toEqual(['alone'])
+  expect([1, 2, 3, 4].map((member) => records(of, member))).toEqual([0, 0, 0, 1])
 })
 
 test('a move waits for unreachable new owners, and for old owners that may return', () => {
@@ -119,8 +120,7 @@ test('a move does not wait for an old owner that was removed and is dead', () =>
   expect(records(of, 4)).toBe(20)
 })
 
-const damage = (of: SmallCluster, member: number, key: string) =>
-  of.stores[member]!.rot(0, Uint8Array.of(0, 0, ...text(key)))
+const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
 
 test('an old owner with a damaged record repairs it from the others, and the move continues', () => {
   const { of, run, moveTo } = cluster()
@@ -153,7 +153,7 @@ test('an owner before and after the move repairs a record that was damaged durin
   expect(valuesOf(of.get(2, 'key3', { level: 'one' }))).toEqual(['new'])
 })
 
-test('a move continues without an old owner whose damage cannot be repaired, and reports it', () => {
+test('a move continues if the only copy of a key is damaged, which is reported', () => {
   const { of, run, moveTo } = cluster()
   for (let i = 0; i < 50; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   of.link = () => false
@@ -165,7 +165,7 @@ test('a move continues without an old owner whose damage cannot be repaired, and
   run(20_000)
   expect(of.topology.moves).toEqual([])
   expect(records(of, 4)).toBe(50)
-  expect(of.events.some((event) => event.includes('source-unreadable'))).toBe(true)
+  expect(of.events.some((event) => event.includes('records-discarded'))).toBe(true)
 })
 
 test('when the driver dies, the next member drives the move', () => {
@@ -252,4 +252,64 @@ test('records that were not dropped are dropped after a restart, once the disk h
   of.stores[1]!.full = false
   of.run(1200)
   expect(records(of, 1)).toBe(0)
+})
+
+test('a node that does not know of a lower w yet reads what was written with it', () => {
+  const { of, run, propose } = cluster()
+  of.put(1, 'key', 'old', { level: 'all' })
+  propose({ type: 'alterBucket', name: 'b', options: { r: 3, w: 1 } })
+  run(3000, [1])
+  of.link = (from) => from !== 1
+  const written = of.put(1, 'key', 'new')
+  expect([written.status, ...valuesOf(of.get(3, 'key'))]).not.toEqual(['ok', 'old'])
+  of.link = () => true
+  run(4000)
+  of.link = () => false
+  expect(of.put(1, 'key', 'newer').status).toBe('ok')
+})
+
+test.each([
+  [
+    { n: 3, r: 3, w: 1 },
+    { n: 3, r: 1, w: 3 },
+  ],
+  [
+    { n: 1, r: 1, w: 1 },
+    { n: 3, r: 1, w: 3 },
+  ],
+  [
+    { n: 3, r: 3, w: 1 },
+    { n: 1, r: 1, w: 1 },
+  ],
+])('when %o becomes %o, each owner gets the earlier writes, and no other node keeps them', (from, options) => {
+  const { of, run, propose } = cluster({ buckets: [{ ...defaultBucket, ...from }] })
+  of.stores[from.n]!.put(0, storedKey(0, text('key')), singleRecord({ value: text('alone') }))
+  propose({ type: 'alterBucket', name: 'b', options })
+  run(3000)
+  expect(of.topology.buckets).toEqual([{ ...defaultBucket, ...options }])
+  for (const member of [1, 2, 3]) expect(records(of, member)).toBe(member <= options.n ? 1 : 0)
+})
+
+test('a member that is away is reported at once and removed after its time; then tombstones are collected', () => {
+  const { of, run } = cluster({ config: { awayMaxMs: 4000, repairIntervalMs: 300, tombstoneGraceMs: 0 } })
+  of.put(1, 'key', 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  of.verdicts.set(3, 'dead')
+  of.answer(of.ask(1, { type: 'delete', key: text('key') }))
+  run(1100)
+  expect(of.events).toContain('1 collection-stopped {"member":3}')
+  run(2500)
+  expect([of.topology.members[2]!.state, records(of, 1)]).toEqual(['up', 1])
+  run(8000, [1, 2, 4])
+  expect([of.topology.members[2]!.state, records(of, 1)]).toEqual(['removed', 0])
+})
+
+test.each([
+  ['without buckets', [], [3]],
+  ['by a node that reaches no majority', [defaultBucket], [1, 2, 3, 4]],
+])('nobody is removed %s', (_, buckets, dead) => {
+  const { of, run } = cluster({ buckets, config: { awayMaxMs: 1000 } })
+  for (const member of dead) of.verdicts.set(member, 'dead')
+  run(4000)
+  expect(of.topology.epoch).toBe(1)
 })

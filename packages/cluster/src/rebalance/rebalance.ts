@@ -1,5 +1,4 @@
-import type { AntiEntropy, PullDone } from '../convergence/anti-entropy.js'
-import type { PullFrom } from '../convergence/pull-pass.js'
+import type { PullFrom, Pulls } from '../convergence/pulls.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
@@ -7,7 +6,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { Move } from '../port/topology.js'
 import type { SharedParts } from '../replication/shared-parts.js'
-import { storeErrorCode } from '../store/store-error.js'
+import { isAlive } from '../replication/shared-parts.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
 import { driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
@@ -35,12 +34,6 @@ interface Progress {
   ticket: number
 }
 
-/** Old owners that have reported unreadable records in one step of a move. */
-interface Unreadable {
-  readonly since: number
-  readonly members: Set<MemberNumber>
-}
-
 /**
  * This node's part in moving partitions (docs/cluster/rebalancing.md). A new owner fetches all records from the old
  * owners. Every owner reports when it is ready for the next step. The driver proposes a step when all owners are ready
@@ -53,33 +46,26 @@ export class Rebalance implements ColdReceiver {
   /** If absent, this node does not propose steps. */
   propose: Propose | undefined
   readonly #parts: SharedParts
-  readonly #pulls: AntiEntropy
+  readonly #pulls: Pulls
   readonly #send: SendCold
   readonly #progress = new Map<number, Progress>()
   /** On the driver: the members that have reported to be ready, by partition. */
   readonly #told = new Map<number, { since: number; members: Set<MemberNumber> }>()
-  /** Old owners with damage that could not be repaired from the other owners, by partition. */
-  readonly #unreadable = new Map<number, Unreadable>()
   /** Moves are under way or wanted. */
   #hasMoves: boolean
   #proposing = false
   #proposesAtMs = 0
 
-  constructor(parts: SharedParts, pulls: AntiEntropy, send: SendCold) {
+  constructor(parts: SharedParts, pulls: Pulls, send: SendCold) {
     this.#parts = parts
     this.#pulls = pulls
     this.#send = send
     this.#hasMoves = hasMoves(this.#topology)
   }
 
-  /** Members that are leaving or removed and considered dead. */
-  lostMembers(): Set<MemberNumber> {
-    return lostMembersOf(this.#topology, this.#isAlive)
-  }
-
   adopt(): void {
     const moving = new Set(this.#topology.moves.map(({ partition }) => partition))
-    for (const map of [this.#progress, this.#told, this.#unreadable])
+    for (const map of [this.#progress, this.#told])
       for (const partition of map.keys()) if (!moving.has(partition)) map.delete(partition)
     this.#hasMoves = hasMoves(this.#topology)
     this.wakeAtMs = 0
@@ -91,7 +77,7 @@ export class Rebalance implements ColdReceiver {
     const driver = driverOf(this.#topology, this.#isAlive)
     const ready: ReadyMove[] = []
     for (const move of this.#topology.moves) {
-      const { since } = this.#parts.routes.route(move.partition, 1)
+      const since = this.#parts.routes.sinceOf(move.partition)
       if (this.#work(move, since)) ready.push({ partition: move.partition, since })
     }
     if (driver === self) {
@@ -125,57 +111,30 @@ export class Rebalance implements ColdReceiver {
       return store.ticket <= store.durableTicket
     }
     if (!to.includes(self)) return false
-    const from = this.#sourcesOf(move, since)
-    if (from === undefined || !this.#forgetRepairs(move)) return false
+    const from = this.#sourcesOf(move)
+    if (from === undefined) return false
     const begun: Progress = { since, ticket: Number.POSITIVE_INFINITY }
     this.#progress.set(partition, begun)
-    const done: PullDone = (isComplete, _at, unreadable) => {
+    this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       if (this.#progress.get(partition) !== begun) return
-      if (unreadable !== undefined) this.#noteUnreadable(partition, since, unreadable)
       // After an incomplete pass the next timer starts another one.
       if (isComplete) begun.ticket = store.ticket
       else this.#progress.delete(partition)
-    }
-    this.#pulls.pull(partition, from, done, { isUrgent: true })
+    })
     return false
   }
 
   /**
-   * An owner that did not have all buckets yet would take their old records for deleted ones. Returns false if the store
-   * refuses the change.
-   */
-  #forgetRepairs({ partition, to }: Move): boolean {
-    const { routes, self, local } = this.#parts
-    const before = routes.topology.claim[partition]!.indexOf(self)
-    if (!routes.topology.buckets.some(({ n }) => to.indexOf(self) < n && n <= before)) return true
-    try {
-      local.stamps?.leave(partition)
-      return true
-    } catch (error) {
-      if (storeErrorCode(error) === undefined) throw error
-      return false
-    }
-  }
-
-  #noteUnreadable(partition: number, since: number, member: MemberNumber): void {
-    const known = this.#unreadable.get(partition)
-    if (known?.since === since) known.members.add(member)
-    else this.#unreadable.set(partition, { since, members: new Set([member]) })
-    this.#parts.sink.event('source-unreadable', { partition, member })
-  }
-
-  /**
    * The old owners to fetch from. Normally all of them, because a write at level `one` may be on only one. Owners that
-   * are leaving and dead, or that have damage beyond repair, are left out if the others must have every write of a
+   * are leaving and dead are left out if the others must have every write of a
    * quorum. Returns `undefined` if too few are left.
    */
-  #sourcesOf({ partition, to }: Move, since: number): PullFrom[] | undefined {
+  #sourcesOf({ partition, to }: Move): PullFrom[] | undefined {
     const { routes, self } = this.#parts
     const lost = lostMembersOf(this.#topology, this.#isAlive)
-    const unreadable = this.#unreadable.get(partition)
-    if (unreadable?.since === since) for (const member of unreadable.members) lost.add(member)
     const from: PullFrom[] = []
-    for (const { n, w, copiesMin = w } of routes.topology.buckets) {
+    for (const { n, w, change } of routes.topology.buckets) {
+      const copiesMin = change?.copiesMin ?? w
       const old = routes.topology.claim[partition]!.slice(0, n)
       const asked = old.filter((member) => !lost.has(member))
       const missing = old.length - asked.length
@@ -183,24 +142,17 @@ export class Rebalance implements ColdReceiver {
       if (asked.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue
       for (const member of asked)
-        if (member !== self && !from.some((each) => each.n === n && each.member === member))
-          from.push({ partition, n, member })
+        if (member !== self && !from.some((each) => each.n === n && each.member === member)) from.push({ n, member })
     }
     return from
   }
 
-  readonly #isAlive = (member: MemberNumber): boolean => {
-    const { peers, self, routes } = this.#parts
-    if (member === self) return true
-    const peer = peers.of(member)
-    if (peer === undefined || peers.verdict(peer) === 'dead') return false
-    return routes.memberOf(peer.queue.id)?.number === member
-  }
+  readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#parts, member)
 
   #tell(driver: MemberNumber, moves: readonly ReadyMove[]): void {
     const { self, peers } = this.#parts
     const id = peers.of(driver)?.queue.id
-    if (id !== undefined) this.#send(id, moveType.ready, encodeReady({ from: self, to: driver, moves }), false)
+    if (id !== undefined) this.#send(id, moveType.ready, encodeReady({ from: self, to: driver, moves }))
   }
 
   #note(member: MemberNumber, moves: readonly ReadyMove[]): void {
@@ -219,7 +171,7 @@ export class Rebalance implements ColdReceiver {
       isAlive: this.#isAlive,
       ready: (partition) => {
         const told = this.#told.get(partition)
-        return told?.since === this.#parts.routes.route(partition, 1).since ? told.members : new Set()
+        return told?.since === this.#parts.routes.sinceOf(partition) ? told.members : new Set()
       },
     })
     if (change === undefined) return

@@ -1,8 +1,8 @@
 import type { RowStep } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
-import { majorityOf, mayOwnNext, type Row, type Rows } from '../journal/row.js'
 import { countLeaders, evenLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
+import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
 import type { Topology } from '../port/topology.js'
 
 /** After each further so many milliseconds, one more member proposes a successor for a dead leader. */

@@ -1,6 +1,6 @@
 import { covers, joinVectors } from '../causality/version-vector.js'
+import type { Resolution, ResolutionCounters } from '../port/resolution.js'
 import { compareDots, compareWinners, type RecordState, type Sibling, winnerOf } from './record-state.js'
-import type { Resolution, ResolutionCounters } from './resolution.js'
 
 /** Merges two states under the bucket's rule. The result is the same on every node and in every order of merges. */
 export function mergeByRule(

@@ -1,5 +1,6 @@
 import { compareStamps } from '../causality/hybrid-clock.js'
 import { findCounter, leftKnowsMore, readActor, readCounter, vectorOrder } from '../causality/vector-bytes.js'
+import type { Resolution, ResolutionCounters } from '../port/resolution.js'
 import { mergeByRule } from './merge-policy.js'
 import {
   decodeRecord,
@@ -11,7 +12,6 @@ import {
   siblingCountOf,
   siblingsAt,
 } from './record-format.js'
-import type { Resolution, ResolutionCounters } from './resolution.js'
 
 export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => a.length === b.length && Buffer.compare(a, b) === 0
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
+import type { Resolution } from '../port/resolution.js'
 import { contextOf, decodeContext, encodeContext } from './context-format.js'
 import { mergeRecords } from './merge-records.js'
 import { type Mint, mintRecord } from './mint-record.js'
 import { recordTimestampMs, recordVersion, visibleSiblings } from './read-record.js'
 import { checkRecord, decodeRecord } from './record-format.js'
-import type { Resolution } from './resolution.js'
 
 const key = Buffer.from('k')
 const wallMs = 1_000_000

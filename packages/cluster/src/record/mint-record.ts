@@ -2,6 +2,7 @@ import { compareStamps, type HybridClock } from '../causality/hybrid-clock.js'
 import { copyEntries, readActor, readCounter, vectorEntryBytes, writeEntry } from '../causality/vector-bytes.js'
 import { counterOf, covers, descends, emptyVector, joinVectors, withDot } from '../causality/version-vector.js'
 import type { Actor } from '../port/identity.js'
+import type { Resolution } from '../port/resolution.js'
 import { type Context, decodeContext, hasSeenRecord } from './context-format.js'
 import { isVisible, latestSiblingAt } from './read-record.js'
 import { RecordError } from './record-error.js'
@@ -23,7 +24,6 @@ import {
   writeSibling,
 } from './record-format.js'
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
-import type { Resolution } from './resolution.js'
 
 /** A write as the client requested it. */
 export interface NewWrite {
@@ -42,6 +42,8 @@ export interface NewWrite {
 /** The actor that mints, and the settings of the bucket. Reused for all writes. */
 export interface Mint {
   actor: Actor
+  /** New counters are greater. The actor may have used those up to here for a record that is collected. */
+  counterFloor?: number
   clock: HybridClock
   resolution: Resolution
 }
@@ -77,8 +79,13 @@ const holdsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }: Ne
  * Checks a context. It may cover writes of other actors that this replica has not received yet, but not unknown writes
  * of this actor itself. If it covers nothing new, its stamp is ignored: the record's own stamps are at least as late.
  */
-function acceptContext(context: Context, before: RecordState, { actor, clock }: Mint, wallMs: number): Context {
-  if (counterOf(context.history, actor) > counterOf(before.history, actor))
+function acceptContext(
+  context: Context,
+  before: RecordState,
+  { actor, counterFloor = 0, clock }: Mint,
+  wallMs: number,
+): Context {
+  if (counterOf(context.history, actor) > Math.max(counterFloor, counterOf(before.history, actor)))
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
       'the context covers writes that this node never made: read the key again',
@@ -93,13 +100,13 @@ function acceptContext(context: Context, before: RecordState, { actor, clock }: 
 }
 
 /**
- * `mintRecord` for decoded records. The new dot's counter is one more than any that this actor has used for the key.
+ * `mintRecord` for decoded records. The new dot's counter is greater than any that this actor has used for the key.
  */
 export function mintState(
   before: RecordState,
   context: Context | undefined,
   write: NewWrite,
-  { actor, clock, resolution }: Mint,
+  { actor, counterFloor = 0, clock, resolution }: Mint,
   wallMs: number,
 ): RecordState {
   // The new stamp must be later than all stamps in the record, even if the write does not replace them. Otherwise
@@ -109,7 +116,7 @@ export function mintState(
     if (compareStamps(each.stampMs, each.stampLogical, latest.stampMs, latest.stampLogical) > 0) latest = each
   clock.tick(wallMs, latest.stampMs, latest.stampLogical)
   const seen = context === undefined ? before.history : joinVectors(before.history, context.history)
-  const counter = counterOf(seen, actor) + 1
+  const counter = Math.max(counterFloor, counterOf(seen, actor)) + 1
   const sibling = siblingOf(write, actor, counter, clock)
   const history = withDot(seen, actor, counter)
   checkMintable(counter, history.length / 2)
@@ -141,7 +148,12 @@ function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: Hybrid
  * `mintRecord` for a write that replaces the whole record, which is the usual case: a put without a context under
  * last-writer-wins, or a write whose context covers exactly the record. It copies and patches the bytes of the history.
  */
-function overwrite(existing: Uint8Array, write: NewWrite, { actor, clock }: Mint, wallMs: number): Uint8Array {
+function overwrite(
+  existing: Uint8Array,
+  write: NewWrite,
+  { actor, counterFloor = 0, clock }: Mint,
+  wallMs: number,
+): Uint8Array {
   let at = siblingsAt(existing)
   for (let left = siblingCountOf(existing); left > 0; left--, at = readSiblingEnd(existing, at))
     if (isRequest(existing, at, write.requestHigh, write.requestLow)) return existing
@@ -152,7 +164,7 @@ function overwrite(existing: Uint8Array, write: NewWrite, { actor, clock }: Mint
   const end = historyAt + entries * vectorEntryBytes
   while (entry < end && readActor(existing, entry) < actor) entry += vectorEntryBytes
   const known = entry < end && readActor(existing, entry) === actor
-  const counter = known ? readCounter(existing, entry) + 1 : 1
+  const counter = Math.max(counterFloor, known ? readCounter(existing, entry) : 0) + 1
   checkMintable(counter, entries + 1)
   const sibling = siblingOf(write, actor, counter, clock)
   const behind = known ? entry + vectorEntryBytes : entry

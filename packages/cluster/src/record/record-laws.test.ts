@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
 import { descends } from '../causality/version-vector.js'
+import type { Resolution } from '../port/resolution.js'
 import { contextOf, decodeContext } from './context-format.js'
 import { mergeByRule } from './merge-policy.js'
 import { mergeRecords, sameBytes } from './merge-records.js'
@@ -10,7 +11,6 @@ import { type Mint, mintRecord } from './mint-record.js'
 import { visibleSiblings } from './read-record.js'
 import { checkRecord, decodeRecord, encodeRecord } from './record-format.js'
 import { winnerOf } from './record-state.js'
-import type { Resolution } from './resolution.js'
 
 /** A step of a generated history. Indexes are taken modulo the number of existing items. */
 type Step =
@@ -80,9 +80,9 @@ class KeyWorld {
     this.replicas = Array.from({ length: replicas }, (_, i) => ({
       ...nothing,
       record: undefined,
-      epoch: 0,
+      epoch: 1,
       mint: {
-        actor: actorOf(i + 1, 0),
+        actor: actorOf(i + 1, 1),
         clock: new HybridClock(60_000),
         resolution,
       },

@@ -1,11 +1,11 @@
 import { actorOf } from '../causality/actor.js'
 import { HybridClock } from '../causality/hybrid-clock.js'
+import { lww, type Resolution } from '../port/resolution.js'
 import { contextOf } from './context-format.js'
 import { mergeRecords } from './merge-records.js'
 import { type Mint, mintRecord, type NewWrite } from './mint-record.js'
 import { recordVersion, visibleSiblings } from './read-record.js'
 import { checkRecord } from './record-format.js'
-import { lww, type Resolution } from './resolution.js'
 
 const key = Buffer.from('k')
 const wallMs = 1_700_000_000_000

@@ -14,11 +14,9 @@ test.each([1, 2])('a read of all owners through member %i repairs the damaged re
   expect(cluster.stores[2]!.get(0, key)).toEqual(cluster.stores[1]!.get(0, key))
 })
 
-test('a key whose only copy is damaged is unavailable, not absent', () => {
-  const cluster = new SmallCluster()
-  cluster.away(1, 3)
-  cluster.put(2, 'k', 'v', { level: 'one' })
-  cluster.away()
+test('a damaged key of the only owner is unavailable, not absent', () => {
+  const cluster = new SmallCluster({ owners: [2] })
+  cluster.put(2, 'k', 'v')
   expect(cluster.stores[2]!.rot(0, key)).toBe(true)
   const read = cluster.answer(cluster.ask(1, { type: 'get', key: text('k'), level: 'all' }))
   expect(read).toMatchObject({ status: 'error', code: 'CASKADE_UNAVAILABLE' })

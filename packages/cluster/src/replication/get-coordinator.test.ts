@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
 import type { Result } from '../port/result.js'
 import { idOf, SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
+import { storedKey } from './stored-key.js'
 
-const key = (name: string, bucket = 0) => Uint8Array.of(0, bucket, ...text(name))
+const key = (name: string, bucket = 0) => storedKey(bucket, text(name))
 
 /** Members 2 and 3 have a write that member 1 has not received. */
 function disagreeing(cluster: SmallCluster): void {

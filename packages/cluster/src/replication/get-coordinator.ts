@@ -41,8 +41,6 @@ interface OpenRead extends OpenRequest {
   answered: number
   /** Those that were asked and cannot answer at present. */
   failed: number
-  /** Those whose own record is unreadable. */
-  damaged: number
   /** The merge of all answers, and those that have it durably. */
   merged: Uint8Array | undefined
   holders: number
@@ -98,7 +96,6 @@ export class GetCoordinator {
       askedFirst: 0,
       answered: 0,
       failed: 0,
-      damaged: 0,
       merged: undefined,
       holders: 0,
       repairedMs: 0,
@@ -149,8 +146,7 @@ export class GetCoordinator {
       const bit = 1 << i
       if (!(owners & bit)) continue
       if (members[i] === this.#parts.self) this.#askSelf(request, bit)
-      else if (request.isWritingBack)
-        this.#messenger.replicate(members[i]!, request, request.merged!, 0, heals(request, bit))
+      else if (request.isWritingBack) this.#messenger.replicate(members[i]!, request, request.merged!)
       else if (!this.#messenger.get(members[i]!, request)) request.failed |= bit
     }
   }
@@ -160,13 +156,13 @@ export class GetCoordinator {
     const { partition, key, bucket } = request
     if (request.ownTicket !== Number.POSITIVE_INFINITY) return
     const status = request.isWritingBack
-      ? local.absorbCopy(partition, key, request.merged!, bucket, heals(request, bit))
+      ? local.absorbCopy(partition, key, request.merged!, bucket)
       : local.read(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
       this.#note(request, bit, status, undefined)
       return
     }
-    request.repairedMs = Math.max(request.repairedMs, local.stamps?.repairedMsFor(partition, bucket) ?? 0)
+    request.repairedMs = Math.max(request.repairedMs, local.stamps.repairedMsFor(partition, bucket))
     request.own = local.record
     request.ownTicket = local.ticketOf(partition, key)
     this.#countOwn(request)
@@ -185,11 +181,9 @@ export class GetCoordinator {
       if (status === replyStatus.ok) request.holders |= bit
     } else if (status === replyStatus.ok) {
       request.answered |= bit
-      request.damaged &= ~bit
       if (record !== undefined) this.#merge(request, bit, record)
     } else {
       request.failed |= bit
-      if (status === replyStatus.damaged) request.damaged |= bit
     }
   }
 
@@ -224,9 +218,7 @@ export class GetCoordinator {
       return
     }
     if (!request.isWritingBack) {
-      // A damaged record is replaced if all other owners answer before this read ends.
-      if (request.damaged !== 0) this.#ask(request, route.everyone & ~request.asked)
-      if (!isEnough(request, request.answered) && !heals(request, request.damaged)) return
+      if (!isEnough(request, request.answered)) return
       if (read.session !== undefined && !coversSession(request.merged, read.session, request.repairedMs)) {
         this.#askBest(request)
         this.table.wakeBy(request, now.monotonicMs + retryMs)
@@ -242,8 +234,8 @@ export class GetCoordinator {
 
   /** Sends the merged record to those that have answered with another one, and to all if these are too few. */
   #writeBack(request: OpenRead, now: Now): void {
-    const { route, r, answered, damaged, holders } = request
-    const owners = r === 1 || met(route.writeSets, answered, r) ? answered | damaged : route.everyone
+    const { route, r, answered, holders } = request
+    const owners = r === 1 || met(route.writeSets, answered, r) ? answered : route.everyone
     if (owners === holders) return
     this.repairs++
     this.table.add(request)
@@ -309,7 +301,3 @@ const unasked = ({ route, asked }: OpenRead): number => route.readSets[0]! & ~as
 /** If r is at most half of n, more than r owners must have the result. Asking them at once saves the write-back. */
 const isEnough = ({ route, r }: OpenRead, answers: number): boolean =>
   reached(route.readSets, answers, r === 1 ? 1 : Math.max(r, route.n - r + 1))
-
-/** Whether one of these owners has a damaged record, and all others have answered. */
-const heals = ({ route, answered, damaged }: OpenRead, owners: number): boolean =>
-  (damaged & owners) !== 0 && (answered | damaged) === route.everyone

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
-import { storeErrorCode } from '../store/store-error.js'
+import { storeErrorOf } from '../store/store-error.js'
 import { asker, fixedBytesMax, type Reply } from '../wire/replication-messages.js'
 import type { Hint, HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
@@ -53,7 +53,7 @@ export class HintReplay {
     const underWay = new Set([...this.#sent.open.values()].map(({ name }) => name))
     for (const target of [...this.#hints.targets.keys()])
       if (peers.of(target) === undefined || peers.doubtOf(target) === doubt.none)
-        unlessStoreFails(() => this.#replay(target, underWay, now))
+        storeErrorOf(() => this.#replay(target, underWay, now))
   }
 
   #replay(target: MemberNumber, underWay: ReadonlySet<string>, now: Now): void {
@@ -94,7 +94,7 @@ export class HintReplay {
     const sent = this.#sent.open.get(id)
     if (sent === undefined) return
     this.#sent.remove(sent)
-    if (status === replyStatus.ok) unlessStoreFails(() => this.#hints.remove(sent))
+    if (status === replyStatus.ok) storeErrorOf(() => this.#hints.remove(sent))
   }
 }
 
@@ -105,13 +105,4 @@ export class HintReplay {
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
   if (route.writeSets.every((set) => set & bitOf(route, target))) return target
   return route.writeSets.length === 1 ? route.members[0] : undefined
-}
-
-/** The hints stay after an error of the store, and are tried again. */
-function unlessStoreFails(act: () => void): void {
-  try {
-    act()
-  } catch (error) {
-    if (storeErrorCode(error) === undefined) throw error
-  }
 }

@@ -1,23 +1,25 @@
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import { isCollectable, isStampedBy } from '../convergence/collectable.js'
-import type { RepairStamps } from '../convergence/repair-stamps.js'
 import type { NodeSink } from '../port/node-sink.js'
+import { lww, type ResolutionCounters } from '../port/resolution.js'
 import type { Bucket } from '../port/topology.js'
+import { isCollectable, isStampedBy } from '../record/collectable.js'
+import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type Mint, mintRecord } from '../record/mint-record.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
-import { lww, type ResolutionCounters } from '../record/resolution.js'
-import type { KeyedRecord, KeyStretch, ReplicaStore } from '../store/replica-store.js'
+import type { ReplicaStore } from '../store/replica-store.js'
 import { recordBytesMax } from '../wire/frame-format.js'
 import type { Write } from '../wire/replication-messages.js'
 import type { MintingEpoch } from './minting-epoch.js'
+import type { RepairStamps } from './repair-stamps.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
+import { leafOfKey } from './stored-key.js'
 
 /** Is notified of every change in the store. Keeps hash trees up to date. */
 export interface RecordObserver {
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void
-  /** An unreadable record is replaced. Its old contents are unknown. */
+  /** A record of the partition could not be read. */
   damaged(partition: number): void
 }
 
@@ -26,8 +28,7 @@ export class LocalReplica {
   /** The result of the last `read` or `put`: the record that is in the store. */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
-  /** Which deletions have been collected here: see `absorb`. */
-  stamps: RepairStamps | undefined
+  readonly stamps: RepairStamps
   readonly counters: ResolutionCounters = { lwwLosses: 0, reusedDots: 0 }
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
@@ -35,19 +36,25 @@ export class LocalReplica {
   readonly #mint: Mint
   readonly #sink: NodeSink
 
-  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock, sink: NodeSink) {
+  constructor(store: ReplicaStore, epoch: MintingEpoch, clock: HybridClock, stamps: RepairStamps, sink: NodeSink) {
+    this.stamps = stamps
     this.#sink = sink
     this.#store = store
     this.#epoch = epoch
-    this.#mint = { actor: epoch.actor, clock, resolution: lww }
+    this.#mint = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
   }
 
-  /** Reads a record into `record`. Returns `ok`, `absent` or `damaged`. */
+  /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refill. */
   read(partition: number, key: Uint8Array): ReplyStatus {
     this.record = undefined
+    return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
+  }
+
+  #read(partition: number, key: Uint8Array): ReplyStatus {
     try {
       this.record = this.#store.get(partition, key)
     } catch (error) {
+      this.observer?.damaged(partition)
       return statusOf(error)
     }
     return this.record === undefined ? replyStatus.absent : replyStatus.ok
@@ -61,52 +68,37 @@ export class LocalReplica {
   /**
    * Merges a received record into the own one. The record must have passed `checkRecord`.
    *
-   * If the own record is damaged, the result is `damaged` and the store stays unchanged. Only a `complete` record,
-   * which was merged from all other owners, replaces it. Any other could lack writes that only this node had
-   * acknowledged.
-   *
+   * If the own record is damaged, the result is `damaged` and the store stays unchanged.
    * If the record contains only a deletion that was collected here, the result is `ok` and nothing is stored.
    */
-  absorb(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket, complete: boolean): ReplyStatus {
-    let status = this.read(partition, key)
-    if (status === replyStatus.damaged && complete) {
-      // This node forgets the dots in the damaged record, and must not mint them again.
-      status = this.#raiseEpoch()
-      if (status !== replyStatus.ok) return status
-      status = replyStatus.absent
-      this.observer?.damaged(partition)
-    }
+  absorb(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+    return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.fill(partition, key, record, bucket)
+  }
+
+  /** As `absorb`, also during a refill. */
+  fill(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+    const status = this.#read(partition, key)
     const before = this.record
-    if (status === replyStatus.absent && this.hasCollected(partition, record)) return replyStatus.ok
+    if (status === replyStatus.absent && isCollectable(record, this.stamps.repairedMs[partition]!))
+      return replyStatus.ok
     if (status === replyStatus.absent) return this.put(partition, key, before, record)
     if (status !== replyStatus.ok) return status
     const merged = this.merge(before!, record, bucket)
     return merged === before ? replyStatus.ok : this.put(partition, key, before, merged)
   }
 
-  /** As `absorb`, for a record that was in an owner's store before, and may have been delayed for any time. */
-  absorbCopy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket, complete = false): ReplyStatus {
-    if (this.isObsolete(partition, key, record, bucket)) return replyStatus.ok
-    return this.absorb(partition, key, record, bucket, complete)
-  }
-
-  /** Whether the record contains only deletions and expired values that this node would have collected. */
-  hasCollected(partition: number, record: Uint8Array): boolean {
-    return this.stamps !== undefined && isCollectable(record, this.stamps.repairedMs[partition]!)
-  }
-
   /**
-   * Whether the record is an outdated copy of a collected key. That is so if every owner has had all of its writes and
-   * the key is absent here now: it was deleted, and the deletion was collected. Storing the copy would bring the key
-   * back.
+   * As `absorb`, for a record that was in an owner's store before, and may have been delayed for any time. If every owner
+   * has had it and the key is absent now, it was deleted and collected. Storing the copy would bring it back.
    */
-  isObsolete(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): boolean {
-    return this.isRepaired(partition, record, bucket) && this.read(partition, key) === replyStatus.absent
+  absorbCopy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+    const isObsolete = this.isRepaired(partition, record, bucket) && this.read(partition, key) === replyStatus.absent
+    return isObsolete ? replyStatus.ok : this.absorb(partition, key, record, bucket)
   }
 
   /** Whether a repair round has shown that every owner has had all writes of the record. */
   isRepaired(partition: number, record: Uint8Array, bucket: Bucket): boolean {
-    return this.stamps !== undefined && isStampedBy(record, this.stamps.repairedMsFor(partition, bucket))
+    return isStampedBy(record, this.stamps.repairedMsFor(partition, bucket))
   }
 
   /** Merges two records without storing the result. */
@@ -137,6 +129,7 @@ export class LocalReplica {
     try {
       this.#epoch.ensure()
       this.#mint.actor = this.#epoch.actor
+      this.#mint.counterFloor = this.#epoch.counterFloor
       this.#mint.resolution = bucket.resolution
       record = mintRecord(known, write.context, write, this.#mint, wallMs)
     } catch (error) {
@@ -147,6 +140,8 @@ export class LocalReplica {
     if (record === before) return replyStatus.ok
     if (write.ifVersion >= 0 && write.ifVersion !== (known ? recordVersion(known, wallMs) : 0))
       return replyStatus.condition
+    if (this.#epoch.mayFold(this.stamps.repairedMsFor(partition, bucket), this.#mint.clock.ms))
+      record = foldEpochs(record, this.#epoch.actor)
     return record.length > recordBytesMax ? replyStatus.tooLarge : this.put(partition, key, before, record)
   }
 
@@ -173,34 +168,6 @@ export class LocalReplica {
     this.#undurable.note(partition, key, this.#store.ticket)
     this.observer?.changed(partition, key, record, undefined)
   }
-
-  /**
-   * Replaces a damaged key range by `records`, which were merged from all other owners and from what is readable here.
-   * The minting epoch is raised first, because this node forgets the dots of the unreadable records.
-   */
-  replaceStretch(partition: number, stretch: KeyStretch, records: readonly KeyedRecord[]): ReplyStatus {
-    const raised = this.#raiseEpoch()
-    if (raised !== replyStatus.ok) return raised
-    try {
-      this.#store.replaceStretch(partition, stretch, records)
-    } catch (error) {
-      return statusOf(error)
-    }
-    for (const { key } of records) {
-      this.#undurable.note(partition, key, this.#store.ticket)
-    }
-    this.observer?.damaged(partition)
-    return replyStatus.ok
-  }
-
-  #raiseEpoch(): ReplyStatus {
-    try {
-      this.#epoch.raise()
-    } catch (error) {
-      return statusOf(error)
-    }
-    return replyStatus.ok
-  }
 }
 
 const undurableCells = 4096
@@ -222,9 +189,4 @@ class UndurableKeys {
   }
 }
 
-/** An FNV-1a hash. */
-function cellOf(partition: number, key: Uint8Array): number {
-  let hash = 0x811c9dc5 ^ partition
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193)
-  return (hash ^ (hash >>> 15)) & (undurableCells - 1)
-}
+const cellOf = (partition: number, key: Uint8Array) => (leafOfKey(key) ^ partition) & (undurableCells - 1)

@@ -49,10 +49,10 @@ export class Messenger {
    * A record waits for the minting epoch: if a crash undid that, its dot could be minted again. A hint also waits for
    * its own write, because no fence stops it at its target.
    */
-  replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0, complete = false): boolean {
+  replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
     const { ticket } = message.asker === asker.hints ? this.#parts.store : this.#epoch
     const writer = this.#ask(to, messageType.replicate, message, record.length, ticket)
-    if (writer !== undefined) writeCopy(writer, { hintFor, complete, record })
+    if (writer !== undefined) writeCopy(writer, { hintFor, record })
     return this.#end(writer)
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { RepairStamps } from '../convergence/repair-stamps.js'
 import { idOf, SmallCluster, succeeded, text, valuesOf } from '../testing/small-cluster.js'
+import { RepairStamps } from './repair-stamps.js'
 
 const requestId = { high: 7, low: 9 }
 
@@ -154,7 +154,7 @@ test('messages are ignored if the sender is not the member that the frame names'
 
 test('an owner acknowledges a write from before its fence once it has received it as a hint', () => {
   const cluster = new SmallCluster()
-  new RepairStamps(cluster.stores[3]!, 1).fence(0, cluster.wallMs + 50)
+  new RepairStamps(cluster.stores[3]!, 1).fence(cluster.wallMs + 50)
   cluster.start(3)
   expect(cluster.put(1, 'k', 'v', { level: 'all' })).toMatchObject({ status: 'ok' })
   expect(cluster.stored(3, 'k')).toEqual(cluster.stored(1, 'k'))

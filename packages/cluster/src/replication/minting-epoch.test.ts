@@ -38,3 +38,14 @@ test('a node with a full disk starts, but cannot mint until there is room', () =
   epoch.ensure()
   expect(epoch.actor).toBeGreaterThan(before)
 })
+
+test('after a clean stop the epoch goes on, above all counters that were used', () => {
+  const store = new ModelReplicaStore()
+  const epoch = new MintingEpoch(store, 1)
+  for (let i = 0; i < 1_100_000; i++) epoch.ensure()
+  store.restart()
+  const next = new MintingEpoch(store, 1)
+  next.ensure()
+  expect(next.actor).toBe(epoch.actor)
+  expect(next.counterFloor).toBeGreaterThan(epoch.counterFloor)
+})

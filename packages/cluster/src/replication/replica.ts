@@ -1,4 +1,3 @@
-import type { RepairStamps } from '../convergence/repair-stamps.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { Bucket } from '../port/topology.js'
@@ -8,7 +7,6 @@ import { asker, type Copy, type KeyMessage } from '../wire/replication-messages.
 import type { HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
-import type { Route } from './route.js'
 import type { SharedParts } from './shared-parts.js'
 import { bucketOfKey } from './stored-key.js'
 
@@ -17,13 +15,11 @@ export class Replica {
   readonly #parts: SharedParts
   readonly #messenger: Messenger
   readonly #hints: HintStore
-  readonly #stamps: RepairStamps
 
-  constructor(parts: SharedParts, messenger: Messenger, hints: HintStore, stamps: RepairStamps) {
+  constructor(parts: SharedParts, messenger: Messenger, hints: HintStore) {
     this.#parts = parts
     this.#messenger = messenger
     this.#hints = hints
-    this.#stamps = stamps
   }
 
   onGet(from: MemberNumber, message: KeyMessage): void {
@@ -35,7 +31,7 @@ export class Replica {
       this.#messenger.reply(from, message, status)
       return
     }
-    const repairedMs = this.#stamps.repairedMsFor(partition, routes.bucketNumbered(bucketOfKey(key))!)
+    const repairedMs = local.stamps.repairedMsFor(partition, routes.bucketNumbered(bucketOfKey(key))!)
     this.#messenger.confirmRecord(from, message, local.record, repairedMs)
   }
 
@@ -51,20 +47,20 @@ export class Replica {
     else this.#messenger.confirmRecord(from, message, kept && !hasSameWinner(kept, copy.record) ? kept : undefined)
   }
 
-  #store(message: KeyMessage, { record, hintFor, complete }: Copy, bucket: Bucket, now: Now): ReplyStatus {
+  #store(message: KeyMessage, { record, hintFor }: Copy, bucket: Bucket, now: Now): ReplyStatus {
     const { local, clock } = this.#parts
     const { partition, key } = message
     const latest = latestSiblingAt(record)
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
-    if (message.asker !== asker.minter) return local.absorbCopy(partition, key, record, bucket, complete)
+    if (message.asker !== asker.minter) return local.absorbCopy(partition, key, record, bucket)
     // A repair round relies on its fence: no new write with an earlier stamp may follow (docs/cluster/anti-entropy.md).
-    if (stampMs <= this.#stamps.fencedMs[partition]!) {
+    if (stampMs <= local.stamps.fencedMs) {
       const own = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
       return own !== undefined && local.merge(own, record, bucket) === own ? replyStatus.ok : replyStatus.overloaded
     }
     if (hintFor !== 0) return this.#hints.keep(hintFor, partition, key, record, bucket)
-    return local.absorb(partition, key, record, bucket, false)
+    return local.absorb(partition, key, record, bucket)
   }
 }
 
@@ -73,12 +69,6 @@ export function agreement({ routes, self }: SharedParts, message: KeyMessage, as
   const bucket = routes.bucketNumbered(bucketOfKey(message.key))
   if (bucket === undefined || message.partition >= routes.topology.partitions) return replyStatus.behind
   const route = routes.route(message.partition, bucket.n)
-  const status = epochStatus(route, message.since)
-  return status === replyStatus.ok && asOwner && !route.members.includes(self) ? replyStatus.stale : status
-}
-
-/** The status for a request from a node whose owners of the partition are those of epoch `since`. */
-export function epochStatus(route: Route, since: number): ReplyStatus {
-  if (since === route.since) return replyStatus.ok
-  return since < route.since ? replyStatus.stale : replyStatus.behind
+  if (message.since > route.since) return replyStatus.behind
+  return message.since < route.since || (asOwner && !route.members.includes(self)) ? replyStatus.stale : replyStatus.ok
 }

@@ -79,6 +79,11 @@ export class RoutingTable {
     return this.#bucketNumbers[number]
   }
 
+  /** See `Route.since`. */
+  sinceOf(partition: number): number {
+    return this.topology.changedAt?.[partition] ?? 1
+  }
+
   route(partition: number, n: number): Route {
     let routes = this.#routes[n]
     if (routes === undefined) {
@@ -105,6 +110,7 @@ function routeOf(topology: Topology, partition: number, n: number): Route {
   const writeSets = next === undefined ? [mask(now)] : [mask(now), mask(next)]
   const readers = move?.phase === 'readNew' ? next! : now
   const leader = topology.rows[partition]?.at(-1)?.leader
+  const ownersMin = Math.min(n, ...topology.buckets.map((each) => (each.n === n ? (each.change?.ownersMin ?? n) : n)))
   return {
     partition,
     since: topology.changedAt?.[partition] ?? 1,
@@ -114,6 +120,7 @@ function routeOf(topology: Topology, partition: number, n: number): Route {
     readSets: [mask(readers)],
     writeSets,
     minters: readers
+      .slice(0, ownersMin)
       .toSorted((a, b) => Number(b === leader) - Number(a === leader))
       .map((each) => members.indexOf(each)),
     fallbacks: fallbacksOf(topology, partition, members),

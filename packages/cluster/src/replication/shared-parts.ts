@@ -24,3 +24,10 @@ export interface SharedParts {
   readonly random: () => number
   routes: RoutingTable
 }
+
+/** False for a member that is considered dead, or whose node has become another member. */
+export function isAlive({ peers, self, routes }: SharedParts, member: MemberNumber): boolean {
+  if (member === self) return true
+  const peer = peers.of(member)
+  return peer !== undefined && peers.verdict(peer) !== 'dead' && routes.memberOf(peer.queue.id)?.number === member
+}

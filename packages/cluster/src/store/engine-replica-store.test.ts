@@ -1,14 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { MemoryStore, type OpenOptions, openStore, type Store, slotCount, slotOfKey } from '@caskade/engine'
-import { openInline, openInlineBitcask, PowerCutStorage, storeDirectory, tableDataEnd } from '@caskade/engine/testing'
+import { MemoryStore, type OpenOptions, openStore, type Store } from '@caskade/engine'
+import { openInline, PowerCutStorage, storeDirectory, tableDataEnd } from '@caskade/engine/testing'
 import { afterEach, describe, expect, test } from 'vitest'
 import { replicaStoreSuite } from '../testing/replica-store-suite.js'
 import { EngineReplicaStore, replicaEngineOptions } from './engine-replica-store.js'
-import { hashTagLayout } from './key-layout.js'
-import { isInStretch, joinStretches } from './key-stretch.js'
-import { type KeyStretch, replicaKeyBytesMax } from './replica-store.js'
+import { replicaKeyBytesMax } from './replica-store.js'
 import { storeErrorCode } from './store-error.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
@@ -39,16 +37,11 @@ function suite(name: string, open: () => Promise<Store>): void {
 suite('the engine in memory', async () => new MemoryStore({}))
 suite('LSM', () => inTemporaryDirectory({}))
 suite('LSM, each write on disk', () => inTemporaryDirectory({ durability: 'sync' }))
-suite('Bitcask', () => inTemporaryDirectory({ store: 'bitcask', dataFileBytes: 64 << 10 }))
-suite('Bitcask, each write on disk', () => inTemporaryDirectory({ store: 'bitcask', durability: 'sync' }))
 
 /** Opens a store on storage that can lose power. Writes become durable by `sync`. */
-const openers = {
-  LSM: (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' }),
-  Bitcask: (storage: PowerCutStorage) => openInlineBitcask(storage, { durability: 'sync' }),
-}
+const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' })
 
-describe.each(Object.entries(openers))('durability over %s', (_, openOn) => {
+describe('durability', () => {
   test('durable writes survive a power cut, and the next open reports that others may be lost', async () => {
     const storage = new PowerCutStorage({ mapped: true })
     const engine = await openOn(storage)
@@ -133,68 +126,39 @@ describe('damage', () => {
     await engine.compactRange()
     await engine.close()
     const path = `${storeDirectory}/${disk.list(storeDirectory).find((name) => name.endsWith('.sst'))}`
-    const content = disk.contentOf(path)
+    const content = disk.contentOf(path).slice()
     content[tableDataEnd(content) >>> 1]! ^= 1
+    disk.place(path, content)
     return disk
   }
 
-  const readable = (store: EngineReplicaStore, partition: number) => {
-    const damaged: KeyStretch[] = []
-    const keys: string[] = []
-    for (let after: Uint8Array | undefined; ; ) {
-      const page = store.scanReadable(partition, after, 7)
-      damaged.push(...page.damaged)
-      keys.push(...page.records.map(({ key }) => text(key)!))
-      if (page.upTo === undefined) return { keys, damaged: joinStretches(damaged) }
-      after = page.upTo
-    }
-  }
+  const keysOf = (store: EngineReplicaStore, partition: number) =>
+    store.scan(partition, undefined, 1000).map(({ key }) => text(key))
 
-  const replaceAll = (store: EngineReplicaStore, partition: number) => {
-    for (const stretch of readable(store, partition).damaged) {
-      const within = names.filter((name) => isInStretch(bytes(name), stretch))
-      const records = within.map((name) => ({ key: bytes(name), record: bytes(`${partition}${name}`) }))
-      store.replaceStretch(partition, stretch, records)
-    }
-  }
-
-  test('scanReadable returns all readable records around damage, and keys that were written again since', async () => {
-    const engine = await openInline(await damagedDisk(), options)
-    const store = new EngineReplicaStore(engine, silent)
-    expect(codeOf(() => store.scan(5, undefined, 1000))).toBe('CASKADE_CORRUPTION')
-    const before = readable(store, 5)
-    const lost = names.filter((name) => !before.keys.includes(name))
-    expect(lost.length).toBeGreaterThan(3)
-    expect(names.filter((name) => before.damaged.some((stretch) => isInStretch(bytes(name), stretch)))).toEqual(lost)
-    store.put(5, bytes(lost[1]!), bytes('again'))
-    expect(names.filter((name) => !readable(store, 5).keys.includes(name))).toEqual(lost.filter((_, i) => i !== 1))
-    await engine.close()
-  })
-
-  test('a damaged block can be replaced in both of its partitions, with a power cut at any time', async () => {
+  test('discarding keeps all readable records, also those written again, with a power cut at any time', async () => {
     const disk = await damagedDisk()
     const engine = await openInline(disk, options)
     const store = new EngineReplicaStore(engine, silent)
+    const isReadable = (partition: number) => (name: string) => !codeOf(() => store.get(partition, bytes(name)))
+    expect(codeOf(() => keysOf(store, 5))).toBe('CASKADE_CORRUPTION')
+    const lost = names.filter((name) => !isReadable(5)(name))
+    expect(lost.length).toBeGreaterThan(3)
+    store.put(5, bytes(lost[1]!), bytes('again'))
+    await engine.sync()
+    const kept = [5, 6].map((partition) => [partition, names.filter(isReadable(partition))] as const)
     const clones = [disk.crashClone(1, 1)]
-    for (const partition of [5, 6]) {
-      replaceAll(store, partition)
-      expect(store.scan(partition, undefined, 1000)).toHaveLength(names.length)
+    for (const [partition, keys] of kept) {
+      store.discardDamaged(partition)
+      expect(keysOf(store, partition)).toEqual(keys)
       clones.push(disk.crashClone(0, 1), disk.crashClone(0.5, 2), disk.crashClone(1, 3))
     }
-    await engine.compactRange()
-    expect((await engine.verify()).errors).toEqual([])
     await engine.close()
     for (const clone of clones) {
       const next = await openInline(clone, options)
       const reopened = new EngineReplicaStore(next, silent)
-      for (const partition of [5, 6]) {
-        // The damage is either still complete, or completely replaced.
-        const { keys, damaged } = readable(reopened, partition)
-        if (damaged.length === 0) expect(keys).toEqual(names)
-        replaceAll(reopened, partition)
-        expect(reopened.scan(partition, undefined, 1000).map(({ record }) => text(record))).toEqual(
-          names.map((name) => `${partition}${name}`),
-        )
+      for (const [partition, keys] of kept) {
+        reopened.discardDamaged(partition)
+        expect(keysOf(reopened, partition)).toEqual(keys)
       }
       await next.compactRange()
       expect((await next.verify()).errors).toEqual([])
@@ -203,49 +167,17 @@ describe('damage', () => {
   })
 })
 
-test.each(['lsm', 'bitcask'] as const)('%s: accepts keys up to the maximum size', async (kind) => {
-  const store = new EngineReplicaStore(await inTemporaryDirectory({ store: kind }), silent)
+test('a store without order is refused', async () => {
+  const engine = await inTemporaryDirectory({ store: 'bitcask' })
+  expect(() => new EngineReplicaStore(engine, silent)).toThrow('must be ordered')
+})
+
+test('accepts keys up to the maximum size', async () => {
+  const store = new EngineReplicaStore(await inTemporaryDirectory({}), silent)
   const largest = new Uint8Array(replicaKeyBytesMax).fill(7)
   store.put(16_383, largest, bytes('1'))
   expect(Buffer.compare(store.scan(16_383, undefined, 2)[0]!.key, largest)).toBe(0)
   expect(() => store.put(0, new Uint8Array(replicaKeyBytesMax + 1), bytes('1'))).toThrow(RangeError)
-})
-
-test('Bitcask: the names of metadata are read again by the next open', async () => {
-  const storage = new PowerCutStorage({ mapped: true })
-  const first = await openInlineBitcask(storage)
-  const names = Array.from({ length: 2000 }, (_, i) => `hint/${i}`)
-  const store = new EngineReplicaStore(first, silent)
-  for (const name of names) store.putMeta(name, bytes(name))
-  for (const name of names.splice(500, 700)) store.removeMeta(name)
-  await first.close()
-  const second = await openInlineBitcask(storage)
-  const found = new EngineReplicaStore(second, silent).scanMeta('hint/', undefined, 5000)
-  expect(found.map(({ name, bytes }) => [name, text(bytes)])).toEqual(names.toSorted().map((name) => [name, name]))
-  await second.close()
-})
-
-test('Bitcask: with 1024 partitions, each slot of the engine has a hash tag of one partition', () => {
-  const prefix = new Uint8Array(hashTagLayout.prefixBytes)
-  const slotsSeen = new Set<number>()
-  for (let partition = 0; partition < 1024; partition++)
-    for (let part = 0; part < hashTagLayout.parts; part++) {
-      hashTagLayout.writePrefix(prefix, partition, part)
-      slotsSeen.add(slotOfKey(prefix, 0, prefix.length))
-    }
-  expect(slotsSeen.size).toBe(slotCount)
-})
-
-test('hash tags are unique and contain no brace', () => {
-  const seen = new Set<string>()
-  const prefix = Buffer.alloc(hashTagLayout.prefixBytes)
-  for (let partition = 0; partition < 0x1_0000; partition++)
-    for (const part of [0, 3, 15]) {
-      hashTagLayout.writePrefix(prefix, partition, part)
-      const tag = prefix.toString('latin1', 1, 4)
-      if (!/[{}]/.test(tag)) seen.add(tag)
-    }
-  expect(seen.size).toBe(3 * 0x1_0000)
 })
 
 function codeOf(act: () => unknown): string | undefined {

@@ -1,20 +1,12 @@
 import type { KeyRange, OpenOptions, Store } from '@caskade/engine'
-import { hashTagLayout, type KeyLayout, prefixBytesMax, rangeLayout } from './key-layout.js'
-import { isInStretch } from './key-stretch.js'
-import {
-  type KeyedRecord,
-  type KeyStretch,
-  type NamedBytes,
-  type ReadablePage,
-  type ReplicaStore,
-  replicaKeyBytesMax,
-} from './replica-store.js'
-import { SortedNames } from './sorted-names.js'
+import { type KeyedRecord, type NamedBytes, type ReplicaStore, replicaKeyBytesMax } from './replica-store.js'
 import { StoreError, storeErrorCode } from './store-error.js'
 
 /** The partitions of a cluster are below 2^14. These two hold the node's metadata and the data of this class. */
 const metaPartition = 0xffff
 const ownPartition = 0xfffe
+const prefixBytes = 2
+const nothing = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 
 /**
@@ -32,11 +24,8 @@ export interface EngineReplicaStoreOptions {
 }
 
 /**
- * Stores a node's records and metadata in an engine store with either backend, LSM or Bitcask. The keys of a partition
- * have common prefixes (`key-layout.ts`). Metadata is partition 0xFFFF. The engine store must be opened with
- * `replicaEngineOptions`, and nobody else may use it.
- *
- * In Bitcask, which has no key order, the names of metadata (one for each hint) are also kept in memory, in order.
+ * Stores a node's records and metadata in an ordered engine store. Each key begins with its partition (u16, big-endian);
+ * metadata is partition 0xFFFF. The engine store must be opened with `replicaEngineOptions`, and nobody else may use it.
  *
  * `markClosed` writes a mark as the very last write of a clean stop, and the constructor removes it. If the constructor
  * finds no mark, writes may have been lost. After opening, the caller must await the engine's `sync()` before the node
@@ -47,21 +36,16 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #store: Store
   readonly #options: EngineReplicaStoreOptions
   /** Scratch space for a key with its prefix. */
-  readonly #key = Buffer.allocUnsafe(prefixBytesMax + replicaKeyBytesMax)
-  readonly #layout: KeyLayout
-  /** The names of metadata. Only if the engine store is unordered. */
-  readonly #names: SortedNames | undefined
+  readonly #key = Buffer.allocUnsafe(prefixBytes + replicaKeyBytesMax)
   #ticket = 0
   #durableTicket = 0
   #syncingTicket = 0
   #markedClosed = false
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
-    const { ordered } = store.capabilities
+    if (!store.capabilities.ordered) throw new RangeError('the store of a node must be ordered: use the LSM store')
     this.#store = store
     this.#options = options
-    this.#layout = ordered ? rangeLayout : hashTagLayout
-    this.#names = ordered ? undefined : this.#readNames()
     this.lostUnsynced = this.get(ownPartition, closedMark) === undefined
     this.remove(ownPartition, closedMark)
   }
@@ -96,67 +80,37 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#ticket++
   }
 
-  scan(partition: number, after: Uint8Array | undefined, limit: number): KeyedRecord[] {
-    return this.#page(partition, after, limit)
-  }
-
-  scanReadable(partition: number, after: Uint8Array | undefined, limit: number): ReadablePage {
-    const damaged: KeyStretch[] = []
-    const found = this.#page(partition, after, limit, damaged)
-    const isEnd = found.length < limit
-    const records = found.flatMap(({ key, record }) => {
-      // Inside a damaged range the scan may have returned an older version of the key. `get` never does.
-      const sure = damaged.some((stretch) => isInStretch(key, stretch)) ? this.#readable(partition, key) : record
-      return sure === undefined ? [] : [{ key, record: sure }]
-    })
-    return { records, damaged, upTo: isEnd ? undefined : found.at(-1)!.key }
-  }
-
-  /** Unreadable ranges are added to `damaged`. Without that argument they cause an error. */
-  #page(partition: number, after: Uint8Array | undefined, limit: number, damaged?: KeyStretch[]): KeyedRecord[] {
-    const { parts, partOf, prefixBytes } = this.#layout
-    const found: KeyedRecord[] = []
-    let behind = after && this.#ownedKey(partition, after)
-    for (let part = after === undefined ? 0 : partOf(after); part < parts && found.length < limit; part++) {
-      const prefix = this.#prefixOf(partition, part)
-      const onDamage = damaged && ((range: KeyRange) => damaged.push(stretchOf(range, prefix)))
-      for (const { key, value } of this.#store.scan({
-        prefix,
-        limit: limit - found.length,
-        ...(behind && { after: behind }),
-        ...(onDamage && { onDamage }),
-      }))
-        found.push({ key: key.subarray(prefixBytes), record: value })
-      behind = undefined
+  scan(partition: number, after: Uint8Array | undefined, limit: number, prefix: Uint8Array = nothing): KeyedRecord[] {
+    const range = {
+      prefix: this.#ownedKey(partition, prefix),
+      limit,
+      ...(after && { gt: this.#ownedKey(partition, after) }),
     }
-    return found
+    return Array.from(this.#store.scan(range), ({ key, value }) => ({ key: key.subarray(prefixBytes), record: value }))
   }
 
-  compareKeys(partition: number, a: Uint8Array, b: Uint8Array): number {
-    const { partOf } = this.#layout
-    return partOf(a) - partOf(b) || this.#store.compareKeys(this.#ownedKey(partition, a), this.#ownedKey(partition, b))
-  }
-
-  replaceStretch(partition: number, { from, to }: KeyStretch, records: readonly KeyedRecord[]): void {
+  discardDamaged(partition: number): number {
     this.#checkOpen()
-    this.#store.atomic(() => {
-      for (const prefix of this.#prefixesOf(partition))
-        this.#store.deleteRangeSync({
-          prefix,
-          gte: Buffer.concat([prefix, from]),
-          ...(to && { lt: Buffer.concat([prefix, to]) }),
-        })
-      for (const { key, record } of records)
-        this.#store.putFrom(this.#key, 0, this.#compose(partition, key), record, 0, record.length, 0, 0, 0)
-    })
-    this.#ticket++
+    const prefix = this.#ownedKey(partition, nothing)
+    const damaged: KeyRange[] = []
+    for (const _ of this.#store.scan({ prefix, onDamage: (range) => damaged.push({ ...range, prefix }) }));
+    for (const range of damaged) {
+      // In a damaged range a scan may return an older version of a key. `get` never does.
+      const kept = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
+        key.subarray(prefixBytes),
+      ).map((key) => ({ key, record: this.#readable(partition, key) }))
+      this.#store.atomic(() => {
+        this.#store.deleteRangeSync(range)
+        for (const { key, record } of kept) if (record !== undefined) this.put(partition, key, record)
+      })
+      this.#ticket++
+    }
+    return damaged.length
   }
 
-  dropPartition(partition: number): void {
+  dropPartition(partition: number, prefix: Uint8Array = nothing): void {
     this.#checkOpen()
-    this.#store.atomic(() => {
-      for (const prefix of this.#prefixesOf(partition)) this.#store.deleteRangeSync({ prefix })
-    })
+    this.#store.deleteRangeSync({ prefix: this.#ownedKey(partition, prefix) })
     this.#ticket++
   }
 
@@ -166,37 +120,15 @@ export class EngineReplicaStore implements ReplicaStore {
 
   putMeta(name: string, bytes: Uint8Array): void {
     this.put(metaPartition, latin1(name), bytes)
-    this.#names?.add(name)
   }
 
   removeMeta(name: string): void {
     this.remove(metaPartition, latin1(name))
-    this.#names?.remove(name)
   }
 
   scanMeta(prefix: string, after: string | undefined, limit: number): NamedBytes[] {
-    if (this.#names !== undefined)
-      return this.#names.page(prefix, after, limit).map((name) => ({ name, bytes: this.getMeta(name)! }))
-    const from = after === undefined ? {} : { gt: this.#ownedKey(metaPartition, latin1(after)) }
-    const found: NamedBytes[] = []
-    for (const { key, value } of this.#store.scan({
-      prefix: this.#ownedKey(metaPartition, latin1(prefix)),
-      limit,
-      ...from,
-    }))
-      found.push({ name: this.#nameOf(key), bytes: value })
-    return found
-  }
-
-  #readNames(): SortedNames {
-    const names = new SortedNames()
-    for (const prefix of this.#prefixesOf(metaPartition))
-      for (const { key } of this.#store.scan({ prefix, keysOnly: true })) names.add(this.#nameOf(key))
-    return names
-  }
-
-  #nameOf(key: Uint8Array): string {
-    return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1', this.#layout.prefixBytes)
+    const page = this.scan(metaPartition, after === undefined ? undefined : latin1(after), limit, latin1(prefix))
+    return page.map(({ key, record }) => ({ name: Buffer.from(key).toString('latin1'), bytes: record }))
   }
 
   sync(): void {
@@ -243,8 +175,8 @@ export class EngineReplicaStore implements ReplicaStore {
   #compose(partition: number, key: Uint8Array): number {
     if (key.length > replicaKeyBytesMax)
       throw new RangeError(`a key has up to ${replicaKeyBytesMax} bytes, not ${key.length}`)
-    const { prefixBytes } = this.#layout
-    this.#layout.writePrefix(this.#key, partition, this.#layout.partOf(key))
+    this.#key[0] = partition >>> 8
+    this.#key[1] = partition
     this.#key.set(key, prefixBytes)
     return prefixBytes + key.length
   }
@@ -252,24 +184,6 @@ export class EngineReplicaStore implements ReplicaStore {
   #ownedKey(partition: number, key: Uint8Array): Uint8Array {
     return new Uint8Array(this.#key.subarray(0, this.#compose(partition, key)))
   }
-
-  #prefixOf(partition: number, part: number): Uint8Array {
-    const prefix = new Uint8Array(this.#layout.prefixBytes)
-    this.#layout.writePrefix(prefix, partition, part)
-    return prefix
-  }
-
-  #prefixesOf(partition: number): Uint8Array[] {
-    return Array.from({ length: this.#layout.parts }, (_, part) => this.#prefixOf(partition, part))
-  }
 }
-
-/** The part of an engine key range that belongs to the partition with this prefix. */
-function stretchOf({ gte, lt }: KeyRange, prefix: Uint8Array): KeyStretch {
-  const from = gte!.subarray(prefix.length)
-  return { from, to: lt !== undefined && startsWith(lt, prefix) ? lt.subarray(prefix.length) : undefined }
-}
-
-const startsWith = (key: Uint8Array, prefix: Uint8Array) => Buffer.compare(key.subarray(0, prefix.length), prefix) === 0
 
 const latin1 = (name: string) => Buffer.from(name, 'latin1')

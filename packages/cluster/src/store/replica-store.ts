@@ -14,26 +14,17 @@ export interface ReplicaStore {
   /** Removes the record without a trace: no tombstone or history remains. Takes no ticket if the key is absent. */
   remove(partition: number, key: Uint8Array): void
   /**
-   * Returns copies of up to `limit` records that follow the key `after` (which need not exist) in the order of this
-   * store. `undefined`: from the first record.
+   * Returns copies of up to `limit` records that follow the key `after` (which need not exist) and begin with
+   * `prefix`, in bytewise order. `undefined`: from the first record.
    */
-  scan(partition: number, after: Uint8Array | undefined, limit: number): KeyedRecord[]
+  scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
   /**
-   * Compares two keys by the order in which scans return them. This order never changes, but may differ between nodes.
+   * Removes the unreadable records of the partition, keeps all others, and returns the number of damaged ranges of keys.
+   * Reads the whole partition. After an error or a crash, some ranges may be removed and others still damaged.
    */
-  compareKeys(partition: number, a: Uint8Array, b: Uint8Array): number
-  /**
-   * As `scan`, but continues after unreadable records and reports where they are, so that they can be rebuilt. Throws
-   * CASKADE_IO, and CASKADE_CORRUPTION if the store cannot continue after the damage.
-   */
-  scanReadable(partition: number, after: Uint8Array | undefined, limit: number): ReadablePage
-  /**
-   * Removes every record in a key range, damaged or not, and writes `records`, whose keys are in the range. This is
-   * atomic and takes one ticket.
-   */
-  replaceStretch(partition: number, stretch: KeyStretch, records: readonly KeyedRecord[]): void
-  /** Removes all records of the partition. Takes one ticket. */
-  dropPartition(partition: number): void
+  discardDamaged(partition: number): number
+  /** Removes all records of the partition whose keys begin with `prefix`. Takes one ticket. */
+  dropPartition(partition: number, prefix?: Uint8Array): void
 
   /** Metadata of the node: identity, minting epoch, votes, topology, hints, repair stamps. Names are ASCII. */
   getMeta(name: string): Uint8Array | undefined
@@ -58,24 +49,6 @@ export interface ReplicaStore {
 export interface KeyedRecord {
   key: Uint8Array
   record: Uint8Array
-}
-
-/** A range of keys, in bytewise order, whatever the order of the store is. */
-export interface KeyStretch {
-  /** The first key that may be in the range. */
-  readonly from: Uint8Array
-  /** The first key after the range. `undefined`: the range has no upper end. */
-  readonly to: Uint8Array | undefined
-}
-
-export interface ReadablePage {
-  readonly records: KeyedRecord[]
-  /**
-   * Ranges that contain unreadable records. They cover all damage that this page has passed, and may extend beyond it.
-   */
-  readonly damaged: KeyStretch[]
-  /** The key after which the next page starts. `undefined`: this is the last page. */
-  readonly upTo: Uint8Array | undefined
 }
 
 export interface NamedBytes {

@@ -24,3 +24,15 @@ export function storeErrorCode(error: unknown): StoreErrorCode | undefined {
   const code = (error as { code?: unknown } | undefined)?.code
   return codes.has(code) ? (code as StoreErrorCode) : undefined
 }
+
+/** Runs `work`, and returns the code of the store's error that has ended it, if any. Other errors are thrown on. */
+export function storeErrorOf(work: () => void): StoreErrorCode | undefined {
+  try {
+    work()
+    return undefined
+  } catch (error) {
+    const code = storeErrorCode(error)
+    if (code === undefined) throw error
+    return code
+  }
+}

@@ -8,6 +8,7 @@ import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { storedTopology } from '../coordination/topology-exchange.js'
 import { encodeTopology } from '../coordination/topology-format.js'
 import type { Topology } from '../port/topology.js'
+import { waitsForSync } from '../wire/message-type.js'
 import { ModelReplicaStore } from './model-replica-store.js'
 
 export interface Faults {
@@ -152,9 +153,9 @@ export class CoordinationWorld {
         boot: ++this.#boots[member]!,
         topology: this.#known(member),
         store,
-        send: (to, type, body, afterSync) => {
+        send: (to, type, body) => {
           const deliver = () => this.#post(member, Number.parseInt(to, 16), type, body)
-          if (afterSync) unsent.push({ ticket: store.ticket, deliver })
+          if (waitsForSync(type)) unsent.push({ ticket: store.ticket, deliver })
           else deliver()
           return true
         },

@@ -1,6 +1,6 @@
-import { type Claim, loadsOf } from '../placement/claim.js'
 import { hostOf } from '../placement/quota-policy.js'
 import type { PlacementMember } from '../placement/ring.js'
+import { type Claim, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 
 /**

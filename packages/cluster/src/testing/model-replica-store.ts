@@ -1,5 +1,4 @@
-import { isInStretch, stretchOfKey } from '../store/key-stretch.js'
-import type { KeyedRecord, KeyStretch, NamedBytes, ReadablePage, ReplicaStore } from '../store/replica-store.js'
+import type { KeyedRecord, NamedBytes, ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
 const metaPartition = 0xffff
@@ -30,6 +29,8 @@ export class ModelReplicaStore implements ReplicaStore {
   full = false
   /** `sync` does not make writes durable. The test calls `becomeDurable` instead. */
   slow = false
+  /** Records that scans have returned. */
+  scanned = 0
   #readOnly = false
   #ticket = 0
   #durableTicket = 0
@@ -73,48 +74,30 @@ export class ModelReplicaStore implements ReplicaStore {
     if (this.#partitions.get(partition)?.has(name)) this.#set(++this.#ticket, partition, name, undefined)
   }
 
-  scan(partition: number, after: Uint8Array | undefined, limit: number): KeyedRecord[] {
+  scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[] {
     const found: KeyedRecord[] = []
     const names = this.#namesOf(partition)
-    const records = this.#partitions.get(partition)
-    const first = after === undefined ? 0 : firstAfter(names, nameOf(after))
-    for (let i = first; i < names.length && found.length < limit; i++) {
-      const stored = records!.get(names[i]!)!
+    const start = prefix === undefined ? '' : nameOf(prefix)
+    const first = Math.max(firstNotBefore(names, start), after === undefined ? 0 : firstAfter(names, nameOf(after)))
+    for (let i = first; found.length < limit && names[i]?.startsWith(start); i++) {
+      const stored = this.#partitions.get(partition)!.get(names[i]!)!
       found.push({ key: copyOf(stored.key), record: copyOf(readable(stored, partition)) })
     }
+    this.scanned += found.length
     return found
   }
 
-  compareKeys(_: number, a: Uint8Array, b: Uint8Array): number {
-    return Buffer.compare(a, b)
+  discardDamaged(partition: number): number {
+    const damaged = [...(this.#partitions.get(partition)?.values() ?? [])].filter(({ rotten }) => rotten)
+    for (const { key } of damaged) this.remove(partition, key)
+    return damaged.length
   }
 
-  scanReadable(partition: number, after: Uint8Array | undefined, limit: number): ReadablePage {
-    const names = this.#namesOf(partition)
-    const first = after === undefined ? 0 : firstAfter(names, nameOf(after))
-    const records = names.slice(first, first + limit).map((name) => this.#partitions.get(partition)!.get(name)!)
-    const readable = records.filter(({ rotten }) => !rotten)
-    return {
-      records: readable.map(({ key, record }) => ({ key: copyOf(key), record: copyOf(record) })),
-      damaged: records.filter(({ rotten }) => rotten).map(({ key }) => stretchOfKey(key)),
-      upTo: first + limit < names.length ? copyOf(records.at(-1)!.key) : undefined,
-    }
-  }
-
-  replaceStretch(partition: number, stretch: KeyStretch, records: readonly KeyedRecord[]): void {
-    this.#checkWritable()
-    const ticket = ++this.#ticket
-    for (const [name, { key }] of [...(this.#partitions.get(partition) ?? [])])
-      if (isInStretch(key, stretch)) this.#set(ticket, partition, name, undefined)
-    for (const { key, record } of records)
-      this.#set(ticket, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), rotten: false })
-  }
-
-  dropPartition(partition: number): void {
+  dropPartition(partition: number, prefix: Uint8Array = new Uint8Array(0)): void {
     this.#checkWritable()
     this.#ticket++
-    for (const name of [...(this.#partitions.get(partition)?.keys() ?? [])])
-      this.#set(this.#ticket, partition, name, undefined)
+    for (const name of this.#namesOf(partition))
+      if (name.startsWith(nameOf(prefix))) this.#set(this.#ticket, partition, name, undefined)
   }
 
   getMeta(name: string): Uint8Array | undefined {

@@ -63,7 +63,7 @@ export class MultiMasterLoad {
       },
     })
     for (const [partition, owners] of this.#topology.claim.entries())
-      if (owners.includes(member)) while (!node.repair.trees.of(partition).isReady) node.tick(this.#now)
+      if (owners.includes(member)) while (node.repair.trees.of(partition) === undefined) node.tick(this.#now)
     this.#nodes.push(node)
   }
 

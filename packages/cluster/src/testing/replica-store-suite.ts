@@ -63,12 +63,12 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
       expect(scanned(1)).toEqual(['key=record'])
     })
 
-    test('scans return the records of one partition page by page, always in the same order', () => {
+    test('scans return the records of one partition page by page, in bytewise order', () => {
       const keys = ['', 'B', 'a', 'aa', 'a\xff', '{a}', 'a}', ...Array.from({ length: 100 }, (_, i) => `key${i}`)]
       for (const key of keys.toSorted()) put(256, key, key)
       for (const neighbour of [255, 257]) for (const key of keys) put(neighbour, key, '')
       const all = store.scan(256, undefined, 1000).map(({ key }) => Buffer.from(key).toString())
-      expect(all.toSorted()).toEqual(keys.toSorted())
+      expect(all).toEqual(keys.toSorted())
       for (const limit of [1, 3, 50, 107, 108]) {
         const paged: string[] = []
         for (let after: Uint8Array | undefined; ; ) {
@@ -80,15 +80,10 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
         }
         expect(paged, `pages of ${limit}`).toEqual(all)
       }
-      for (let i = 1; i < all.length; i++) {
-        expect(store.compareKeys(256, bytes(all[i - 1]!), bytes(all[i]!))).toBeLessThan(0)
-        expect(store.compareKeys(256, bytes(all[i]!), bytes(all[i - 1]!))).toBeGreaterThan(0)
-      }
-      expect(store.compareKeys(256, bytes('a'), bytes('a'))).toBe(0)
       // Continue after keys that were removed, or never existed.
       for (const key of all.filter((_, i) => i % 3 === 0)) store.remove(256, bytes(key))
       for (const after of [...all, 'never', 'ab', '\xff']) {
-        const rest = all.filter((key, i) => i % 3 !== 0 && store.compareKeys(256, bytes(key), bytes(after)) > 0)
+        const rest = all.filter((key, i) => i % 3 !== 0 && key > after)
         expect(scanned(256, after).map((each) => each.split('=')[0])).toEqual(rest)
       }
     })
@@ -115,30 +110,17 @@ export function replicaStoreSuite(name: string, makePlace: () => Promise<Replica
       expect(scanned(1)).toEqual(['again=1'])
     })
 
-    test('without damage, scanReadable returns the same records as scan', () => {
-      for (const key of ['', 'a', 'b', 'c']) put(7, key, key)
-      put(8, 'x', 'x')
-      const all = store.scan(7, undefined, 10).map(({ key }) => text(key)!)
-      const first = store.scanReadable(7, undefined, 3)
-      expect(first.records.map(({ record }) => text(record))).toEqual(all.slice(0, 3))
-      expect([text(first.upTo), first.damaged]).toEqual([all[2], []])
-      const second = store.scanReadable(7, first.upTo, 3)
-      expect(second.records.map(({ key }) => text(key))).toEqual(all.slice(3))
-      expect(second.upTo).toBeUndefined()
+    test('a prefix limits a scan and a drop', () => {
+      for (const key of ['a', 'b1', 'b2', 'c']) put(7, key, '')
+      const keysAfter = (after: string) => store.scan(7, bytes(after), 9, bytes('b')).map(({ key }) => text(key))
+      expect(['', 'b1', 'c'].map(keysAfter)).toEqual([['b1', 'b2'], ['b2'], []])
+      store.dropPartition(7, bytes('b'))
+      expect(scanned(7)).toEqual(['a=', 'c='])
     })
 
-    test('replaceStretch replaces exactly the records of a key range, with one ticket', () => {
-      for (const key of ['', 'a', 'b', 'c', 'd']) put(7, key, 'old')
-      put(6, 'c', 'old')
-      put(8, 'a', 'old')
-      const before = store.ticket
-      const records = [{ key: bytes('b'), record: bytes('new') }]
-      store.replaceStretch(7, { from: bytes('a'), to: bytes('c') }, records)
-      expect(store.ticket).toBe(before + 1)
-      expect(scanned(7).toSorted()).toEqual(['=old', 'b=new', 'c=old', 'd=old'])
-      store.replaceStretch(7, { from: bytes('c'), to: undefined }, [])
-      store.replaceStretch(7, { from: bytes(''), to: bytes('\0') }, [])
-      expect([scanned(6), scanned(7), scanned(8)]).toEqual([['c=old'], ['b=new'], ['a=old']])
+    test('without damage nothing is discarded', () => {
+      put(7, 'a', '1')
+      expect([store.discardDamaged(7), scanned(7)]).toEqual([0, ['a=1']])
     })
 
     test('metadata is separate from all partitions', () => {

@@ -7,9 +7,10 @@ import type { Verdict } from '../port/liveness.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
+import { lww } from '../port/resolution.js'
 import type { KeyResult, Result, ValueResult } from '../port/result.js'
 import type { Bucket, Topology } from '../port/topology.js'
-import { lww } from '../record/resolution.js'
+import { storedKey } from '../replication/stored-key.js'
 import { ModelReplicaStore } from './model-replica-store.js'
 
 interface InFlight {
@@ -179,7 +180,7 @@ export class SmallCluster {
 
   /** The record in the member's own store. */
   stored(member: number, key: string, bucket = 0): Uint8Array | undefined {
-    return this.stores[member]!.get(0, Uint8Array.of(0, bucket, ...text(key)))
+    return this.stores[member]!.get(0, storedKey(bucket, text(key)))
   }
 
   adopt(topology: Topology, members: Iterable<number> = this.nodes.keys()): void {

@@ -6,7 +6,7 @@ import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { TransactionModules } from './transaction-world.js'
 
-const folders = ['journal', 'commands']
+const folders = ['journal', 'commands', 'port']
 
 interface Modules extends StrongModules, TransactionModules {
   readonly runStep: typeof runStep
@@ -23,7 +23,7 @@ export async function withStrongBug({ file, text, instead }: StrongBug): Promise
       for (const name of readdirSync(join(original, folder)).filter((each) => /^[^.]+\.js$/.test(each))) {
         const code = readFileSync(join(original, folder, name), 'utf8')
           .replace(/^\/\/# sourceMappingURL.*/m, '')
-          .replace(/(from '\.\.\/)(?!journal|commands)/g, '$1../')
+          .replace(/(from '\.\.\/)(?!journal|commands|port)/g, '$1../')
         const parts = name === file ? code.split(text) : [code]
         found += parts.length - 1
         writeFileSync(join(copy, folder, name), parts.join(instead))
@@ -31,7 +31,7 @@ export async function withStrongBug({ file, text, instead }: StrongBug): Promise
     }
     if (found !== 1) throw new Error(`${file} has ${found} times: ${text}`)
     const load = (path: string) => import(pathToFileURL(join(copy, path)).href)
-    const paths = ['journal/strong-node', 'journal/row', 'commands/strong-partitions', 'commands/transaction-steps']
+    const paths = ['journal/strong-node', 'port/row', 'commands/strong-partitions', 'commands/transaction-steps']
     return Object.assign({}, ...(await Promise.all(paths.map((path) => load(`${path}.js`)))))
   } finally {
     rmSync(copy, { recursive: true })

@@ -32,7 +32,7 @@ const header = {
 const key = Uint8Array.of(0, 1, 0x6b)
 const record = Uint8Array.of(0xc1, 1, 2)
 const head = { asker: asker.minter, id: 2, since: 3, partition: 4, key }
-const copy = { hintFor: 6, complete: true, record }
+const copy = { hintFor: 6, record }
 const reply = { asker: asker.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
 const write = {
   endsAtMs: 1_700_000_000_900,
@@ -69,7 +69,7 @@ function frame(): Uint8Array {
 }
 
 const golden =
-  '43504632ba12d36404030201d0c0b0a00700000002000000050000000000000001100000000102000000030000000400030000016b0209000000060103000000c101020328000000846be5cf8b01000002010080d095ffbc3111ffffffff0f8180808080802001000000c201000000760513000000000200000005fbd095ffbc3103000000c10102'
+  '435046320a36461604030201d0c0b0a00700000002000000050000000000000001100000000102000000030000000400030000016b02080000000603000000c101020328000000846be5cf8b01000002010080d095ffbc3111ffffffff0f8180808080802001000000c201000000760513000000000200000005fbd095ffbc3103000000c10102'
 
 test('the encoding of a frame with one message of each type is unchanged', () => {
   expect(Buffer.from(frame()).toString('hex')).toBe(golden)

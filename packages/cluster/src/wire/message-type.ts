@@ -5,9 +5,24 @@ export const messageType = {
   forward: 3,
   ping: 4,
   reply: 5,
-  // 32-47 membership, 48-63 coordination, 64-79 convergence, 80-95 rebalance, 96-111 strong partitions. Each of these has
-  // its own list in its *-format.ts.
+  promise: 49,
+  accepted: 51,
+  pull: 75,
+  pulled: 76,
+  repairReport: 77,
+  // 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions. Each of these has its own list in
+  // its *-format.ts.
 } as const
 
 /** The first type of each module that registers its own messages. */
-export const messageTypeBase = { membership: 32, coordination: 48, convergence: 64, rebalance: 80, strong: 96 } as const
+export const messageTypeBase = { membership: 32, coordination: 48, rebalance: 80, strong: 96 } as const
+
+const vouching: ReadonlySet<number> = new Set([
+  messageType.promise,
+  messageType.accepted,
+  messageType.pulled,
+  messageType.repairReport,
+])
+
+/** Messages of these types tell what their sender has stored. They leave only when all its writes so far are durable. */
+export const waitsForSync = (type: number): boolean => vouching.has(type)

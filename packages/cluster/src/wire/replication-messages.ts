@@ -44,20 +44,16 @@ export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
 export interface Copy {
   /** The owner for which the receiver shall keep the record as a hint. 0: the receiver itself is the owner. */
   readonly hintFor: MemberNumber
-  /** The record was merged from all other owners. It may therefore replace a damaged record of the receiver. */
-  readonly complete: boolean
   readonly record: Uint8Array
 }
 
 export function writeCopy(writer: ByteWriter, copy: Copy): void {
   writer.varint(copy.hintFor)
-  writer.u8(Number(copy.complete))
   writer.longBytes(copy.record)
 }
 
 export const readCopy = (reader: ByteReader): Copy => ({
   hintFor: reader.varint(),
-  complete: reader.u8() === 1,
   record: reader.longBytes(),
 })
 

@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest'
+import { storedKey } from '../replication/stored-key.js'
 import { SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
 const cluster = (options: SmallClusterOptions = {}) =>
   new SmallCluster({ ...options, config: { repairIntervalMs: 500, hintBytesMax: 0, ...options.config } })
 
-const damage = (of: SmallCluster, member: number, key: string) =>
-  of.stores[member]!.rot(0, Uint8Array.of(0, 0, ...text(key)))
+const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
+const refills = (of: SmallCluster, member: number) =>
+  of.events.filter((each) => each.startsWith(`${member} partition-refilled`)).length
 const isReadable = (of: SmallCluster, member: number, key: string) => {
   try {
     return of.stored(member, key) !== undefined
@@ -14,7 +16,7 @@ const isReadable = (of: SmallCluster, member: number, key: string) => {
   }
 }
 
-test('damaged records of one owner are healed from the others without a read', () => {
+test('damaged records of one owner are refilled from the others without a read', () => {
   const of = cluster()
   for (let i = 0; i < 300; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   damage(of, 2, 'key7')
@@ -24,32 +26,29 @@ test('damaged records of one owner are healed from the others without a read', (
   const before = of.nodes[2]!.epoch.actor
   of.run(3000)
   for (const key of ['key7', 'key250']) expect(of.stored(2, key)).toEqual(of.stored(1, key))
-  expect(of.nodes[2]!.repair.healing.healed).toBe(2)
+  expect(refills(of, 2)).toBe(1)
   expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(before)
-  expect(of.nodes[2]!.repair.trees.of(0).isReady).toBe(true)
+  expect(of.nodes[2]!.repair.trees.of(0)).toBeDefined()
 })
 
-test('damage after the tree was built is found when a pull brings a newer record of the key', () => {
+test('damage after the tree was built is found by a write of the key', () => {
   // No periodic pulls, so that nothing reads the damaged record before the test does.
   const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
   for (const key of ['key1', 'key2']) of.put(1, key, 'old', { level: 'all' })
-  const { trees, pulls, healing } = of.nodes[2]!.repair
+  const { trees } = of.nodes[2]!.repair
   trees.of(0)
   of.run(10)
-  expect(trees.of(0).isReady).toBe(true)
+  expect(trees.of(0)).toBeDefined()
   damage(of, 2, 'key1')
   expect(of.put(1, 'key1', 'new').status).toBe('ok')
-  of.run(1000)
-  expect(isReadable(of, 2, 'key1')).toBe(false)
-  pulls.pull(0, pulls.othersOf(0), () => {})
   of.run(3000)
-  expect(healing.healed).toBe(1)
-  expect(trees.of(0).isReady).toBe(true)
+  expect(refills(of, 2)).toBe(1)
+  expect(trees.of(0)).toBeDefined()
   whole(of, ['key1', 'key2'])
   expect(valuesOf(of.get(2, 'key1', { level: 'one' }))).toEqual(['new'])
 })
 
-test('healing waits until all other owners have answered', () => {
+test('an owner answers no read until it has pulled from all others, also after a restart', () => {
   const of = cluster()
   of.put(1, 'key', 'old', { level: 'all' })
   of.link = (from, to) => from !== 1 && to !== 1
@@ -59,24 +58,35 @@ test('healing waits until all other owners have answered', () => {
   of.start(2)
   // Member 2 can reach only member 1, which has the old value.
   of.run(10_000)
-  expect(isReadable(of, 2, 'key')).toBe(false)
+  expect(of.get(2, 'key').status).toBe('error')
+  of.crash(2)
+  expect(of.get(1, 'key').status).toBe('error')
   of.link = () => true
   of.run(10_000)
   expect(valuesOf(of.get(2, 'key', { level: 'one' }))).toEqual(['new'])
 })
 
-test('a damaged key that no other owner has stays damaged, and is not reported as absent', () => {
+test('an owner keeps the readable records that only it has, and reports what it discards', () => {
   const of = cluster()
-  of.put(1, 'other', 'value', { level: 'all' })
   of.link = () => false
-  of.answer(of.ask(2, { type: 'put', key: text('key'), value: text('alone'), level: 'eventual', w: 1 }))
+  for (const key of ['damaged', 'readable']) of.put(1, key, 'alone', { level: 'one' })
   of.run(1500)
-  damage(of, 2, 'key')
-  of.start(2)
+  damage(of, 1, 'damaged')
+  of.start(1)
   of.link = () => true
-  of.run(5000)
-  expect(of.nodes[2]!.repair.healing.isExhausted(0)).toBe(true)
-  expect(of.get(1, 'key', { level: 'all' }).status).toBe('error')
+  of.run(3000)
+  expect(valuesOf(of.get(2, 'readable', { level: 'all' }))).toEqual(['alone'])
+  expect(of.events).toContain('1 records-discarded {"partition":0,"ranges":1}')
+})
+
+test('while another owner is dead, only the damaged keys are unavailable', () => {
+  const of = cluster()
+  for (const key of ['damaged', 'readable']) of.put(1, key, 'value', { level: 'all' })
+  of.link = (from, to) => from !== 3 && to !== 3
+  of.verdicts.set(3, 'dead')
+  damage(of, 2, 'damaged')
+  expect(of.get(1, 'damaged').status).toBe('error')
+  expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
 })
 
 /** Expects all owners to have the same records. */
@@ -85,7 +95,7 @@ const whole = (of: SmallCluster, keys: readonly string[]) => {
     for (const member of [1, 2, 3]) expect(of.stored(member, key), `${key} at ${member}`).toEqual(of.stored(1, key))
 }
 
-test('two damaged owners heal each other with the records that they can read', () => {
+test('two damaged owners refill each other with the records that they can read', () => {
   const of = cluster()
   const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
   for (const key of keys) of.put(1, key, `value of ${key}`, { level: 'all' })
@@ -100,11 +110,11 @@ test('two damaged owners heal each other with the records that they can read', (
   of.start(2)
   of.run(6000)
   whole(of, [...keys, 'only1', 'only2'])
-  for (const member of [1, 2]) expect(of.nodes[member]!.repair.healing.healed).toBe(3)
+  for (const member of [1, 2]) expect(refills(of, member)).toBe(1)
   for (const key of ['only1', 'only2']) expect(valuesOf(of.get(3, key, { level: 'all' }))).toEqual(['new'])
 })
 
-test('a key that is written during healing is merged, not replaced', () => {
+test('a key that is written during a refill is merged, not replaced', () => {
   const of = cluster()
   of.put(1, 'key', 'old', { level: 'all' })
   damage(of, 2, 'key')
@@ -112,15 +122,14 @@ test('a key that is written during healing is merged, not replaced', () => {
   // The pulls of member 2 cannot complete, because member 3 cannot reach it.
   of.link = (from, to) => !(from === 3 && to === 2)
   of.run(1500)
-  of.stores[2]!.put(0, Uint8Array.of(0, 0, ...text('key')), of.stored(1, 'key')!)
-  of.put(2, 'key', 'new')
+  of.put(1, 'key', 'new')
   of.link = () => true
   of.run(5000)
   expect(valuesOf(of.get(1, 'key', { level: 'all' }))).toEqual(['new'])
   whole(of, ['key'])
 })
 
-test('after a power cut at any step of healing, the next start completes it', () => {
+test('after a power cut at any step of a refill, the next start completes it', () => {
   for (let survives = 0; ; survives++) {
     const of = cluster()
     const keys = Array.from({ length: 6 }, (_, i) => `key${i}`)
@@ -130,8 +139,8 @@ test('after a power cut at any step of healing, the next start completes it', ()
     of.stores[2]!.slow = true
     const { actor } = of.start(2).epoch
     const before = of.stores[2]!.ticket
-    for (let i = 0; i < 3000 && of.nodes[2]!.repair.healing.healed === 0; i++) of.run(1)
-    expect(of.nodes[2]!.repair.healing.healed).toBe(3)
+    for (let i = 0; i < 3000 && refills(of, 2) === 0; i++) of.run(1)
+    expect(refills(of, 2)).toBe(1)
     const steps = of.stores[2]!.ticket - before
     of.stores[2]!.crash(before + survives)
     const replaced = damaged.filter((key) => isReadable(of, 2, key))
@@ -140,22 +149,10 @@ test('after a power cut at any step of healing, the next start completes it', ()
     if (replaced.length > 0) expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(actor)
     of.run(4000)
     whole(of, keys)
-    expect(of.nodes[2]!.repair.trees.of(0).isReady).toBe(true)
+    expect(of.nodes[2]!.repair.trees.of(0)).toBeDefined()
     if (survives === steps) {
       expect(steps).toBeGreaterThanOrEqual(2 * damaged.length)
       return
     }
   }
-})
-
-test('a store that cannot read past its damage is not pulled for again and again', () => {
-  const of = cluster()
-  for (let i = 0; i < 20; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
-  damage(of, 2, 'key7')
-  const store = of.stores[2]!
-  store.scanReadable = (partition) => ({ records: store.scan(partition, undefined, 100), damaged: [], upTo: undefined })
-  of.start(2)
-  of.run(5000)
-  expect(of.nodes[2]!.repair.healing.isExhausted(0)).toBe(true)
-  expect(of.put(1, 'key7', 'again').status).toBe('ok')
 })

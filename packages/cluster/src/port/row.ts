@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../port/identity.js'
+import type { MemberNumber } from './identity.js'
 
 /**
  * Who leads and who owns a strong partition during one term. The topology holds these rows. A row never changes, except

@@ -1,4 +1,4 @@
-import type { MemberNumber } from '../port/identity.js'
+import type { MemberNumber } from './identity.js'
 
 /**
  * The owners of each partition, in ring order. The table is part of the topology, so that all nodes use the same one.

@@ -7,7 +7,7 @@ import {
   siblingCountOf,
   siblingsAt,
   tombstoneFlag,
-} from '../record/record-format.js'
+} from './record-format.js'
 
 /**
  * Whether the record contains only writes that were deleted or have expired by `throughMs`: each sibling is stamped up

@@ -1,0 +1,53 @@
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import { isAlive, type SharedParts } from '../replication/shared-parts.js'
+import type { Propose } from './rebalance.js'
+
+const lookEveryMs = 1000
+const proposalMs = 5000
+
+/**
+ * No tombstone is collected while a member is away, because it may have older records or hints. This reports such a
+ * member at once, and removes it from the cluster after `awayMaxMs` (docs/cluster/tombstones.md).
+ */
+export class Absences {
+  wakeAtMs = 0
+  /** The members that keep tombstones from being collected, and since when their time counts. */
+  readonly sinceMs = new Map<MemberNumber, number>()
+  readonly #parts: SharedParts
+  #isProposing = false
+
+  constructor(parts: SharedParts) {
+    this.#parts = parts
+  }
+
+  onTimer(now: Now, propose: Propose | undefined): void {
+    const nowMs = now.monotonicMs
+    if (nowMs < this.wakeAtMs) return
+    const { routes, config, sink } = this.#parts
+    const { members, buckets } = routes.topology
+    const present = members.filter(({ state }) => state !== 'removed')
+    const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#parts, number))
+    // If this node is cut off or was suspended, it may be the one that was away.
+    const mayJudge = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * lookEveryMs
+    this.wakeAtMs = nowMs + lookEveryMs
+    for (const member of this.sinceMs.keys())
+      if (!away.some(({ number }) => number === member)) this.sinceMs.delete(member)
+    for (const { number: member, state } of away) {
+      const isNew = !this.sinceMs.has(member)
+      if (isNew) sink.event('collection-stopped', { member })
+      if (isNew || !mayJudge) this.sinceMs.set(member, nowMs)
+      const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
+      if (isOverdue && propose !== undefined && !this.#isProposing) this.#remove(member, propose, now)
+    }
+  }
+
+  #remove(member: MemberNumber, propose: Propose, now: Now): void {
+    this.#isProposing = true
+    const ended = ({ status }: { status: string }) => {
+      this.#isProposing = false
+      if (status === 'ok') this.#parts.sink.event('away-too-long', { member })
+    }
+    propose({ type: 'remove', member }, now.monotonicMs + proposalMs, ended, now)
+  }
+}

@@ -1,0 +1,21 @@
+import { actorOf } from '../causality/actor.js'
+import { encodeRecord } from '../record/record-format.js'
+import type { Sibling } from '../record/record-state.js'
+
+const first: Sibling = {
+  actor: actorOf(1, 1),
+  counter: 1,
+  stampMs: 1,
+  stampLogical: 0,
+  expiresAt: 0,
+  tombstone: false,
+  requestHigh: 0,
+  requestLow: 0,
+  value: new Uint8Array(0),
+}
+
+/** A record with one sibling. */
+export function singleRecord(fields: Partial<Sibling>): Uint8Array {
+  const sibling = { ...first, ...fields }
+  return encodeRecord({ history: [sibling.actor, sibling.counter], siblings: [sibling] })
+}
