@@ -65,7 +65,9 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
     await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version is')
     await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow('5 arguments')
     await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
-    await expect(redis.call('CASKADE.SCAN', 'b', 'c', 'a', 1, 'forward', 'keys')).rejects.toThrow('of its range')
+    await expect(redis.call('CASKADE.SCAN', 'b', 'c', '\0', 1, 'forward', 'keys')).rejects.toThrow(
+      'no page of this range',
+    )
     await expect(redis.call('CASKADE.CHANGES')).rejects.toThrow('CASKADE.WATCH first')
     await expect(redisClient(1).call('CASKADE.READ', 'k', '', '')).rejects.toThrow('database 0')
     expect(await redis.exists('k')).toBe(0)

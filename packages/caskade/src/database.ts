@@ -40,7 +40,7 @@ export interface ScanOptions extends KeyRange {
 export interface Entry<V = unknown, K extends Key = string> {
   key: K
   value: V
-  /** Grows with every write of the record. */
+  /** Grows with every write of the record. In a multi-master bucket it only changes. */
   version: number
   /** Milliseconds since the epoch; `undefined`: never. */
   expiresAt: number | undefined

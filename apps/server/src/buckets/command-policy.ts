@@ -62,6 +62,7 @@ export function refusedByBucket(
   const { name } = command
   if (transaction !== undefined) return wrongBucket(needsStrong('MULTI', bucket))
   if (executing || command.script !== undefined) return wrongBucket(needsStrong('A script', bucket))
+  if (command.submit !== undefined) return undefined
   if (accessOf(command, args) === undefined)
     return wrongBucket(needsStrong(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket))
   if (command.lastKey === command.firstKey || merges.has(name)) return undefined

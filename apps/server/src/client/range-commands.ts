@@ -13,6 +13,7 @@ import type { Reply } from '../resp/command.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
 import type { ReplyWriter } from '../resp/reply-writer.js'
 import type { Session } from '../resp/session.js'
+import { failureReply } from './failure-reply.js'
 import { checkDatabase, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
@@ -39,6 +40,8 @@ const visibleRanges: readonly Range[] = [
 ]
 
 const isBefore = (key: Uint8Array, end: Uint8Array | undefined) => end === undefined || compareBytes(key, end) < 0
+const visibleRangeOf = (key: Uint8Array) =>
+  visibleRanges.find(({ gte, lt }) => !isBefore(key, gte) && isBefore(key, lt))
 
 /** The visible parts of the range in the first two arguments. */
 function rangesOf(args: CommandArguments): Range[] {
@@ -53,15 +56,19 @@ function rangesOf(args: CommandArguments): Range[] {
 }
 
 /** CASKADE.SCAN gte lt after limit forward|reverse keys|values */
-export async function scan({ node, database }: Session, args: CommandArguments): Promise<Reply> {
+export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>
+  nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.scan', error))
+
+async function nextPage({ node, database }: Session, args: CommandArguments): Promise<Reply> {
   checkDatabase(database)
   const { store, partitions } = node
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
   const ranges = options.reverse ? rangesOf(args).reverse() : rangesOf(args)
   const after = args.view(3)
-  const first = after.length === 0 ? 0 : ranges.findIndex(({ gte, lt }) => !isBefore(after, gte) && isBefore(after, lt))
-  if (first < 0 || after.length > keyBytesMax) throw new RangeError('a page begins after a key of its range')
+  // A page of a multi-master bucket may end at any of its keys, also outside of the range.
+  const first = after.length === 0 ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
+  if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
   const entries: Entry[] = []
   let last: Uint8Array | undefined
   for (let i = first; i < ranges.length && last === undefined; i++) {

@@ -1,4 +1,5 @@
-import { type BorrowedRecord, type Entry, versionOf } from '@caskade/engine'
+import { type BorrowedRecord, versionOf } from '@caskade/engine'
+import type { BucketEntry } from '../buckets/multi-master.js'
 import type { CommandContext } from '../resp/command.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
 import { lookupString } from '../resp/command-replies.js'
@@ -36,12 +37,21 @@ function writeBorrowed(out: ReplyWriter, record: BorrowedRecord | undefined): vo
   out.bulk(record.bytes, record.valueStart, record.valueEnd)
 }
 
-export function writeRecord(out: ReplyWriter, record: Pick<Entry, 'version' | 'expiresAt' | 'tag' | 'value'>): void {
-  out.array(4)
+export function writeRecord(out: ReplyWriter, record: BucketEntry): void {
+  const { context, siblings } = record
+  out.array(siblings ? 6 : context ? 5 : 4)
   out.integer(record.version)
   out.integer(record.expiresAt)
   out.integer(record.tag)
   out.bulkBytes(record.value)
+  if (context !== undefined) out.bulkBytes(context)
+  if (siblings === undefined) return
+  out.array(siblings.length)
+  for (const { tag, value } of siblings) {
+    out.array(2)
+    out.integer(tag)
+    out.bulkBytes(value)
+  }
 }
 
 /** CASKADE.WRITE (key action value ttl condition) … level since lane serial again */

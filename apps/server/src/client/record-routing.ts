@@ -1,5 +1,6 @@
 import type { Asker, CommandStore } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
+import { firstBucket } from '../buckets/command-policy.js'
 import { encodeRedisCommand } from '../partitions/passed-command-format.js'
 import { type Command, keyIndexes } from '../resp/command.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
@@ -8,12 +9,13 @@ import { lockedKeys } from '../resp/key-partitions.js'
 import type { PartitionReplies } from '../resp/partition-replies.js'
 import { ReplyWriter } from '../resp/reply-writer.js'
 import { type Session, writeState } from '../resp/session.js'
+import { submitToOwners } from './multi-master-records.js'
 import { field, readTail, tail, writeTail } from './record-arguments.js'
 
 const out = new ReplyWriter(Number.POSITIVE_INFINITY)
 const errorMark = 0x2d
 
-/** Brings CASKADE.READ or CASKADE.WRITE to where it runs: this node's copy, a leader, or the home of a transaction. */
+/** Brings CASKADE.READ or CASKADE.WRITE to where it runs: this node's copy, a leader, a transaction, or a quorum. */
 export function submitRecordCommand(
   session: Session,
   command: Command,
@@ -22,6 +24,11 @@ export function submitRecordCommand(
 ): boolean {
   const { node, protocol, database } = session
   const partitions = node.partitions!
+  const bucket = partitions.buckets && database === 0 ? firstBucket(partitions.buckets, command, args) : undefined
+  if (bucket !== undefined) {
+    submitToOwners(session, command, args.own(), bucket, replies)
+    return true
+  }
   const indexes = keyIndexes(command, args)
   const partitionAt = (index: number) => partitions.of(args.bytes, args.start(index), args.end(index))
   const partition = partitionAt(1)

@@ -1,3 +1,5 @@
+import { needsStrong } from '../buckets/bucket-table.js'
+import { latin1Of } from '../buckets/command-policy.js'
 import type { Reply } from '../resp/command.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
 import type { ReplyWriter } from '../resp/reply-writer.js'
@@ -13,7 +15,9 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   checkDatabase(session.database)
   const { partitions } = session.node
   const epoch = partitions?.areShared ? partitions.node.strong && partitions.node.topology?.epoch : 0
-  if (collectors.has(session)) out.error('ERR a connection can watch only once')
+  const bucket = partitions?.buckets?.multiMasterOf(args.view(1))
+  if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrong('watch', bucket))}`)
+  else if (collectors.has(session)) out.error('ERR a connection can watch only once')
   // Otherwise two nodes, or none, might tell the changes of a partition.
   else if (Number(args.text(2)) !== epoch) out.error('TRYAGAIN The topology is changing.')
   else {
