@@ -1,22 +1,50 @@
-import { checkLinearizability, type KeyOperation } from '@caskade/cluster/testing'
-import { expect, test } from 'vitest'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync, readFileSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import { describe, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { chaosRun } from './chaos-run.js'
+import type { ChaosReport } from './chaos-report.js'
 
-// A short `npm run chaos`.
-test('three processes lose no acknowledged write, and a lost one would be found', { timeout: 1_800_000 }, async () => {
-  using directory = new TemporaryDirectory()
-  const seed = Date.now() % 0x1_0000_0000
-  const { report, operations } = await chaosRun({ directory: directory.path, nodes: 3, seconds: 5, seed })
-  expect(report, `seed ${seed}`).toMatchObject({ violations: 0, messages: [] })
-  expect(report.rounds).toBeGreaterThan(0)
-  expect(report.answered).toBeGreaterThan(0)
+const main = fileURLToPath(new URL('chaos-main.js', import.meta.url))
 
-  // Each key was read through one node after another. Between the last two reads, a write is acknowledged and lost.
-  const last = operations.at(-1)!
-  const before = operations.findLast(({ key, client }) => key === last.key && client !== last.client)!
-  const time = (before.answeredAt! + last.invokedAt) / 2
-  const command = { kind: 'set', value: 'lost' } as const
-  const lost: KeyOperation = { client: 0, key: last.key, command, invokedAt: time, answeredAt: time, result: true }
-  expect(checkLinearizability([...operations, lost])).toMatchObject({ verdict: 'violation', keys: [last.key] })
+function chaos(args: string, env: Record<string, string> = {}) {
+  const child = spawn(process.execPath, [main, ...args.split(' ')], { env: { ...process.env, ...env } })
+  return { child, ended: Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]) }
+}
+
+const processesWith = (word: string) =>
+  readdirSync('/proc').filter((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(word)
+    } catch {
+      return false
+    }
+  })
+
+// The first test mostly waits, so the others run meanwhile.
+describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
+  test('60 seconds of faults with a fresh seed show no violation', async ({ expect }) => {
+    const [[code], out, err] = await chaos('--nodes 3 --seconds 60').ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(report).toMatchObject({ violations: 0, messages: [], repeat: expect.stringMatching(/--seed \d+$/) })
+    expect(report.operations).toBeGreaterThan(1000)
+    expect(report.writableAfterKillMs).not.toEqual([])
+  })
+
+  test.runIf(process.platform === 'linux').for([
+    ['in namespaces', {}, /^/],
+    ['without their tools', { PATH: '' }, /^Left out: cut, split, .*disk: they need root/],
+  ] as const)('Ctrl-C leaves nothing behind, %s', async ([, env, said], { expect }) => {
+    using directory = new TemporaryDirectory()
+    const { child, ended } = chaos('--json', { TMPDIR: directory.path, ...env })
+    const patient = { timeout: 120_000, interval: 200 }
+    await expect.poll(() => processesWith(`--data-dir\0${directory.path}`), patient).not.toEqual([])
+    child.kill('SIGINT')
+    expect(await ended).toEqual([[130, null], '', expect.stringMatching(said)])
+    await expect.poll(() => processesWith(directory.path), patient).toEqual([])
+    expect(readdirSync(directory.path)).toEqual([])
+  })
 })

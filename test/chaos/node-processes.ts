@@ -1,127 +1,150 @@
-import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { lastingPorts, ServerProcess } from '../server-process.js'
-import type { NodeFault } from './chaos-plan.js'
+import { succeedsWithin } from '@caskade/server/verify'
+import type { Machines } from './machines.js'
+import { NodeProcess } from './node-process.js'
 
 /** What a node tells of its cluster: see `GET /api/v1/cluster`. */
-interface Cluster {
-  readonly partitions: number
+export interface Cluster {
+  readonly node: number
   readonly withoutLeader: number
   readonly withFewerCopies: number
   readonly spareNodes: number
-  readonly nodes: readonly { readonly leads: number }[]
+  readonly nodes: readonly { readonly node: number; readonly leads: number }[]
 }
 
-const pollMs = 100
+const pollMs = 400
+const changeMsMax = 180_000
 
-/** The nodes of a cluster, each in a process and a directory of its own. They keep their ports when they start again. */
+const memberNumberOf = async (node: NodeProcess) => (await node.ask<Cluster>('cluster')).node
+
+/** The nodes of a cluster, each in a process of its own, and what an operator does with them. */
 export class NodeProcesses {
+  /** By number. Also those that were removed. */
+  readonly all: NodeProcess[] = []
+  /** Those that clients may use. */
+  members: readonly NodeProcess[] = []
   readonly #directory: string
-  readonly #respPorts: readonly number[]
-  readonly #peerPorts: readonly number[]
-  readonly #servers: ServerProcess[] = []
+  readonly #count: number
+  readonly #machines: Machines | undefined
 
-  private constructor(directory: string, ports: readonly number[]) {
+  private constructor(directory: string, count: number, machines: Machines | undefined) {
     this.#directory = directory
-    this.#respPorts = ports.slice(0, ports.length / 2)
-    this.#peerPorts = ports.slice(ports.length / 2)
+    this.#count = count
+    this.#machines = machines
   }
 
-  /** Starts the first node. */
-  static async start(directory: string, count: number): Promise<NodeProcesses> {
-    const nodes = new NodeProcesses(directory, await lastingPorts(2 * count))
+  /** Starts the first of `count` nodes. */
+  static async start(directory: string, count: number, machines?: Machines): Promise<NodeProcesses> {
+    const nodes = new NodeProcesses(directory, count, machines)
     // Paused processes would stay for ever.
     process.once('exit', () => void nodes.end())
-    await nodes.#start(0)
+    await nodes.add(1)
     return nodes
   }
 
   /** Starts the others, which join the first one. The cluster may not be complete yet. */
   async join(): Promise<void> {
-    const others = this.#respPorts.slice(1).map((_, i) => this.#start(i + 1))
-    for (const result of await Promise.allSettled(others)) if (result.status === 'rejected') throw result.reason
+    await this.add(this.#count - 1)
   }
 
-  #options(node: number) {
-    const directory = join(this.#directory, `node${node}`)
-    const args = ['--peer-port', String(this.#peerPorts[node]), '--machine', `machine${node}`]
-    args.push('--log-file', `${directory}.log`)
-    if (node > 0) args.push('--join', `127.0.0.1:${this.#peerPorts[0]}`)
-    return { directory, args, respPort: this.#respPorts[node]! }
-  }
-
-  async #start(node: number): Promise<void> {
-    this.#servers[node] = await ServerProcess.start(this.#options(node))
-  }
-
-  /** By node. */
   get respPorts(): readonly number[] {
-    return this.#respPorts
+    return this.members.map(({ resp }) => resp.port)
   }
 
   /** Kills a node, and starts it again after `work`. */
   async killDuring(node: number, work: () => Promise<void>): Promise<void> {
-    await this.#servers[node]!.signal('SIGKILL')
+    await this.all[node]!.stop('SIGKILL')
     await work()
-    await this.#start(node)
+    await this.all[node]!.start()
   }
 
-  /** Resolves when the node is back. */
-  async suffer({ node, kind, afterMs, forMs, killsDuringStartMs }: NodeFault): Promise<void> {
-    await delay(afterMs)
-    const server = this.#servers[node]!
-    if (kind === 'pause') {
-      process.kill(server.pid, 'SIGSTOP')
-      await delay(forMs)
-      process.kill(server.pid, 'SIGCONT')
-    } else {
-      const exit = await server.signal(kind === 'kill' ? 'SIGKILL' : 'SIGTERM')
-      if (exit !== (kind === 'kill' ? 'SIGKILL' : 0))
-        throw new Error(`node ${node} ended with ${exit}:\n${server.output}`)
-      await delay(forMs)
-      for (const ms of killsDuringStartMs) {
-        const started = await ServerProcess.spawn(this.#options(node))
-        this.#servers[node] = started
-        await delay(ms)
-        await started.signal('SIGKILL')
-      }
-      await this.#start(node)
-    }
+  async add(count: number): Promise<void> {
+    const added: NodeProcess[] = []
+    while (added.length < count) added.push(await this.#create(this.members))
+    await Promise.all(added.map((node) => node.start()))
+    this.members = [...this.members, ...added]
+  }
+
+  /** Resolves when the node has given away all partitions, and was told to take its share again. */
+  async drainAndAdd(node: NodeProcess): Promise<void> {
+    const number = await memberNumberOf(node)
+    await this.#change(node, { drain: [number] })
+    await this.#until(`${node} is not drained`, () => this.#movesLeft(node))
+    await this.#change(node, { add: [number] })
+  }
+
+  /** Resolves when their processes have ended by themselves. */
+  async remove(nodes: readonly NodeProcess[]): Promise<void> {
+    const others = this.members.filter((node) => !nodes.includes(node))
+    for (const node of nodes) node.expectExit()
+    await this.#change(others[0]!, { remove: await Promise.all(nodes.map(memberNumberOf)) })
+    await this.#until(
+      'removed nodes do not end with 0',
+      async () => nodes.find(({ server }) => server!.exit !== 0)?.server?.output,
+    )
+    this.members = others
+  }
+
+  /** Kills the node for good. After `meanwhile`, a new one with an empty disk takes its place. */
+  async replace(dead: NodeProcess, meanwhile: () => Promise<void>): Promise<void> {
+    const replaces = await memberNumberOf(dead)
+    await dead.stop('SIGKILL')
+    await meanwhile()
+    const others = this.members.filter((node) => node !== dead)
+    const node = await this.#create([])
+    await node.start()
+    await node.ask('cluster/join', { members: others.map(({ peerAddress }) => peerAddress), replaces })
+    this.members = [...others, node]
   }
 
   /**
-   * Resolves when each node says that each partition has a leader and all its copies, that each node leads some, and that
-   * any node may end. Returns the number of partitions.
+   * Resolves when each node says that each partition has a leader and all its copies, that none moves, that each node
+   * leads some, and that any node may end.
    */
-  async complete(timeoutMs: number): Promise<number> {
-    const deadline = performance.now() + timeoutMs
-    for (;;) {
-      const found = await Promise.all(this.#servers.map(clusterOf))
-      if (found.every((cluster) => this.#isComplete(cluster))) return found[0]!.partitions
-      if (performance.now() > deadline)
-        throw new Error(`after ${timeoutMs} ms the cluster is not complete: ${JSON.stringify(found)}`)
-      await delay(pollMs)
+  async complete(timeoutMs = changeMsMax): Promise<void> {
+    const lack = async () => {
+      for (const node of this.members) {
+        const found = (await this.#movesLeft(node)) ?? this.#lackOf(await node.ask('cluster'))
+        if (found !== undefined) return `${node} says ${found}`
+      }
+      return undefined
     }
-  }
-
-  #isComplete(cluster: Cluster | undefined): boolean {
-    if (cluster === undefined) return false
-    const { withoutLeader, withFewerCopies, spareNodes, nodes } = cluster
-    const leading = nodes.filter(({ leads }) => leads > 0)
-    return withoutLeader + withFewerCopies === 0 && spareNodes > 0 && leading.length === this.#servers.length
+    await this.#until('the cluster is not complete', lack, timeoutMs)
   }
 
   /** Ends all processes. */
   async end(): Promise<void> {
-    await Promise.all(this.#servers.map((server) => server.signal('SIGKILL')))
+    await Promise.all(this.all.map((node) => node.end()))
   }
-}
 
-async function clusterOf({ httpPort }: ServerProcess): Promise<Cluster | undefined> {
-  try {
-    const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/cluster`, { signal: AbortSignal.timeout(5000) })
-    return (await response.json()) as Cluster
-  } catch {
-    return undefined
+  async #create(seeds: readonly NodeProcess[]): Promise<NodeProcess> {
+    const node = await NodeProcess.create(this.#directory, this.all.length, seeds, this.#machines)
+    this.all.push(node)
+    return node
+  }
+
+  async #change(through: NodeProcess, change: object): Promise<void> {
+    await this.#until('a change is refused', async () => void (await through.ask('cluster/changes', change)))
+  }
+
+  async #movesLeft(node: NodeProcess): Promise<string | undefined> {
+    const moves = await node.ask<{ done: boolean }>('cluster/moves')
+    return moves.done ? undefined : JSON.stringify(moves)
+  }
+
+  #lackOf(cluster: Cluster): string | undefined {
+    const { withoutLeader, withFewerCopies, spareNodes, nodes } = cluster
+    const allLead = nodes.length === this.members.length && nodes.every(({ leads }) => leads > 0)
+    return withoutLeader + withFewerCopies === 0 && spareNodes > 0 && allLead ? undefined : JSON.stringify(cluster)
+  }
+
+  /** `lack` returns or throws what is still missing. */
+  async #until(failure: string, lack: () => Promise<string | undefined>, timeoutMs = changeMsMax): Promise<void> {
+    let last: string | undefined
+    const look = async () => {
+      for (const node of this.all) node.throwIfCrashed()
+      last = await lack().catch(String)
+      return last === undefined
+    }
+    if (!(await succeedsWithin(timeoutMs, look, pollMs))) throw new Error(`after ${timeoutMs} ms ${failure}: ${last}`)
   }
 }

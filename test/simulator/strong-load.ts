@@ -10,7 +10,7 @@ import {
   type ListCommand,
   runListCommand,
   valueAfter,
-} from '@caskade/cluster/testing'
+} from '@caskade/cluster/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from './random-stream.js'
 import type { SimulatedNode } from './simulated-node.js'

@@ -1,5 +1,5 @@
 import type { CommandOutcome } from '@caskade/cluster'
-import { ListClients, type ListCluster, type ListCommand } from '@caskade/cluster/testing'
+import { ListClients, type ListCluster, type ListCommand } from '@caskade/cluster/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from './random-stream.js'
 import type { World } from './world.js'

@@ -50,4 +50,12 @@ export class Random {
   below(bound: number): number {
     return Math.floor(this.nextFloat() * bound)
   }
+
+  chance(probability: number): boolean {
+    return this.nextFloat() < probability
+  }
+
+  pick<T>(choices: readonly T[]): T {
+    return choices[this.below(choices.length)]!
+  }
 }

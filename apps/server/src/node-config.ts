@@ -147,6 +147,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),
+    ...(process.env.CASKADE_TEST_PARTITIONS && { partitions: Number(process.env.CASKADE_TEST_PARTITIONS) }),
   })
 }
 

@@ -207,6 +207,13 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./bench.js')).bench,
   },
   {
+    name: 'verify',
+    arguments: [],
+    help: 'Check that a running cluster keeps its promises; its keys begin with caskade-verify: and are deleted at the end',
+    examples: ['caskade verify', `caskade verify --seconds 300 --chaos 'ssh "$NODE_HOST" sudo kill -9 "$NODE_PID"'`],
+    load: async () => (await import('./verify.js')).verify,
+  },
+  {
     name: 'config print',
     arguments: [],
     help: 'Show every setting, its value and where the value comes from',

@@ -23,7 +23,7 @@ const server = ['server'] as const
 const nodeChanges = ['node add', 'node drain', 'node remove', 'node replace'] as const
 const clients = ['get', 'put', 'del', 'scan', 'import', 'export', 'status', 'explain', 'bench', ...nodeChanges] as const
 /** What needs the address and the password of a node. */
-const connecting = [...clients, 'bucket list', 'bucket put', 'bucket del', 'backup'] as const
+const connecting = [...clients, 'bucket list', 'bucket put', 'bucket del', 'backup', 'verify'] as const
 const serverAndClients = [...server, ...connecting] as const
 
 export const settings = [
@@ -183,7 +183,7 @@ export const settings = [
     min: 1,
     default: 5000,
     help: 'milliseconds that a command of a client waits for other nodes before it fails',
-    commands: server,
+    commands: ['server', 'verify'],
   },
   {
     name: 'move-bytes-per-second',
@@ -481,6 +481,28 @@ export const settings = [
     commands: ['import', 'export'],
   },
   { name: 'progress', type: 'boolean', default: true, help: 'show the progress', commands: ['import', 'export'] },
+  {
+    name: 'seconds',
+    type: 'integer',
+    min: 1,
+    max: 3600,
+    default: 10,
+    help: 'how long the clients run',
+    commands: ['verify'],
+  },
+  {
+    name: 'chaos',
+    type: 'text',
+    help: 'shell command that makes the node $NODE_NUMBER fail, process $NODE_PID on $NODE_HOST; runs again when all nodes are back',
+    commands: ['verify'],
+  },
+  {
+    name: 'multi-master',
+    type: 'boolean',
+    default: true,
+    help: 'also check multi-master buckets, if there are at least three nodes',
+    commands: ['verify'],
+  },
   {
     name: 'requests',
     type: 'integer',

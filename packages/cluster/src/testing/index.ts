@@ -2,9 +2,6 @@
  * `@caskade/cluster/testing`: what the simulator (test/simulator) and the tests of the server need beside the cluster
  * itself. Not published.
  */
-export { type CommandResult, execute, isRead, type KeyCommand, valueAfter } from '../checking/key-command.js'
-export type { KeyOperation } from '../checking/key-operation.js'
-export { checkLinearizability, describeConflict } from '../checking/linearizability.js'
 export { Command } from '../commands/command-router.js'
 export type { StrongPartitions } from '../commands/strong-partitions.js'
 export { createTopology } from '../coordination/create-topology.js'
@@ -30,7 +27,6 @@ export { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replic
 export type { ReplicaStore } from '../store/replica-store.js'
 export { StoreError, storeErrorCode } from '../store/store-error.js'
 export { EtcdProcess, hasEtcd } from './etcd-process.js'
-export { ListClients, type ListCluster, type ListCommand, runListCommand } from './list-clients.js'
 export { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 export { ModelReplicaStore } from './model-replica-store.js'
 export { SinglePartition } from './single-partition.js'

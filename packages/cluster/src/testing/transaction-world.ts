@@ -1,4 +1,12 @@
 import { SeededRandom } from '@caskade/engine/testing'
+import {
+  ListClients,
+  type ListCluster,
+  type ListCommand,
+  listOf,
+  patienceMs,
+  runListCommand,
+} from '../checking/list-clients.js'
 import { Command, type CommandOutcome } from '../commands/command-router.js'
 import type { ListedPage } from '../commands/listing.js'
 import type { StrongPartitions } from '../commands/strong-partitions.js'
@@ -12,7 +20,6 @@ import type { Now } from '../port/now.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import type { Propose } from '../rebalance/rebalance.js'
 import { Violation } from './checked-partition.js'
-import { ListClients, type ListCluster, type ListCommand, listOf, patienceMs, runListCommand } from './list-clients.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 
 /** The module under test: the real one, or a copy with a deliberate bug. */

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { RespReader, respBulk, respNull } from '../resp-reader.js'
+import { RespReader, respBulk, respNull } from './resp-reader.js'
 
 /** A command as client libraries send it. */
 export function encodeCommand(words: readonly (string | Uint8Array)[]): Buffer {
@@ -47,9 +47,10 @@ export class RespClient {
     })
   }
 
-  static async connect(port: number): Promise<RespClient> {
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true })
-    await once(socket, 'connect')
+  static async connect(port: number, host = '127.0.0.1', timeoutMs = 60_000): Promise<RespClient> {
+    const socket = connect({ port, host, noDelay: true })
+    const timer = setTimeout(() => socket.destroy(new Error(`no connection within ${timeoutMs} ms`)), timeoutMs)
+    await once(socket, 'connect').finally(() => clearTimeout(timer))
     return new RespClient(socket)
   }
 

@@ -1,7 +1,6 @@
-import type { SeededRandom } from '@caskade/engine/testing'
-import { findAnomaly, type ListTransaction } from '../checking/serializability.js'
 import type { CommandOutcome } from '../commands/command-router.js'
 import type { CommandStore } from '../journal/command-view.js'
+import { findAnomaly, type ListTransaction } from './serializability.js'
 
 /** Reads the values of some keys. Appends to lists, or moves money between accounts. */
 export interface ListCommand {
@@ -33,9 +32,13 @@ export function runListCommand(store: CommandStore, command: Uint8Array): Uint8A
   return Buffer.from(JSON.stringify(found))
 }
 
-/** What the clients need of a cluster, in whichever simulator. */
+/** What the clients need of a cluster, simulated or real. */
 export interface ListCluster {
-  readonly random: SeededRandom
+  readonly random: {
+    below(end: number): number
+    chance(probability: number): boolean
+    pick<T>(choices: readonly T[]): T
+  }
   readonly nowMs: number
   /** Tokens are only valid if the clocks of nodes do not differ too much. */
   readonly hasTokens: boolean
@@ -123,7 +126,8 @@ export class ListClients {
   /** Transfers between accounts keep their sum. */
   #useMoney(client: number): void {
     const { random } = this.#cluster
-    const shuffled = random.shuffled(this.#accounts)
+    const left = [...this.#accounts]
+    const shuffled = this.#accounts.map(() => left.splice(random.below(left.length), 1)[0]!)
     const isTransfer = random.chance(0.6)
     const command = isTransfer
       ? { keys: shuffled.slice(0, 2), appends: [], money: 1 + random.below(9) }

@@ -1,8 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { CommandOutcome } from '@caskade/cluster'
-import { ListClients, type ListCluster, type ListCommand } from '@caskade/cluster/testing'
-import type { SeededRandom } from '@caskade/engine/testing'
-import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { ListClients, type ListCluster, type ListCommand, patienceMs } from '@caskade/cluster/checking'
+import { stringsIn } from '@caskade/loadgen'
+import type { Check, Load, LoadContext } from './load.js'
+import { type Connection, failureOf, type RespConnections } from './resp-connections.js'
 
 /** A group of clients gets so many answers. Then another one takes its place, with new lists: that keeps the check short. */
 const answersPerGroup = 300
@@ -17,18 +18,17 @@ const unavailable: Answer = { outcome: 'unavailable', found: [] }
 const uncertain: Answer = { outcome: 'uncertain', found: [] }
 
 /** Redis clients whose transactions use lists and accounts in several partitions, through all nodes. */
-export class ChaosTransactions {
-  readonly #ports: readonly number[]
-  readonly #random: SeededRandom
+export class TransactionLoad implements Load {
+  readonly #context: LoadContext
+  readonly #connections: RespConnections
   readonly #groups: ListClients[] = []
   readonly #keys: string[] = []
-  readonly #idle: RespClient[] = []
   readonly #wrongReplies: string[] = []
   #isStopped = false
 
-  constructor(ports: readonly number[], random: SeededRandom) {
-    this.#ports = ports
-    this.#random = random
+  constructor(context: LoadContext, connections: RespConnections) {
+    this.#context = context
+    this.#connections = connections
     this.#startGroup()
   }
 
@@ -37,22 +37,19 @@ export class ChaosTransactions {
     return this.#keys
   }
 
-  get answered(): number {
-    return this.#groups.reduce((sum, { answered }) => sum + answered, 0)
-  }
-
   #startGroup(): void {
+    const { prefix, random, pace } = this.#context
     const number = this.#groups.length
     // The first character names the partition. Keys with the same text in braces are in the same one.
-    const keyOf = (key: string) => `{${key.charCodeAt(0)}}group${number}:${key.slice(1)}`
+    const keyOf = (key: string) => `${prefix}{${key.charCodeAt(0)}}group${number}:${key.slice(1)}`
     const cluster: ListCluster = {
-      random: this.#random,
+      random,
       // Redis commands have none.
       hasTokens: false,
       get nowMs() {
         return performance.now()
       },
-      after: (ms, action) => void setTimeout(action, ms),
+      after: (_, action) => void pace.next().then(action),
       ask: async (command, _, timeoutMs, ended) => {
         const { outcome, found } = await this.#ask({ ...command, keys: command.keys.map(keyOf) }, timeoutMs)
         ended(outcome, Buffer.from(JSON.stringify(found)), 0)
@@ -67,42 +64,35 @@ export class ChaosTransactions {
   }
 
   async #ask(command: ListCommand, timeoutMs: number): Promise<Answer> {
-    let connection = this.#idle.pop()
-    if (connection === undefined || connection.closed)
-      connection = await RespClient.connect(this.#random.pick(this.#ports)).catch(() => undefined)
-    if (connection === undefined) {
-      await delay(10)
-      return unavailable
-    }
-    const timer = setTimeout(() => connection.close(), timeoutMs)
+    const connection = await this.#connections.take()
+    if (connection === undefined) return unavailable
+    // Some clients leave in the middle of a transaction.
+    const timer = timeoutMs < patienceMs ? setTimeout(() => connection.client.close(), timeoutMs) : undefined
     const answer = await this.#run(connection, command)
     clearTimeout(timer)
-    // Another connection may lead to another node.
-    if (answer.outcome === 'ok' && this.#random.chance(0.95)) this.#idle.push(connection)
-    else connection.close()
+    // It may still watch keys.
+    if (answer.outcome !== 'ok') connection.client.close()
+    this.#connections.giveBack(connection)
     return answer
   }
 
   /** Reads the values between MULTI and EXEC, or before them with WATCH, or with MGET alone. */
-  async #run(connection: RespClient, { keys, appends, money }: ListCommand): Promise<Answer> {
-    const send = (commands: string[][]) => {
-      connection.send(Buffer.concat(commands.map(encodeCommand)))
-      return connection.replies(commands.length)
-    }
+  async #run(connection: Connection, { keys, appends, money }: ListCommand): Promise<Answer> {
+    const { random } = this.#context
+    const send = (commands: string[][]) => this.#connections.send(connection, commands)
     const reads = keys.map((key) => ['GET', key])
     const writes = appends.flatMap((value, i) => (value === null ? [] : [['APPEND', keys[i]!, `${value},`]]))
     if (money !== undefined) writes.push(['INCRBY', keys[0]!, String(-money)], ['INCRBY', keys[1]!, String(money)])
 
-    const isWatched = this.#random.chance(0.3)
+    const isWatched = random.chance(0.3)
     const before = isWatched ? await send([['WATCH', ...keys], ...reads]) : []
-    if (isWatched && (before.length <= keys.length || before.some((reply) => reply.startsWith('-TRYAGAIN '))))
-      return unavailable
+    if (isWatched && (before.length <= keys.length || before.some(failureOf))) return unavailable
 
-    const isMget = !isWatched && writes.length === 0 && this.#random.chance(0.5)
+    const isMget = !isWatched && writes.length === 0 && random.chance(0.5)
     const commands = isMget ? [['MGET', ...keys]] : [['MULTI'], ...(isWatched ? [] : reads), ...writes, ['EXEC']]
     const reply = (await send(commands))[commands.length - 1]
-    if (reply === undefined || reply.startsWith('-UNCERTAIN ')) return uncertain
-    if (reply.startsWith('-TRYAGAIN ') || (isWatched && reply === '*-1\r\n')) return unavailable
+    if (reply === undefined || failureOf(reply) === 'uncertain') return uncertain
+    if (failureOf(reply) === 'refused' || (isWatched && reply === '*-1\r\n')) return unavailable
     const all = [...before, reply].join('')
     if (reply.startsWith(`*${isMget ? keys.length : commands.length - 2}\r\n`) && !/^-[A-Z]/m.test(all))
       return { outcome: 'ok', found: stringsIn(all).slice(0, keys.length) }
@@ -110,32 +100,23 @@ export class ChaosTransactions {
     return uncertain
   }
 
-  /** Returns after how many milliseconds one transaction has read all keys through this port, or it gave up. */
-  async untilUnlocked(port: number, giveUpMs: number): Promise<number> {
-    const beganAt = performance.now()
-    const connection = await RespClient.connect(port)
-    for (;;) {
-      const { outcome } = await this.#run(connection, { keys: this.#keys, appends: [] })
-      const ms = Math.round(performance.now() - beganAt)
-      if (outcome === 'ok' || ms > giveUpMs) {
-        connection.close()
-        return ms
-      }
-      await delay(10)
-    }
+  /** Whether one transaction can read all keys now: none is locked. */
+  async canReadAll(): Promise<boolean> {
+    return (await this.#ask({ keys: this.#keys, appends: [] }, patienceMs)).outcome === 'ok'
   }
 
-  /** Resolves when no transaction is under way. */
   async stop(): Promise<void> {
     this.#isStopped = true
     for (const group of this.#groups) group.stop()
     while (!this.#groups.every(({ isDone }) => isDone)) await delay(10)
   }
 
-  /** Call it after `stop`, when all nodes are back. Returns what contradicts the promise of transactions. */
-  async check(): Promise<string[]> {
+  async check(): Promise<Check> {
     for (const group of this.#groups) await new Promise<void>((resolve) => group.check(resolve))
-    for (const connection of this.#idle) connection.close()
-    return [...this.#wrongReplies, ...this.#groups.flatMap(({ failures }) => failures)]
+    return {
+      promise: 'Transactions happen one after another, each completely or not at all',
+      operations: this.#groups.reduce((sum, { answered }) => sum + answered, 0),
+      violations: [...this.#wrongReplies, ...this.#groups.flatMap(({ failures }) => failures)],
+    }
   }
 }

@@ -1,0 +1,33 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { createTestCluster } from '../test-cluster/index.js'
+import { caskade } from '../testing/caskade-process.js'
+
+const cluster = await createTestCluster({
+  nodes: 3,
+  partitions: 8,
+  config: { password: 'secret', requestTimeoutMs: 30_000 },
+})
+afterAll(() => cluster.close())
+const run = (...words: string[]) => caskade([...words, '--url', cluster.url, '--password', 'secret'])
+const verify = (...words: string[]) => run('verify', '--seconds', '1', '--request-timeout-ms', '30000', ...words)
+const keys = async () => (await run('scan', '--keys-only', '-o', 'ndjson')).out
+
+test('verify checks both kinds of bucket, runs the --chaos command, and leaves only what was there', async () => {
+  await run('put', 'mine', 'stays')
+  const file = join(cluster.directory, 'fault')
+  const { code, out, err } = await verify('-o', 'json', '--chaos', `echo $NODE_NUMBER $NODE_HOST $NODE_PID > '${file}'`)
+  expect(code, out + err).toBe(0)
+  expect(JSON.parse(out)).toMatchObject({ outcome: 'passed', faults: 1, checks: { length: 4 } })
+  expect(readFileSync(file, 'utf8')).toMatch(new RegExp(`^[123] 127.0.0.1 ${process.pid}\n$`))
+  expect(await keys()).toBe('{"key": "mine"}\n')
+  expect(await run('bucket', 'list')).toMatchObject({ code: 0, out: expect.not.stringContaining('caskade-verify') })
+})
+
+test('there is no verdict if the --chaos command fails', async () => {
+  const { code, out, err } = await verify('--no-multi-master', '--chaos', 'exit 7')
+  expect([code, out]).toEqual([1, ''])
+  expect(err).toContain('the --chaos command ended with 7')
+  expect(await keys()).not.toContain('caskade-verify')
+})

@@ -1,0 +1,108 @@
+import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+import { addressText } from '@caskade/cluster'
+import { RespClient } from '@caskade/loadgen'
+import { countOf } from '../number-text.js'
+import { answerMsMax, succeedsWithin } from '../verify/load.js'
+import { outcomeOf, verdictText } from '../verify/verdict-text.js'
+import { Verification } from '../verify/verification.js'
+import { WatchedCluster } from '../verify/watched-cluster.js'
+import type { Command, CommandContext } from './command-context.js'
+import { CliError, exitCode } from './exit-code.js'
+
+const lookMs = 1000
+/** Before a fault the cluster must have been complete so often in a row: nodes need time to notice the last one. */
+const looksBeforeFault = 3
+const returnMsMax = 60_000
+
+export const verify: Command = async (context) => {
+  const { config, out, err } = context
+  const cluster = await WatchedCluster.from(config)
+  if (!cluster.isComplete) await untilComplete(cluster, context)
+  await reachAll(cluster)
+  const verification = new Verification(cluster, { seed: randomInt(2 ** 32) })
+  const interrupt = new AbortController()
+  const onInterrupt = () => interrupt.abort()
+  process.once('SIGINT', onInterrupt)
+  const { length: nodes } = cluster.nodes()
+  try {
+    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster()
+    err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
+    const faults = await watch(cluster, verification, context, interrupt.signal)
+    await verification.stop()
+    if (!(await cluster.refresh())) await untilComplete(cluster, context)
+    const verdict = await verification.check()
+    const outcome = outcomeOf(verdict)
+    const report = { outcome, faults, ...verdict, late: verdict.late.length, availability: verdict.availability.all }
+    out.write(config.text('output') === 'table' ? verdictText(verdict) : `${JSON.stringify(report)}\n`)
+    return outcome === 'passed' ? exitCode.ok : exitCode.failed
+  } finally {
+    process.off('SIGINT', onInterrupt)
+    if (!(await verification.deleteAll().finally(() => verification.close())))
+      err.write(`Some keys or buckets that begin with ${verification.context.prefix} could not be deleted.\n`)
+  }
+}
+
+async function untilComplete(cluster: WatchedCluster, { err }: CommandContext): Promise<void> {
+  err.write('Waiting until all nodes are alive and have their copies.\n')
+  if (!(await succeedsWithin(returnMsMax, () => cluster.refresh(), lookMs)))
+    throw new CliError(exitCode.failed, 'no verdict, because nodes or copies are missing: see "caskade status"')
+}
+
+async function reachAll(cluster: WatchedCluster): Promise<void> {
+  for (const { number, resp } of cluster.nodes()) {
+    const client = await RespClient.connect(resp.port, resp.host, answerMsMax(cluster)).catch(({ message }: Error) => {
+      throw new CliError(
+        exitCode.cannotConnect,
+        `cannot reach the Redis port of node ${number}, ${addressText(resp)}: ${message}`,
+      )
+    })
+    client.close()
+  }
+}
+
+/** Follows the changes of the cluster until the time is over, and causes the faults. Returns their number. */
+async function watch(
+  cluster: WatchedCluster,
+  verification: Verification,
+  context: CommandContext,
+  signal: AbortSignal,
+): Promise<number> {
+  const command = context.config.optionalText('chaos')
+  const endsAt = performance.now() + context.config.number('seconds') * 1000
+  let [faults, completeLooks] = [0, looksBeforeFault]
+  while (performance.now() < endsAt && !signal.aborted) {
+    await delay(lookMs)
+    completeLooks = (await cluster.refresh()) ? completeLooks + 1 : 0
+    if (command === undefined || completeLooks < looksBeforeFault || signal.aborted) continue
+    await causeFault(command, cluster, verification, context)
+    faults++
+    completeLooks = 0
+    // So that the nodes notice it, also if the time is over.
+    await delay(lookMs)
+  }
+  return faults
+}
+
+async function causeFault(
+  command: string,
+  cluster: WatchedCluster,
+  verification: Verification,
+  { err }: CommandContext,
+): Promise<void> {
+  const { random, pace } = verification.context
+  const node = random.pick(cluster.nodes())
+  const variables = {
+    NODE_NUMBER: `${node.number}`,
+    NODE_HOST: node.http.host,
+    NODE_PID: `${await cluster.pidOf(node)}`,
+  }
+  err.write(`Running the --chaos command for node ${node.number}.\n`)
+  pace.hurry(lookMs)
+  const child = spawn(command, { shell: true, env: { ...process.env, ...variables }, stdio: ['ignore', 2, 2] })
+  const [code, signal] = await once(child, 'exit')
+  if (code !== 0 && signal !== 'SIGINT')
+    throw new CliError(exitCode.failed, `the --chaos command ended with ${code ?? signal}`)
+}

@@ -1,0 +1,41 @@
+// Program of a child process: verifies three nodes with a deliberate bug until a check fails, and prints the verdict.
+import { register } from 'node:module'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { DeliberateBug } from './bug-hooks.js'
+
+export interface BugRun {
+  readonly bug?: DeliberateBug
+  /** A node is cut off from the others for a while. */
+  readonly cuts?: boolean
+  readonly multiMaster?: boolean
+  readonly roundsMax: number
+}
+
+const { bug, cuts, multiMaster, roundsMax }: BugRun = JSON.parse(process.argv[2]!)
+if (bug !== undefined) register('./bug-hooks.js', import.meta.url, { data: bug })
+const { createTestCluster } = await import('../test-cluster/index.js')
+const { Verification } = await import('../verify/verification.js')
+const { outcomeOf, verdictText } = await import('../verify/verdict-text.js')
+
+const [partitions, requestTimeoutMs] = [8, 1000]
+const cluster = await createTestCluster({ nodes: 3, partitions, config: { requestTimeoutMs } })
+const nodes = cluster.nodes.map(({ number, server: { resp, http } }) => ({ number, resp, http }))
+for (let round = 1; round <= roundsMax; round++) {
+  const verification = new Verification({ nodes: () => nodes, partitions, requestTimeoutMs }, { seed: round, speed: 4 })
+  if (multiMaster) await verification.addMultiMaster()
+  await delay(300)
+  if (cuts) {
+    verification.context.pace.hurry(100)
+    await delay(50)
+    cluster.partition(1 + (round % 3))
+    await cluster.ready()
+    await delay(500)
+    cluster.heal()
+    await cluster.ready()
+  }
+  const verdict = await verification.check()
+  await verification.close()
+  process.stdout.write(verdictText(verdict))
+  if (outcomeOf(verdict) === 'failed') break
+}
+await cluster.close()

@@ -1,0 +1,43 @@
+import { addressText } from '@caskade/cluster'
+import { type Answer, type Ask, ConnectionError, NodeClient } from '../cli/node-client.js'
+import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
+
+/** The statuses with which a node may answer a correct request. */
+const accept = [404, 409, 500, 503, 507]
+
+/** Connections to the HTTP ports of all nodes. */
+export class HttpConnections {
+  readonly #context: LoadContext
+  readonly #clients = new Map<string, NodeClient>()
+
+  constructor(context: LoadContext) {
+    this.#context = context
+  }
+
+  /** `uncertain`: no answer came. Throws for a status that a correct request cannot have. */
+  async ask(node: TargetNode, ask: Ask): Promise<Answer | 'uncertain'> {
+    const { target, late } = this.#context
+    const sentAtMs = performance.now()
+    try {
+      return await this.of(node).ask({ accept, ...ask })
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error
+      if (performance.now() - sentAtMs > answerMsMax(target) - 10) late.push({ node: node.number, sentAtMs })
+      return 'uncertain'
+    }
+  }
+
+  of({ http }: TargetNode): NodeClient {
+    const { target } = this.#context
+    const url = `http://${addressText(http)}`
+    const client =
+      this.#clients.get(url) ??
+      new NodeClient({ url: new URL(url), timeoutMs: answerMsMax(target), password: target.password, connections: 256 })
+    this.#clients.set(url, client)
+    return client
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close()
+  }
+}

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import type { CommandAnswer } from './key-commands.js'
+import { ObservedKeys } from './observed-keys.js'
+
+/** Increments a counter once for each answer. */
+async function violationsOf(...answers: (number | CommandAnswer)[]) {
+  const observed = new ObservedKeys(async () => {
+    const answer = answers.shift()!
+    return { node: 1, answers: [typeof answer === 'number' ? { result: answer } : answer] }
+  })
+  while (answers.length > 0) await observed.send([{ key: 'k', command: { kind: 'increment', by: 1 } }], [])
+  return (await observed.check([])).violations
+}
+
+const from = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, i) => first + i)
+
+test('a lost write is found wherever it is in a long history', async () => {
+  expect(await violationsOf(...from(1, 70))).toEqual([])
+  for (const lost of from(1, 70)) expect(await violationsOf(...from(1, lost), ...from(lost, 70))).toHaveLength(1)
+})
+
+test('an uncertain write may happen much later, but only once, and a refused one never', async () => {
+  expect(await violationsOf('uncertain', ...from(1, 70), 72)).toEqual([])
+  expect(await violationsOf('uncertain', ...from(2, 70), 72)).toHaveLength(1)
+  expect(await violationsOf('refused', ...from(1, 70), 72)).toHaveLength(1)
+})
+
+test('an unexpected error is a violation', async () => {
+  expect(await violationsOf({ wrongReply: '-ERR no' })).toEqual(['increment k has the reply "-ERR no"'])
+})

@@ -1,0 +1,130 @@
+import { checkLinearizability, describeConflict, type KeyOperation } from '@caskade/cluster/checking'
+import type { CommandAnswer, SendCommands, SentCommand } from './key-commands.js'
+import { type Check, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
+
+interface ObservedKey {
+  /** In the order of their ends. */
+  operations: KeyOperation[]
+  underWay: number
+  /** A violation was found, so nothing more is kept. */
+  isWrong: boolean
+}
+
+/** After so many more operations, those of a counter are checked and forgotten. */
+const operationsPerCheck = 32
+const readsPerPipeline = 500
+const violationsMax = 20
+
+/** Sends commands for keys of a strong bucket, and checks that their results are those of a single copy of each key. */
+export class ObservedKeys {
+  /** Keys that could not be checked, because too many orders of their commands are possible. */
+  readonly undecided = new Set<string>()
+  readonly #send: SendCommands
+  readonly #keys = new Map<string, ObservedKey>()
+  readonly #violations: string[] = []
+  #answered = 0
+
+  constructor(send: SendCommands) {
+    this.#send = send
+  }
+
+  get keys(): string[] {
+    return [...this.#keys.keys()]
+  }
+
+  /** Returns the node that was used, when it answered, and the commands that have no result. */
+  async send<Sent extends SentCommand>(commands: readonly Sent[], nodes: readonly TargetNode[]) {
+    for (const { key } of commands) this.#observed(key).underWay++
+    const invokedAt = performance.now()
+    const { node, answers } = await this.#send(commands, nodes)
+    const answeredAt = performance.now()
+    const client = `of node ${node}`
+    const failed = commands.filter(
+      ({ key, command }, i) => !this.#note({ client, key, command, invokedAt }, answers[i]!, answeredAt),
+    )
+    return { node, answeredAt, failed }
+  }
+
+  /** Reads all keys through each node, and checks everything. */
+  async check(nodes: readonly TargetNode[]): Promise<Omit<Check, 'promise'>> {
+    await Promise.all(nodes.map((node) => this.#readAll(node)))
+    for (const [key, observed] of this.#keys) this.#check(key, observed)
+    return { operations: this.#answered, violations: this.#violations }
+  }
+
+  #observed(key: string): ObservedKey {
+    if (!this.#keys.has(key)) this.#keys.set(key, { operations: [], underWay: 0, isWrong: false })
+    return this.#keys.get(key)!
+  }
+
+  /** Returns whether the command has a result. */
+  #note(sent: KeyOperation, answer: CommandAnswer, answeredAt: number): boolean {
+    const { client, key, command, invokedAt } = sent
+    const observed = this.#observed(key)
+    observed.underWay--
+    if (answer === 'refused') return false
+    if (answer !== 'uncertain' && 'result' in answer) {
+      this.#answered++
+      this.#add(observed, { client, key, command, invokedAt, answeredAt, result: answer.result })
+      return true
+    }
+    if (answer !== 'uncertain')
+      this.#violate(`${command.kind} ${key} has the reply ${JSON.stringify(answer.wrongReply)}`)
+    if (command.kind !== 'get') this.#add(observed, sent)
+    return false
+  }
+
+  #add(observed: ObservedKey, operation: KeyOperation): void {
+    if (observed.isWrong) return
+    if (observed.operations.push(operation) % operationsPerCheck !== 0 || observed.underWay > 0) return
+    const fewer = summaryOfCounter(observed.operations)
+    if (fewer === undefined) return
+    this.#check(operation.key, observed)
+    observed.operations = fewer
+  }
+
+  #check(key: string, observed: ObservedKey): void {
+    if (observed.isWrong || this.#violations.length === violationsMax) return
+    const { verdict, conflict } = checkLinearizability(observed.operations)
+    if (verdict === 'undecided') this.undecided.add(key)
+    if (verdict !== 'violation') return
+    observed.isWrong = true
+    const round = (ms: number) => Number(ms.toFixed(2))
+    const shown = conflict.map((each) => ({
+      ...each,
+      invokedAt: round(each.invokedAt),
+      answeredAt: round(each.answeredAt!),
+    }))
+    this.#violate(`No order of the commands explains these results:\n${describeConflict(shown)}`)
+  }
+
+  async #readAll(node: TargetNode): Promise<void> {
+    const all = this.keys.map((key): SentCommand => ({ key, command: { kind: 'get' } }))
+    while (all.length > 0) {
+      let reads = all.splice(0, readsPerPipeline)
+      const areRead = await succeedsWithin(recoveryMsMax, async () => {
+        reads = (await this.send(reads, [node])).failed
+        return reads.length === 0
+      })
+      if (!areRead) return this.#violate(`In the end ${reads[0]!.key} cannot be read through node ${node.number}.`)
+    }
+  }
+
+  #violate(message: string): void {
+    if (this.#violations.length < violationsMax) this.#violations.push(message)
+  }
+}
+
+/**
+ * Fewer operations after which the same results are possible: one increment to the present value, and the uncertain
+ * increments by 1 that have not happened yet. `undefined`: it is no counter, or its present value is not known.
+ */
+function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
+  const last = operations.at(-1)!
+  if (last.command.kind !== 'increment' || typeof last.result !== 'number') return undefined
+  const answered = operations.filter(({ answeredAt }) => answeredAt !== undefined)
+  if (answered.some((other) => other !== last && other.answeredAt! >= last.invokedAt)) return undefined
+  const certain = answered.reduce((sum, { command }) => sum + (command.kind === 'increment' ? command.by : 0), 0)
+  const open = operations.filter(({ answeredAt }) => answeredAt === undefined).slice(last.result - certain)
+  return [...open, { ...last, client: 'for all earlier ones', command: { kind: 'increment', by: last.result } }]
+}

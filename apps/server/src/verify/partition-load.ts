@@ -1,0 +1,143 @@
+import { createHistogram } from 'node:perf_hooks'
+import { partitionOfSlot } from '@caskade/cluster'
+import { slotOfKey } from '@caskade/engine'
+import type { SendCommands, SentCommand } from './key-commands.js'
+import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
+import { ObservedKeys } from './observed-keys.js'
+
+/** How requests were answered that are sent at a fixed rate. */
+export interface Availability {
+  readonly requests: number
+  /** Those without a result at the first attempt, and also at the second one through another node. */
+  readonly failedOnce: number
+  readonly failedTwice: number
+  /** Until the last answer of a pipeline, with the second attempt. */
+  readonly p50Ms: number
+  readonly p99Ms: number
+  readonly maxMs: number
+}
+
+interface PartitionCommand extends SentCommand {
+  readonly partition: number
+}
+
+const newTally = () => ({ requests: 0, failedOnce: 0, failedTwice: 0, latenciesUs: createHistogram() })
+
+/** So many pipelines together write once in each partition. */
+const pipelinesPerPass = 20
+
+/**
+ * Increments a counter in each partition, again and again: each result shows whether all earlier writes are still there.
+ * Requests do not wait for earlier ones, so a slow cluster gets as many as a fast one.
+ */
+export class PartitionLoad implements Load {
+  readonly observed: ObservedKeys
+  /** By partition. */
+  readonly keys: readonly string[]
+  readonly longestWithoutWriteMs: number[]
+  readonly #writtenAtMs: number[]
+  /** Requests are counted under the name that this has when they begin. */
+  phase = 'all'
+  readonly #tallies = new Map<string, ReturnType<typeof newTally>>()
+  readonly #context: LoadContext
+  readonly #increments: readonly PartitionCommand[]
+  readonly #timer: NodeJS.Timeout
+  readonly #underWay = new Set<Promise<void>>()
+  #next = 0
+
+  /** Each partition gets a write in each `passMs`. */
+  constructor(context: LoadContext, send: SendCommands, passMs: number) {
+    this.#context = context
+    this.observed = new ObservedKeys(send)
+    this.keys = keyOfEachPartition(context)
+    this.#increments = this.keys.map((key, partition) => ({ key, partition, command: { kind: 'increment', by: 1 } }))
+    this.longestWithoutWriteMs = this.keys.map(() => 0)
+    this.#writtenAtMs = this.keys.map(() => performance.now())
+    this.#timer = setInterval(() => {
+      const sent = this.#sendNext().then(() => void this.#underWay.delete(sent))
+      this.#underWay.add(sent)
+    }, passMs / pipelinesPerPass)
+  }
+
+  /** By phase. */
+  get availability(): Record<string, Availability> {
+    const phases = [...this.#tallies].map(([phase, { latenciesUs, ...counts }]) => {
+      const ms = (percent: number) => Math.round(latenciesUs.percentile(percent) / 100) / 10
+      return [phase, { ...counts, p50Ms: ms(50), p99Ms: ms(99), maxMs: ms(100) }]
+    })
+    return Object.fromEntries(phases)
+  }
+
+  /** Writes in all partitions through these nodes. Returns after how many milliseconds each had a result, or it gave up. */
+  async untilWritable(nodes: readonly TargetNode[]): Promise<number> {
+    const beganAt = performance.now()
+    let left = this.#increments
+    const write = async () => {
+      left = (await this.#send(left, nodes)).failed
+      return left.length === 0
+    }
+    await succeedsWithin(recoveryMsMax, write, 10)
+    return Math.round(performance.now() - beganAt)
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer)
+    const stoppedAtMs = performance.now()
+    await Promise.all(this.#underWay)
+    for (const partition of this.keys.keys()) this.#endWait(partition, stoppedAtMs)
+  }
+
+  async check(): Promise<Check> {
+    const promise =
+      'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is made'
+    return { promise, ...(await this.observed.check(this.#context.target.nodes())) }
+  }
+
+  async #sendNext(): Promise<void> {
+    const { target, random } = this.#context
+    const tally = this.#tallies.get(this.phase) ?? newTally()
+    this.#tallies.set(this.phase, tally)
+    const { length } = this.keys
+    const writes = Array.from(
+      { length: Math.ceil(length / pipelinesPerPass) },
+      () => this.#increments[this.#next++ % length]!,
+    )
+    const commands = [{ ...random.pick(this.#increments), command: { kind: 'get' } } as const, ...writes]
+    const beganAt = performance.now()
+    let sent = await this.#send(commands, target.nodes())
+    tally.requests += commands.length
+    tally.failedOnce += sent.failed.length
+    if (sent.failed.length > 0) {
+      const others = target.nodes().filter(({ number }) => number !== sent.node)
+      sent = await this.#send(sent.failed, others.length > 0 ? others : target.nodes())
+      tally.failedTwice += sent.failed.length
+    }
+    tally.latenciesUs.record(Math.ceil((sent.answeredAt - beganAt) * 1000))
+  }
+
+  async #send(commands: readonly PartitionCommand[], nodes: readonly TargetNode[]) {
+    const sent = await this.observed.send(commands, nodes)
+    const failed = new Set(sent.failed)
+    for (const each of commands)
+      if (each.command.kind !== 'get' && !failed.has(each)) this.#endWait(each.partition, sent.answeredAt)
+    return sent
+  }
+
+  #endWait(partition: number, atMs: number): void {
+    const waitedMs = Math.round(atMs - this.#writtenAtMs[partition]!)
+    this.longestWithoutWriteMs[partition] = Math.max(this.longestWithoutWriteMs[partition]!, waitedMs)
+    this.#writtenAtMs[partition] = atMs
+  }
+}
+
+function keyOfEachPartition({ prefix, target: { partitions } }: LoadContext): string[] {
+  const keys: string[] = []
+  for (let i = 0, found = 0; found < partitions; i++) {
+    const key = Buffer.from(`${prefix}${i}`)
+    const partition = partitionOfSlot(slotOfKey(key, 0, key.length), partitions)
+    if (keys[partition] !== undefined) continue
+    keys[partition] = key.toString()
+    found++
+  }
+  return keys
+}

@@ -1,0 +1,76 @@
+import { encodeCommand, RespClient } from '@caskade/loadgen'
+import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
+
+export interface Connection {
+  readonly node: TargetNode
+  readonly client: RespClient
+}
+
+/** `refused`: the command has not run, and never will. `uncertain`: nobody knows. */
+export type Failure = 'refused' | 'uncertain'
+
+export function failureOf(reply: string): Failure | undefined {
+  if (reply.startsWith('-UNCERTAIN ')) return 'uncertain'
+  return /^-(TRYAGAIN|MISCONF|READONLY) /.test(reply) ? 'refused' : undefined
+}
+
+const idlePerNodeMax = 8
+const connectMsMax = 2000
+
+/** Connections to the Redis ports of all nodes. Each has one user at a time. */
+export class RespConnections {
+  readonly #context: LoadContext
+  readonly #idle = new Map<number, Connection[]>()
+
+  constructor(context: LoadContext) {
+    this.#context = context
+  }
+
+  /** A connection to any of these nodes. `undefined`: none accepts one. */
+  async take(nodes = this.#context.target.nodes()): Promise<Connection | undefined> {
+    const left = [...nodes]
+    while (left.length > 0) {
+      const node = left.splice(this.#context.random.below(left.length), 1)[0]!
+      const connection = this.#idleOf(node).pop() ?? (await this.#open(node))
+      if (connection !== undefined) return connection
+    }
+    return undefined
+  }
+
+  giveBack(connection: Connection): void {
+    const idle = this.#idleOf(connection.node)
+    if (idle.length < idlePerNodeMax) idle.push(connection)
+    else connection.client.close()
+  }
+
+  /** Sends one pipeline. There are fewer replies if the connection ends, or the deadline passes. */
+  async send({ node, client }: Connection, commands: readonly (readonly string[])[]): Promise<string[]> {
+    const { late, target } = this.#context
+    const sentAtMs = performance.now()
+    const timer = setTimeout(() => {
+      late.push({ node: node.number, sentAtMs })
+      client.close()
+    }, answerMsMax(target))
+    client.send(Buffer.concat(commands.map(encodeCommand)))
+    return client.replies(commands.length).finally(() => clearTimeout(timer))
+  }
+
+  close(): void {
+    for (const { client } of [...this.#idle.values()].flat()) client.close()
+  }
+
+  #idleOf({ number }: TargetNode): Connection[] {
+    const open = this.#idle.get(number)?.filter(({ client }) => client.socket.writable) ?? []
+    this.#idle.set(number, open)
+    return open
+  }
+
+  async #open(node: TargetNode): Promise<Connection | undefined> {
+    const { password } = this.#context.target
+    const client = await RespClient.connect(node.resp.port, node.resp.host, connectMsMax).catch(() => undefined)
+    if (client === undefined) return undefined
+    const connection = { node, client }
+    if (password === undefined || (await this.send(connection, [['AUTH', password]])).length > 0) return connection
+    return undefined
+  }
+}

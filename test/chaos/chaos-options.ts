@@ -1,0 +1,86 @@
+import { parseArgs } from 'node:util'
+import { type FaultName, faultNames, memberFaults, needsMachines } from './faults.js'
+import { plans } from './plans.js'
+
+export const usage = `npm run -s chaos -- [options]
+
+Starts a cluster, each node in a process of its own. The clients of "caskade verify" use it through all nodes, while a
+plan causes faults. The last line is a JSON object. If it counts violations, the exit code is 1.
+
+  --nodes N       at the beginning, default 3
+  --seconds N     how long faults go on, or the time before a single change; default 60
+  --seed N        repeats the faults of an earlier run; what they interrupt still varies
+  --plan NAME     default mixed
+  --faults A,B    only these: ${faultNames.join(',')}
+  --partitions N  a power of two; default 1024 as in every cluster, but 128 in the plan mixed, which so takes less time
+  --speed N       multiplies the requests per second: one for each partition, and about 200 more
+  --records N     the load generator first writes so many, and checks them in the end; default 0
+  --strong-only   no multi-master buckets
+  --json          only the JSON line
+
+Plans:
+${Object.entries(plans)
+  .map(([name, { help }]) => `  ${name.padEnd(17)}${help}\n`)
+  .join('')}`
+
+export type ChaosOptions = ReturnType<typeof chaosOptions>
+
+/** Throws for wrong arguments. */
+export function chaosOptions(args: string[], hasMachines: boolean) {
+  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
+  const { values } = parseArgs({
+    args,
+    options: {
+      nodes: text,
+      seconds: text,
+      seed: text,
+      plan: text,
+      faults: text,
+      partitions: text,
+      speed: text,
+      records: text,
+      'strong-only': flag,
+      json: flag,
+    },
+  })
+  const whole = (name: keyof typeof values, fallback: number, min: number, max: number) => {
+    const value = Number(values[name] ?? fallback)
+    if (Number.isInteger(value) && value >= min && value <= max) return value
+    throw new RangeError(`--${name} must be a whole number from ${min} to ${max}, not ${values[name]}`)
+  }
+  const { plan = 'mixed' } = values
+  const wanted = faultsOf(plan, values.faults)
+  const leftOut = hasMachines ? [] : wanted.filter(needsMachines)
+  if (leftOut.length > 0 && leftOut.length === wanted.length)
+    throw new RangeError(`this machine cannot cause ${leftOut}: run it as root on Linux, with ip and nft`)
+  const partitions = whole('partitions', plan === 'mixed' ? 128 : 1024, 32, 4096)
+  if (!Number.isInteger(Math.log2(partitions)))
+    throw new RangeError(`--partitions must be a power of two, not ${partitions}`)
+  const seed = whole('seed', Date.now() % 2 ** 32, 0, 2 ** 32 - 1)
+  return {
+    plan,
+    faults: wanted.filter((name) => !leftOut.includes(name)),
+    leftOut,
+    seed,
+    nodes: whole('nodes', 3, 3, 30),
+    seconds: whole('seconds', 60, 1, 86_400),
+    partitions,
+    speed: whole('speed', 1, 1, 50),
+    records: whole('records', 0, 0, 1e9),
+    multiMaster: values['strong-only'] !== true,
+    json: values.json === true,
+    repeat: ['npm run -s chaos --', ...args, ...(values.seed === undefined ? ['--seed', seed] : [])].join(' '),
+  }
+}
+
+function faultsOf(plan: string, list: string | undefined): readonly FaultName[] {
+  if (!Object.hasOwn(plans, plan)) throw new RangeError(`--plan must be one of ${Object.keys(plans)}, not ${plan}`)
+  const { faults } = plans[plan]!
+  if (list === undefined) return faults ?? []
+  if (faults === undefined) throw new RangeError(`the plan ${plan} takes no --faults`)
+  // Other changes of the members would get in the way of its own.
+  const possible = faultNames.filter((name) => plan !== 'resize' || !(name in memberFaults || name === 'storm'))
+  const wrong = list.split(',').find((name) => !possible.includes(name as FaultName))
+  if (wrong !== undefined) throw new RangeError(`--faults must be some of ${possible}, not ${wrong}`)
+  return list.split(',') as FaultName[]
+}

@@ -1,0 +1,190 @@
+import { randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { SeededRandom } from '@caskade/engine/testing'
+import { encodeCommand, RespClient } from '@caskade/loadgen'
+import { succeedsWithin } from '@caskade/server/verify'
+import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
+import type { CutLink } from './machines.js'
+import type { NodeProcess } from './node-process.js'
+import type { Cluster } from './node-processes.js'
+
+export interface FaultChoices {
+  /** The node that is hit, or the first of several. */
+  readonly node: NodeProcess
+  readonly forMs: number
+  /** The cluster is complete, and has no other fault: so times can be compared with the goals. */
+  readonly isAlone: boolean
+  readonly random: SeededRandom
+}
+
+/** Resolves when the fault has ended. */
+type Fault = (cluster: LoadedCluster, choices: FaultChoices) => Promise<unknown>
+
+export const processFaults = {
+  kill: (cluster, { node, forMs, isAlone }) =>
+    cluster.nodes.killDuring(node.number, async () => {
+      await Promise.all([delay(forMs), isAlone && measureWritable(cluster, node, 'writableAfterKillMs')])
+    }),
+
+  pause: (_, { node, forMs }) => node.pause(forMs),
+
+  async restart(_, { node, forMs }) {
+    await node.stop('SIGTERM')
+    await delay(forMs)
+    await node.start()
+  },
+
+  /** Two nodes or all are killed, and killed again while they start. */
+  storm(cluster, { node, forMs, random }) {
+    const nodes = random.chance(0.5) ? cluster.nodes.members : [node, random.pick(othersThan(cluster, node))]
+    const hit = async (each: NodeProcess, own: SeededRandom) => {
+      await delay(own.pick([0, 0, own.below(2000)]))
+      await each.stop('SIGKILL')
+      await delay(own.below(forMs))
+      for (let starts = own.below(3); starts > 0; starts--) {
+        await each.spawn()
+        await delay(own.below(1500))
+        await each.stop('SIGKILL')
+      }
+      await each.start()
+    }
+    return Promise.all(nodes.map((each) => hit(each, random.fork())))
+  },
+} satisfies Record<string, Fault>
+
+const oneWay = (from: readonly NodeProcess[], to: readonly NodeProcess[]) =>
+  from.flatMap((a) => to.map((b): CutLink => [a.number, b.number]))
+const bothWays = (a: readonly NodeProcess[], b: readonly NodeProcess[]) => [...oneWay(a, b), ...oneWay(b, a)]
+/** The first half is the smaller one. */
+const halves = (nodes: readonly NodeProcess[]) =>
+  [nodes.slice(0, nodes.length >> 1), nodes.slice(nodes.length >> 1)] as const
+
+async function cutFor(
+  { machines }: LoadedCluster,
+  links: readonly CutLink[],
+  ms: number,
+  work?: () => unknown,
+): Promise<void> {
+  await machines!.cut(links)
+  await Promise.all([delay(ms), work?.()])
+  await machines!.cut([])
+}
+
+export const networkFaults = {
+  /** The cable of one node. */
+  cut: (cluster, { node, forMs, isAlone }) =>
+    cutFor(
+      cluster,
+      bothWays([node], othersThan(cluster, node)),
+      forMs,
+      () => isAlone && measureWritable(cluster, node, 'writableAfterCutMs'),
+    ),
+
+  split(cluster, { node, forMs, isAlone, random }) {
+    const sides = halves([node, ...random.shuffled(othersThan(cluster, node))])
+    const write = () => Promise.all(sides.map((side) => writeEventually(cluster, side)))
+    return cutFor(cluster, bothWays(...sides), forMs, () => isAlone && delay(forMs / 2).then(write))
+  },
+
+  'one-way'(cluster, { node, forMs, random }) {
+    const others = othersThan(cluster, node)
+    return cutFor(cluster, random.chance(0.5) ? oneWay([node], others) : oneWay(others, [node]), forMs)
+  },
+
+  /** Two halves that both reach the node, but not each other. */
+  bridge: (cluster, { node, forMs, random }) =>
+    cutFor(cluster, bothWays(...halves(random.shuffled(othersThan(cluster, node)))), forMs),
+
+  async flap(cluster, { node, forMs, random }) {
+    const periodMs = random.pick([200, 700, 1500])
+    for (let times = Math.max(2, forMs / periodMs / 2); times > 0; times--) {
+      await cutFor(cluster, bothWays([node], othersThan(cluster, node)), periodMs)
+      await delay(periodMs)
+    }
+  },
+
+  async delay({ machines }, { node, forMs, random }) {
+    await machines!.delay(node.number, random.pick([20, 100, 300]))
+    await delay(forMs)
+    await machines!.endDelay(node.number)
+  },
+} satisfies Record<string, Fault>
+
+/** Both sides of a split write the same keys. */
+async function writeEventually(
+  { clients, findings, print }: LoadedCluster,
+  side: readonly NodeProcess[],
+): Promise<void> {
+  const keys = Array.from({ length: 20 }, (_, i) => `split${findings.faults.split}.${i}`)
+  const acknowledged = await clients.multiMaster?.writeEventually(keys, side)
+  if (acknowledged === undefined) return
+  findings.eventualWritesInSplit.push({ nodes: side.length, sent: keys.length, acknowledged })
+  print(`  ${side.join(', ')}: ${acknowledged} of ${keys.length} eventual writes acknowledged`)
+}
+
+const machineFaults = {
+  async clock({ clients: { multiMaster }, print }, { node, forMs, random }) {
+    const errorMs = random.pick([-1, 1]) * random.pick([500, 10_000, 3_600_000])
+    print(`  by ${errorMs} ms`)
+    if (multiMaster)
+      multiMaster.faults.clockErrorMaxMs = Math.max(multiMaster.faults.clockErrorMaxMs, Math.abs(errorMs))
+    node.setClockError(errorMs)
+    await delay(forMs)
+    node.setClockError(0)
+  },
+
+  async disk({ machines, print }, { node, forMs }) {
+    await machines!.fillDisk(node.directory)
+    const hasNoticed = await succeedsWithin(10_000, () => writeUntilFull(node).catch(() => false))
+    print(`  ${node} ${hasNoticed ? 'leads nothing any more' : 'still leads'}`)
+    await delay(forMs)
+    await machines!.freeDisk(node.directory)
+  },
+} satisfies Record<string, Fault>
+
+/** The files of a node have room left. Writes long values, and returns whether the node has given up its partitions. */
+async function writeUntilFull(node: NodeProcess): Promise<boolean> {
+  const client = await RespClient.connect(node.resp.port, node.resp.host)
+  const writes = Array.from({ length: 32 }, (_, i) => encodeCommand(['SET', `filler${i}`, randomBytes(64 << 10)]))
+  client.send(Buffer.concat(writes))
+  await client.replies(writes.length).finally(() => client.close())
+  const { node: self, nodes } = await node.ask<Cluster>('cluster')
+  return nodes.some((each) => each.node === self && each.leads === 0)
+}
+
+export const memberFaults = {
+  add: ({ nodes }) => nodes.add(1),
+
+  async drain(cluster, { node }) {
+    await needSpareNode(cluster)
+    await cluster.nodes.drainAndAdd(node)
+  },
+
+  async remove(cluster, { node }) {
+    await needSpareNode(cluster)
+    await cluster.nodes.remove([node])
+  },
+
+  async replace(cluster, { node }) {
+    // The cluster is complete before each replacement, so only one disk is missing at a time.
+    if (cluster.clients.multiMaster) cluster.clients.multiMaster.faults.lostDisks = 1
+    await cluster.nodes.replace(node, () => measureWritable(cluster, node, 'writableAfterKillMs'))
+  },
+} satisfies Record<string, Fault>
+
+async function needSpareNode({ nodes }: LoadedCluster): Promise<void> {
+  if (nodes.members.length === 3) await nodes.add(1)
+}
+
+const faults = { ...processFaults, ...networkFaults, ...machineFaults, ...memberFaults }
+export type FaultName = keyof typeof faults
+export const faultNames = Object.keys(faults) as FaultName[]
+
+export const needsMachines = (name: FaultName): boolean => name in networkFaults || name === 'disk'
+
+export async function cause(cluster: LoadedCluster, name: FaultName, choices: FaultChoices): Promise<void> {
+  const { findings, print } = cluster
+  findings.faults[name] = (findings.faults[name] ?? 0) + 1
+  print(name === 'add' ? name : `${name} ${choices.node}${name in memberFaults ? '' : ` for ${choices.forMs} ms`}`)
+  await faults[name](cluster, choices)
+}

@@ -1,0 +1,66 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { succeedsWithin, type Verification } from '@caskade/server/verify'
+import type { Machines } from './machines.js'
+import type { NodeProcess } from './node-process.js'
+import type { NodeProcesses } from './node-processes.js'
+
+/** What faults and plans note. docs/cluster/chaos.md describes the fields. */
+export interface Findings {
+  readonly faults: Record<string, number>
+  readonly writableAfterKillMs: number[]
+  readonly writableAfterCutMs: number[]
+  readonly eventualWritesInSplit: { nodes: number; sent: number; acknowledged: number }[]
+  readonly messages: string[]
+}
+
+/** What faults and plans work on. */
+export interface LoadedCluster {
+  readonly nodes: NodeProcesses
+  /** Absent: the nodes share the network and the disk of this machine. */
+  readonly machines: Machines | undefined
+  readonly clients: Verification
+  readonly findings: Findings
+  print(line: string): void
+}
+
+/** Far above the goals, so that a busy machine is no reason for a violation. */
+const writableMsMax = { writableAfterKillMs: 10_000, writableAfterCutMs: 20_000 }
+/** A transaction whose node was killed may lock its keys for so long. */
+const lockedMsMax = 5000
+
+export const othersThan = ({ nodes }: LoadedCluster, ...some: NodeProcess[]): NodeProcess[] =>
+  nodes.members.filter((node) => !some.includes(node))
+
+/** Resolves when many requests are under way. */
+export async function hurryClients({ clients }: LoadedCluster): Promise<void> {
+  clients.context.pace.hurry(80)
+  await delay(40)
+}
+
+/** Call it when one node of a complete cluster has just failed. Resolves when the others have written in all partitions. */
+export async function measureWritable(
+  cluster: LoadedCluster,
+  failed: NodeProcess,
+  figure: keyof typeof writableMsMax,
+): Promise<void> {
+  const ms = await cluster.clients.partitions.untilWritable(othersThan(cluster, failed))
+  cluster.findings[figure].push(ms)
+  cluster.print(`  all partitions writable after ${ms} ms`)
+  if (ms > writableMsMax[figure])
+    cluster.findings.messages.push(`without ${failed}, a partition took no writes for ${ms} ms`)
+}
+
+/** Kills a node that has transactions under way, and lets the clients end. The others must remove its locks. */
+export async function endWithKill(cluster: LoadedCluster, node: NodeProcess): Promise<void> {
+  const { nodes, clients, findings } = cluster
+  await nodes.complete()
+  cluster.print(`kill ${node} while the clients end`)
+  findings.faults.kill = (findings.faults.kill ?? 0) + 1
+  await hurryClients(cluster)
+  await nodes.killDuring(node.number, async () => {
+    void clients.stop()
+    await measureWritable(cluster, node, 'writableAfterKillMs')
+    if (!(await succeedsWithin(lockedMsMax, () => clients.transactions.canReadAll())))
+      findings.messages.push(`after a kill, keys were locked for more than ${lockedMsMax} ms`)
+  })
+}

@@ -1,0 +1,97 @@
+import { execFile } from 'node:child_process'
+import { mkdirSync, statfsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+
+/** Packets from the first node do not reach the second one. */
+export type CutLink = readonly [from: number, to: number]
+
+const run = ([command, ...args]: readonly string[]) => promisify(execFile)(command!, args)
+const words = (text: string) => text.split(' ')
+const hostOf = (node: number) => `10.0.${1 + Math.floor(node / 250)}.${1 + (node % 250)}`
+const diskBytes = 2 ** 30
+
+/**
+ * A network namespace for each node, all on one bridge. Clients are on the bridge itself, and reach all nodes whatever
+ * is cut. Only for a process that `isolatingCommand` has started: nothing is cleaned up here.
+ */
+export class Machines {
+  /** Each node has a file system of its own, in memory, which can be filled. */
+  readonly hasOwnDisks: boolean
+  readonly #directory: string
+  #cutNodes: readonly number[] = []
+
+  private constructor(directory: string, hasOwnDisks: boolean) {
+    this.#directory = directory
+    this.hasOwnDisks = hasOwnDisks
+  }
+
+  static async create(directory: string, hasOwnDisks: boolean): Promise<Machines> {
+    for (const line of [
+      'link set lo up',
+      'link add name switch address 02:00:00:00:00:01 up type bridge',
+      'address add 10.0.0.1/16 dev switch',
+    ])
+      await run(['ip', ...words(line)])
+    return new Machines(directory, hasOwnDisks)
+  }
+
+  /** Returns the address of the new machine, and the command that runs another one on it. */
+  async add(node: number, dataDirectory: string): Promise<{ host: string; wrapper: string[] }> {
+    const [host, namespace, wrapper] = [hostOf(node), this.#namespaceOf(node), this.#on(node)]
+    writeFileSync(namespace, '')
+    await run(['unshare', `--net=${namespace}`, 'true'])
+    await run([...words(`ip link add name cable${node} master switch up type veth peer name eth0 netns`), namespace])
+    await run([...wrapper, 'sh', '-ec', `ip address add ${host}/16 dev eth0; ip link set eth0 up; ip link set lo up`])
+    mkdirSync(dataDirectory)
+    if (this.hasOwnDisks) await run([...words(`mount -t tmpfs -o size=${diskBytes},mode=700 disk`), dataDirectory])
+    return { host, wrapper }
+  }
+
+  /** Afterwards exactly these links are cut. Packets are dropped where they arrive, so the sender gets no error. */
+  async cut(links: readonly CutLink[]): Promise<void> {
+    const receivers = links.map(([, to]) => to)
+    const changes = [...new Set([...this.#cutNodes, ...receivers])].map((node) => {
+      const drops = links.filter(([, to]) => to === node).map(([from]) => `ip saddr ${hostOf(from)} drop;`)
+      const chain = `chain input { type filter hook input priority 0; ${drops.join(' ')} }`
+      return run([...this.#on(node), 'nft', `flush ruleset; table ip chaos { ${chain}; }`])
+    })
+    this.#cutNodes = receivers
+    await Promise.all(changes)
+  }
+
+  /** Delays what the node sends. Where the kernel has no `netem`, packets wait up to so long for a slow line. */
+  async delay(node: number, ms: number): Promise<void> {
+    const queue = (kind: string) => run([...this.#on(node), ...words(`tc qdisc add dev eth0 root ${kind}`)])
+    await queue(`netem delay ${ms}ms ${ms / 2}ms`).catch(() => queue(`tbf rate 1mbit burst 4kb latency ${ms}ms`))
+  }
+
+  async endDelay(node: number): Promise<void> {
+    await run([...this.#on(node), ...words('tc qdisc del dev eth0 root')])
+  }
+
+  /** Makes the file system as small as its files. */
+  async fillDisk(dataDirectory: string, attempts = 10): Promise<void> {
+    const { blocks, bfree, bsize } = statfsSync(dataDirectory)
+    await resize(dataDirectory, (blocks - bfree) * bsize).catch((error: unknown) => {
+      // A file may have grown meanwhile.
+      if (attempts === 1) throw error
+      return this.fillDisk(dataDirectory, attempts - 1)
+    })
+  }
+
+  async freeDisk(dataDirectory: string): Promise<void> {
+    await resize(dataDirectory, diskBytes)
+  }
+
+  #namespaceOf(node: number): string {
+    return join(this.#directory, `node${node}.network`)
+  }
+
+  #on(node: number): string[] {
+    return ['nsenter', `--net=${this.#namespaceOf(node)}`]
+  }
+}
+
+const resize = (directory: string, bytes: number) =>
+  run([...words(`mount --options-mode ignore -o remount,size=${bytes}`), directory])

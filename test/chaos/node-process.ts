@@ -1,0 +1,126 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Address } from '@caskade/cluster'
+import { NodeClient, type TargetNode } from '@caskade/server/verify'
+import { lastingPorts, type ServerOptions, ServerProcess } from '../server-process.js'
+import type { Machines } from './machines.js'
+
+/** A node in a process and a directory of its own. It keeps its addresses when it starts again. */
+export class NodeProcess implements TargetNode {
+  /** In the order of creation. The cluster has its own numbers. */
+  readonly number: number
+  readonly directory: string
+  readonly resp: Address
+  readonly http: Address
+  readonly peerAddress: string
+  /** The latest process. */
+  server: ServerProcess | undefined
+  readonly #options: ServerOptions
+  readonly #pauses: { fromMs: number; toMs: number }[] = []
+  #isMeantToRun = false
+  #hasEnded = false
+
+  /** `seeds`: it joins their cluster. Without `machines` it is on the loopback address. */
+  static async create(
+    parent: string,
+    number: number,
+    seeds: readonly NodeProcess[],
+    machines?: Machines,
+  ): Promise<NodeProcess> {
+    const directory = join(parent, `node${number}`)
+    const { host = '127.0.0.1', wrapper = [] } = (await machines?.add(number, directory)) ?? {}
+    const [respPort, httpPort, peerPort] = (await lastingPorts(3)) as [number, number, number]
+    const args = ['--peer-port', String(peerPort), '--machine', `machine${number}`, '--log-file', `${directory}.log`]
+    if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
+    if (seeds.length > 0) args.push('--join', seeds.map(({ peerAddress }) => peerAddress).join())
+    const nodeArgs = ['--single-threaded-gc', '--import', new URL('wrong-clock-main.js', import.meta.url).href]
+    const env = { CLOCK_ERROR_FILE: `${directory}.clock`, NODE_COMPILE_CACHE: join(parent, 'compiled') }
+    return new NodeProcess(number, `${host}:${peerPort}`, {
+      directory,
+      host,
+      respPort,
+      httpPort,
+      args,
+      wrapper,
+      nodeArgs,
+      env,
+    })
+  }
+
+  private constructor(number: number, peerAddress: string, options: ServerOptions) {
+    this.number = number
+    this.directory = options.directory
+    this.resp = { host: options.host!, port: options.respPort! }
+    this.http = { host: options.host!, port: options.httpPort! }
+    this.peerAddress = peerAddress
+    this.#options = options
+    this.setClockError(0)
+  }
+
+  toString(): string {
+    return `node${this.number}`
+  }
+
+  /** Does not wait for its first answer. */
+  async spawn(): Promise<void> {
+    if (this.#hasEnded) throw new Error(`${this} has ended for good`)
+    this.server = await ServerProcess.spawn(this.#options)
+    this.#isMeantToRun = true
+  }
+
+  async start(): Promise<void> {
+    await this.spawn()
+    await this.server!.ready()
+  }
+
+  async stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    this.expectExit()
+    const exit = await this.server!.signal(signal)
+    if (exit !== (signal === 'SIGKILL' ? signal : 0)) throw this.#exitError()
+  }
+
+  async pause(ms: number): Promise<void> {
+    const fromMs = performance.now()
+    process.kill(this.server!.pid, 'SIGSTOP')
+    await delay(ms)
+    process.kill(this.server!.pid, 'SIGCONT')
+    this.#pauses.push({ fromMs, toMs: performance.now() })
+  }
+
+  wasPausedBetween(fromMs: number, toMs: number): boolean {
+    return this.#pauses.some((pause) => pause.fromMs < toMs && fromMs < pause.toMs)
+  }
+
+  setClockError(ms: number): void {
+    writeFileSync(`${this.directory}.clock`, String(ms))
+  }
+
+  expectExit(): void {
+    this.#isMeantToRun = false
+  }
+
+  throwIfCrashed(): void {
+    if (this.#isMeantToRun && this.server!.exit !== undefined) throw this.#exitError()
+  }
+
+  /** A request below `/api/v1/`: a POST if it has a body. */
+  async ask<Answer>(path: string, body?: object): Promise<Answer> {
+    const url = new URL(`http://${this.http.host}:${this.http.port}`)
+    const client = new NodeClient({ url, timeoutMs: 60_000, password: undefined })
+    const post =
+      body && ({ method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) } as const)
+    const answer = await client.ask({ path: `/api/v1/${path}`, ...post }).finally(() => client.close())
+    return JSON.parse(answer.body.toString())
+  }
+
+  /** Kills it for good. */
+  async end(): Promise<void> {
+    this.#hasEnded = true
+    await this.server?.signal('SIGKILL')
+  }
+
+  #exitError(): Error {
+    return new Error(`${this} ended with ${this.server!.exit}:\n${this.server!.output}`)
+  }
+}

@@ -1,0 +1,150 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { SeededRandom } from '@caskade/engine/testing'
+import { cause, type FaultName, faultNames, memberFaults, processFaults } from './faults.js'
+import { endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
+
+interface PlanChoices {
+  readonly seconds: number
+  /** Those that the plan may use. */
+  readonly faults: readonly FaultName[]
+  readonly random: SeededRandom
+}
+
+export interface Plan {
+  readonly help: string
+  /** Unless others are named. Absent: the plan takes none. */
+  readonly faults?: readonly FaultName[]
+  /** It begins with a complete cluster. */
+  run(cluster: LoadedCluster, choices: PlanChoices): Promise<void>
+}
+
+const faultMsMin = 300
+const faultMsMax = 30_000
+
+export const plans: Readonly<Record<string, Plan>> = {
+  mixed: { help: 'all faults in random order, some at the same time', faults: faultNames, run: mixed },
+
+  failover: {
+    help: 'kills and cut cables, one at a time: how soon are all partitions writable?',
+    faults: ['kill', 'cut'],
+    run: (cluster, choices) => oneAtATime(cluster, choices, 0),
+  },
+
+  split: {
+    help: 'the network is cut in two: eventual writes go on, and converge afterwards',
+    faults: ['split'],
+    run: (cluster, choices) => oneAtATime(cluster, choices, 15_000),
+  },
+
+  resize: {
+    help: 'grows to 5 and to 10 nodes, and shrinks to 3; with --faults, one of them follows each change at once',
+    faults: [],
+    async run(cluster, { seconds, faults, random }) {
+      const { nodes } = cluster
+      await measureBefore(cluster, seconds)
+      for (const count of [5, 10, 3]) {
+        const members = random.shuffled(nodes.members)
+        beginPhase(cluster, `${members.length} to ${count}`)
+        const change = count < members.length ? nodes.remove(members.slice(count)) : nodes.add(count - members.length)
+        const choices = { node: members[0]!, forMs: 2000, isAlone: false, random: random.fork() }
+        await Promise.all([
+          change,
+          faults.length > 0 && delay(2000).then(() => cause(cluster, random.pick(faults), choices)),
+        ])
+        await nodes.complete()
+      }
+    },
+  },
+
+  'rolling-restart': {
+    help: 'each node is stopped normally and started again',
+    async run(cluster, { seconds, random }) {
+      await measureBefore(cluster, seconds)
+      beginPhase(cluster, 'restarts')
+      for (const node of cluster.nodes.members) {
+        await cause(cluster, 'restart', { node, forMs: 0, isAlone: true, random })
+        await cluster.nodes.complete()
+      }
+    },
+  },
+
+  replace: {
+    help: 'a node is killed, and replaced by a new one',
+    async run(cluster, { seconds, random }) {
+      await measureBefore(cluster, seconds)
+      beginPhase(cluster, 'replace')
+      await cause(cluster, 'replace', { node: random.pick(cluster.nodes.members), forMs: 0, isAlone: true, random })
+    },
+  },
+
+  steady: {
+    help: 'no faults: do memory and descriptors grow?',
+    async run(cluster, { seconds }) {
+      beginPhase(cluster, 'steady')
+      await delay(seconds * 1000)
+    },
+  },
+}
+
+function beginPhase({ clients, print }: LoadedCluster, name: string): void {
+  print(`phase: ${name}`)
+  clients.partitions.phase = name
+}
+
+/** The first half of the time is not measured: the nodes still compile their code. */
+async function measureBefore(cluster: LoadedCluster, seconds: number): Promise<void> {
+  await delay(seconds * 500)
+  beginPhase(cluster, 'before')
+  await delay(seconds * 500)
+}
+
+/** Each fault once in random order, again and again, until the time is over. */
+function* rounds({ seconds, faults, random }: PlanChoices): Generator<[FaultName, SeededRandom, leftMs: number]> {
+  const endsAt = performance.now() + seconds * 1000
+  for (;;)
+    for (const name of random.shuffled(faults)) {
+      if (performance.now() >= endsAt) return
+      yield [name, random.fork(), Math.ceil(endsAt - performance.now())]
+    }
+}
+
+async function oneAtATime(cluster: LoadedCluster, choices: PlanChoices, forMs: number): Promise<void> {
+  beginPhase(cluster, 'faults')
+  for (const [name, random] of rounds(choices)) {
+    await cluster.nodes.complete()
+    // A node that has returned gets back its share of the leaders.
+    await delay(2000)
+    await cause(cluster, name, { node: random.pick(cluster.nodes.members), forMs, isAlone: true, random })
+  }
+}
+
+/** The cluster has at most one node more or less than at first. */
+function withinSize(name: FaultName, moreNodes: number): FaultName {
+  if (name === 'add' && moreNodes > 0) return 'remove'
+  return name === 'remove' && moreNodes < 0 ? 'add' : name
+}
+
+async function mixed(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {
+  const { nodes } = cluster
+  const firstCount = nodes.members.length
+  const longestMs = Math.min(faultMsMax, choices.seconds * 500)
+  const extras = choices.faults.filter((name) => name in processFaults && name !== 'storm')
+  beginPhase(cluster, 'faults')
+  for (const [drawn, random, leftMs] of rounds(choices)) {
+    const name = withinSize(drawn, nodes.members.length - firstCount)
+    const hasSecond = extras.length > 0 && !(name in memberFaults) && name !== 'storm' && random.chance(0.25)
+    // Otherwise nodes may still be catching up, and partitions moving.
+    const isComplete = name in memberFaults || random.chance(0.6)
+    if (isComplete) await nodes.complete()
+    await delay(random.pick([0, 300, 2000]))
+    await hurryClients(cluster)
+    const hit = random.shuffled(nodes.members)
+    const faults = (hasSecond ? [name, random.pick(extras)] : [name]).map((each, i) => {
+      // As many short times as long ones.
+      const forMs = Math.min(leftMs, Math.round(faultMsMin * (longestMs / faultMsMin) ** random.next()))
+      return cause(cluster, each, { node: hit[i]!, forMs, isAlone: isComplete && !hasSecond, random: random.fork() })
+    })
+    await Promise.all(faults)
+  }
+  if (choices.faults.includes('kill')) await endWithKill(cluster, choices.random.pick(nodes.members))
+}

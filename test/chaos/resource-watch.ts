@@ -1,0 +1,62 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { growthOf, type Sample } from '../soak/growth.js'
+import type { NodeProcesses } from './node-processes.js'
+
+/** Of a figure of all processes. */
+export interface ResourceUse {
+  /** The greatest value of any process, for each tenth of the run. */
+  readonly overTime: readonly number[]
+  /** The greatest rise of a trend line, in the second half of the life of a process that lived for half of the run. */
+  readonly grown: number | undefined
+}
+
+const figures = {
+  /** Without mapped files, which the kernel may drop at any time. */
+  memoryMiB: (pid: number) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]) / 1024,
+  descriptors: (pid: number) => readdirSync(`/proc/${pid}/fd`).length,
+}
+type Figure = keyof typeof figures
+
+/** Samples the memory and the descriptors of all nodes, once a second. */
+export class ResourceWatch {
+  /** By process. */
+  readonly #samples: Record<Figure, Map<number, Sample[]>> = { memoryMiB: new Map(), descriptors: new Map() }
+  readonly #timer: NodeJS.Timeout
+  #seconds = 0
+
+  constructor(nodes: NodeProcesses) {
+    this.#timer = setInterval(() => {
+      for (const { server } of nodes.members)
+        for (const figure of Object.keys(figures) as Figure[]) this.#sample(figure, server!.pid)
+      this.#seconds++
+    }, 1000)
+  }
+
+  stop(): Record<Figure, ResourceUse> {
+    clearInterval(this.#timer)
+    return { memoryMiB: this.#useOf('memoryMiB'), descriptors: this.#useOf('descriptors') }
+  }
+
+  #sample(figure: Figure, pid: number): void {
+    const samples = this.#samples[figure].get(pid) ?? []
+    try {
+      samples.push({ seconds: this.#seconds, value: figures[figure](pid) })
+      this.#samples[figure].set(pid, samples)
+    } catch {
+      // The process has ended, or this system has no /proc.
+    }
+  }
+
+  #useOf(figure: Figure): ResourceUse {
+    const lives = [...this.#samples[figure].values()]
+    const overTime: number[] = []
+    for (const { seconds, value } of lives.flat()) {
+      const tenth = Math.floor((10 * seconds) / this.#seconds)
+      overTime[tenth] = Math.max(overTime[tenth] ?? 0, Math.round(value))
+    }
+    const rises = lives
+      .filter(({ length }) => length >= this.#seconds / 2)
+      .map((life) => growthOf(life.slice(life.length >> 1)).grown)
+    return { overTime: overTime.flat(), grown: rises.length === 0 ? undefined : Math.round(Math.max(...rises)) }
+  }
+}
