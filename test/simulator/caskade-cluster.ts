@@ -23,13 +23,11 @@ import { runCommand } from './strong-load.js'
 import { mergeUnion } from './value.js'
 import { nodeIdOf, type World } from './world.js'
 
-const siblingsMax = 64
-
-const resolutions: Record<Rule, Resolution> = {
+const resolutionsOf = ({ siblingsMax }: Plan): Record<Rule, Resolution> => ({
   lww: { rule: 'lww' },
   siblings: { rule: 'siblings', siblingsMax },
   union: { rule: 'merge', name: 'union', siblingsMax },
-}
+})
 
 export const partitions = 32
 
@@ -43,7 +41,7 @@ function topologyOf(plan: Plan): Topology {
       n,
       r,
       w,
-      resolution: resolutions[rule],
+      resolution: resolutionsOf(plan)[rule],
     }),
   )
   const topology = createTopology({

@@ -12,6 +12,7 @@ import type { World } from './world.js'
 /** The latest context that a client has of a key, and the values that it covers. */
 interface Known {
   context: Uint8Array
+  version: number
   values: readonly string[]
 }
 
@@ -176,6 +177,7 @@ export class Client {
               ? encodeUnion([...(known?.values ?? []), value])
               : encodeValue(value, planned.padding),
           ...(planned.expiresInMs === 0 ? {} : { expiresAt: wallClockBeginsMs + expiresAtMs }),
+          ...(planned.ifVersion && known ? { condition: { ifVersion: known.version } } : {}),
           ...(planned.ifAbsent ? { condition: { ifAbsent: true } } : {}),
         }
       }
@@ -226,7 +228,8 @@ export class Client {
     if (operation.kind === 'get') operation.values = values
     // The answer to a write lists all values if there are others. If it is empty, the written value is the only one.
     else if (operation.kind === 'put' && values.length === 0) values.push(operation.value)
-    this.#known.set(name, { context: result.context, values })
+    operation.version = result.version
+    this.#known.set(name, { context: result.context, version: result.version, values })
     if (operation.kind === 'get' && operation.level !== 'session') return
     const before = this.#sessionContexts.get(name)
     this.#sessionContexts.set(name, before === undefined ? result.context : joinContexts(before, result.context))

@@ -18,6 +18,8 @@ export interface PlannedOperation {
   readonly withContext: boolean
   /** Pass the condition `ifAbsent`. */
   readonly ifAbsent: boolean
+  /** Pass the version of the client's last answer for this key as a condition of a put. */
+  readonly ifVersion?: boolean
   /** Relative to the start of the operation. 0: never. */
   readonly expiresInMs: number
   /** The index of the node to ask first. If it is down, the following ones are tried. */
@@ -52,6 +54,7 @@ export interface Plan {
   /** `Settings.replicas` at the beginning. */
   readonly replicas: number
   readonly buckets: readonly Bucket[]
+  readonly siblingsMax: number
   readonly operations: readonly PlannedOperation[]
   /** Absent: the cluster has none. */
   readonly strong: StrongPlan | undefined

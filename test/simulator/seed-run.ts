@@ -5,6 +5,7 @@ import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
+import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
 import { drawNodes, drawPlan } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
@@ -54,7 +55,7 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
-  return drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible })
+  return withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
 }
 
 export function runPlan(

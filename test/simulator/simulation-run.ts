@@ -9,6 +9,7 @@ import { Nemesis } from './nemesis.js'
 import { OperationLog } from './operation-log.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { randomStream } from './random-stream.js'
+import { failoverTime, messagesPerOperation, recordBytes } from './request-costs.js'
 import { StrongLoad } from './strong-load.js'
 import { Trace } from './trace.js'
 import { TransactionLoad } from './transaction-load.js'
@@ -58,6 +59,8 @@ class SimulationRun {
   readonly #trace: Trace
   readonly #world: World
   readonly #log = new OperationLog()
+  /** Those of the planned operations. */
+  #requestMessages = 0
   #strong: StrongLoad | undefined
   #transactions: TransactionLoad | undefined
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -111,6 +114,7 @@ class SimulationRun {
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + recoveryMs)
+    this.#requestMessages = world.requestMessages
     // Also while owners still change.
     if (strong !== undefined) world.failures.push(...(await strong.probe()))
     await this.#waitForMoves()
@@ -243,6 +247,17 @@ class SimulationRun {
     return this.#keys.flatMap(({ bucket, key }) => cluster.copies(this.#world, bucket, key))
   }
 
+  #excessCosts(history: History): Violation[] {
+    const { topology, nodes, endedProcesses } = this.#world
+    // The naive cluster has other records and messages.
+    if (topology === undefined) return []
+    return [
+      ...messagesPerOperation(this.#plan, history, this.#requestMessages),
+      ...failoverTime(this.#plan, history),
+      ...recordBytes(this.#plan, history, nodes.length + endedProcesses),
+    ]
+  }
+
   #result(nemesis: Nemesis, after: Pick<History, 'probes' | 'finalReads' | 'copies'>): RunResult {
     const plan = this.#plan
     const world = this.#world
@@ -262,9 +277,10 @@ class SimulationRun {
     return {
       plan,
       history,
-      violations: [...thrown, ...violations],
+      violations: [...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
         operations: history.operations.length,
+        requestMessages: this.#requestMessages,
         ...counts,
         epochs: world.topology?.epoch ?? 0,
         contested: history.operations.filter(({ kind, contested }) => kind !== 'get' && contested).length,

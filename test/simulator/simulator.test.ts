@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import { caskadeCluster } from './caskade-cluster.js'
+import { withShapes } from './shape-policy.js'
 import { simulationRun } from './simulation-run.js'
 import { drawPlan } from './swarm-policy.js'
 
-const run = (seed: number, nodes: number) => simulationRun(drawPlan({ seed, nodes }), { cluster: caskadeCluster })
+const run = (seed: number, nodes: number) =>
+  simulationRun(withShapes(drawPlan({ seed, nodes }), true), { cluster: caskadeCluster })
 
 // `npm test` also runs the seeds from 1 on.
 test('ten nodes have no violation under faults', { timeout: 600_000 }, async () => {

@@ -96,6 +96,7 @@ export function drawPlan(options: SwarmOptions): Plan {
     reportsDisconnects: randomStream(seed, 'disconnects').chance(0.5),
     replicas,
     buckets,
+    siblingsMax: 64,
     operations: buckets.length === 0 ? [] : drawOperations(random, { buckets, nodes, untilMs: healAtMs }),
     strong,
     faults: plannedFaults,

@@ -1,6 +1,12 @@
 import { createHash } from 'node:crypto'
 import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/checking'
-import { encodeTopology, type NodeId, type Topology, type TopologyChange } from '@caskade/cluster/testing'
+import {
+  encodeTopology,
+  type NodeId,
+  requestMessagesIn,
+  type Topology,
+  type TopologyChange,
+} from '@caskade/cluster/testing'
 import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
 import { type Link, linkOf, Network } from './network.js'
@@ -67,6 +73,9 @@ export class World {
   /** The newest topology that any node has taken over. */
   topology: Topology | undefined
   readonly changes: SeenChange[] = []
+  /** Messages of multi-master requests that were sent. */
+  requestMessages = 0
+  endedProcesses = 0
   /** Changes by faults that have not ended. */
   openChanges = 0
   /** How many members were told to leave. Counted only if `losesDisks` is set. */
@@ -202,6 +211,7 @@ export class World {
       after: (delayMs, task) => this.after(delayMs, task),
       trace,
       ended: (node) => {
+        this.endedProcesses++
         for (const other of this.nodes) if (other !== node) this.#disconnect(other, node)
       },
       send: (from, to, frame) => this.#send(from, to, frame),
@@ -240,6 +250,7 @@ export class World {
     const { trace } = this
     trace.number(from.index)
     trace.bytes(frame)
+    this.requestMessages += requestMessagesIn(frame)
     this.onFrame?.(frame)
     if (target === undefined) return
     const link = linkOf(from.index, target.index)

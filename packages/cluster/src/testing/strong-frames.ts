@@ -2,7 +2,8 @@ import { strongType } from '../commands/command-format.js'
 import { readStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
 import { ByteReader } from '../wire/byte-reader.js'
-import { frameHeaderBytes } from '../wire/frame-format.js'
+import { frameHeaderBytes, messageHeaderBytes } from '../wire/frame-format.js'
+import { messageTypeBase } from '../wire/message-type.js'
 
 interface Found {
   readonly message: StrongMessage
@@ -26,4 +27,14 @@ export function strongMessagesIn(frame: Uint8Array): Found[] {
     }
   }
   return found
+}
+
+/** How many messages of multi-master requests a frame has. */
+export function requestMessagesIn(frame: Uint8Array): number {
+  let count = 0
+  for (let at = frameHeaderBytes; at < frame.length; at += messageHeaderBytes) {
+    if (frame[at]! < messageTypeBase.membership) count++
+    at += frame[at + 1]! | (frame[at + 2]! << 8) | (frame[at + 3]! << 16) | (frame[at + 4]! << 24)
+  }
+  return count
 }

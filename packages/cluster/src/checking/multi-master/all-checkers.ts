@@ -12,11 +12,15 @@ import { sessionReads } from './session-reads.js'
 import { staleReads } from './stale-reads.js'
 import { topologies } from './topologies.js'
 import { unanswered } from './unanswered.js'
+import { versions } from './versions.js'
+import { writeOrder } from './write-order.js'
 
 const checkers = [
   lostWrites,
   staleReads,
   backwardReads,
+  writeOrder,
+  versions,
   sessionReads,
   inventedValues,
   repeatedValues,

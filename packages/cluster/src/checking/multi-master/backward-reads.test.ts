@@ -32,15 +32,16 @@ test('does not apply if the second read asks fewer owners', () => {
 })
 
 test('a write that may have two stamps is judged by the stamp that was shown', () => {
-  const shown = (contested: boolean, thenMs: number) =>
+  const shown = (contested: boolean, thenMs: number, endedAtMs = 1500) =>
     found(
       new HistoryBuilder('lww')
-        .put('a', { timestampMs: 30, contested, endedAtMs: 9000 })
+        .put('a', { timestampMs: 30, contested, endedAtMs })
         .put('b', { timestampMs: thenMs })
         .get(['a'], { timestampMs: 10 })
         .get(['b'], { timestampMs: thenMs }),
     )
   expect(shown(true, 20)).toEqual([])
   expect(shown(true, 5)).toEqual([[3, 4]])
+  expect(shown(false, 20, 9000)).toEqual([])
   expect(shown(false, 20)).toEqual([[3, 4]])
 })

@@ -1,4 +1,4 @@
-import { byKey, type Checker, describeOperation, disksWithLoss, type Operation, type Violation } from './history.js'
+import { byKey, type Checker, describeOperation, disksWithLoss, type Operation, quorumsMeet, type Violation } from './history.js'
 import { KeyHistory } from './key-history.js'
 
 /**
@@ -33,8 +33,10 @@ const isTold = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * An `lww` write may have two stamps. The later read must not show anything older than the one that the earlier read
- * showed.
+ * An `lww` write may have two stamps, because its client retried it or its minter minted it again. Unless the earlier
+ * read had to find the acknowledged stamp, the one that it showed counts.
  */
-const asShown = (write: Operation, read: Operation): Operation =>
-  write.bucket.rule === 'lww' ? { ...write, timestampMs: read.timestampMs } : write
+function asShown(write: Operation, read: Operation): Operation {
+  const isSettled = !write.contested && write.endedAtMs < read.beganAtMs && quorumsMeet(read, write)
+  return write.bucket.rule === 'lww' && !isSettled ? { ...write, timestampMs: read.timestampMs } : write
+}

@@ -48,6 +48,8 @@ export interface Operation {
   code: string
   /** The values that a get returned. */
   values: readonly string[]
+  /** The version in the answer. */
+  version?: number
   /**
    * The timestamp of the latest value, or of the written one. Writes in the same millisecond cannot be distinguished.
    */

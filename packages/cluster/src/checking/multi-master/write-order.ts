@@ -1,0 +1,42 @@
+import {
+  byKey,
+  type Checker,
+  describeOperation,
+  disksWithLoss,
+  isWrite,
+  quorumsMeet,
+  type Violation,
+} from './history.js'
+
+/**
+ * Under `lww`, a write replaces each write that was acknowledged before it began, if their quorums overlap. Unlike the
+ * other checkers this one does not trust timestamps: the order must hold whatever the clocks say.
+ */
+export const writeOrder: Checker = (history) => {
+  const violations: Violation[] = []
+  const lost = disksWithLoss(history)
+  for (const operations of byKey([...history.operations, ...history.finalReads]).values()) {
+    const writes = operations.filter(
+      (each) => isWrite(each) && each.bucket.rule === 'lww' && each.outcome === 'ok' && each.strict,
+    )
+    const byValue = new Map(writes.map((write) => [write.value, write]))
+    for (const read of operations) {
+      const first = byValue.get(read.values[0]!)
+      if (first === undefined || first.contested) continue
+      const second = writes.find(
+        (each) =>
+          first.endedAtMs < each.beganAtMs &&
+          each.endedAtMs < read.beganAtMs &&
+          quorumsMeet(read, each) &&
+          Math.min(first.w, read.r) + each.w > each.bucket.n + lost,
+      )
+      if (second === undefined) continue
+      violations.push({
+        checker: 'write-order',
+        message: `${describeOperation(read)} returns a value from before ${describeOperation(second)}`,
+        operations: [first.id, second.id, read.id],
+      })
+    }
+  }
+  return { violations }
+}
