@@ -42,3 +42,10 @@ test('the checks of costs find a slow failover, too many messages and too large 
   expect(recordBytes({ ...plan, siblingsMax: 1 }, history, 4)).not.toEqual([])
   expect(recordBytes(plan, history, 1)).not.toEqual([])
 })
+
+test('moves end after the only owner of a bucket has lost its disk', long, async () => {
+  const plan = withBuckets(planOf(1, 4, ['disk-lost']), (bucket) => ({ ...bucket, n: 1, r: 1, w: 1 }))
+  const { violations, history } = await run(plan)
+  expect(violations).toEqual([])
+  expect(history.lostDisks).toBe(1)
+})

@@ -138,6 +138,8 @@ export class Rebalance implements ColdReceiver {
       const old = routes.topology.claim[partition]!.slice(0, n)
       const asked = old.filter((member) => !lost.has(member))
       const missing = old.length - asked.length
+      // The only owner has come back with an empty disk. To wait would stop the moves of all buckets for ever.
+      if (old.length === 1 && this.#parts.peers.of(old[0]!) === undefined) continue
       // Only writes that were acknowledged by a single owner may be lost with it.
       if (asked.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue

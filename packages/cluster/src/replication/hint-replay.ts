@@ -87,7 +87,7 @@ export class HintReplay {
     const deadlineMs = now.monotonicMs + ackTimeoutMs
     const sent = { ...hint, asker: asker.hints, id: -1, since: route.since, wakeAtMs: deadlineMs, deadlineMs }
     this.#sent.add(sent)
-    this.#messenger.replicate(to, sent, record)
+    if (!this.#messenger.replicate(to, sent, record)) this.#sent.remove(sent)
   }
 
   onReply({ id, status }: Reply): void {

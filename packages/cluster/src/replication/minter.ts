@@ -84,6 +84,7 @@ export class Minter {
   ): ReplyStatus {
     const { local } = this.#parts
     const { partition, since } = route
+    if (!this.#mayMint(route)) return replyStatus.stale
     if (!this.#makeRoom()) return replyStatus.overloaded
     if (!this.#areEnoughAlive(route, write.w || bucket.w, write.sloppy)) return replyStatus.unavailable
     const status = local.mint(partition, key, write, bucket, now.wallMs)
@@ -113,6 +114,10 @@ export class Minter {
     }
     this.#replicate(request, true, now)
     return status
+  }
+
+  #mayMint({ minters, members }: Route): boolean {
+    return minters.some((place) => members[place] === this.#parts.self)
   }
 
   /** If the table is full, the oldest write that is answered stops waiting for its last owners. */
@@ -234,11 +239,10 @@ export class Minter {
    * writes overlap, what none of them had is concurrent.
    */
   #mintAgain(request: Minted, now: Now): void {
-    const { local, self } = this.#parts
+    const { local } = this.#parts
     const { partition, key, bucket, route, later } = request
     const write = { ...request.write, ifVersion: -1, context: undefined }
-    const mayMint = route.minters.includes(route.members.indexOf(self))
-    if (!mayMint || local.mint(partition, key, write, bucket, now.wallMs, later) !== replyStatus.ok) {
+    if (!this.#mayMint(route) || local.mint(partition, key, write, bucket, now.wallMs, later) !== replyStatus.ok) {
       this.#end(request)
       return
     }

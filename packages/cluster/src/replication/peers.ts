@@ -47,10 +47,10 @@ export class Peers {
     this.#liveness = liveness
   }
 
-  /** Takes over the members of a new topology, and forgets removed ones. */
+  /** Takes over the members of a new topology, and forgets those that are removed or whose node is a new member now. */
   adopt(routes: RoutingTable): void {
-    for (const { number, id, state } of routes.topology.members)
-      if (state === 'removed') this.all[number] = undefined
+    for (const { number, id } of routes.topology.members)
+      if (routes.memberOf(id)?.number !== number) this.all[number] = undefined
       else this.all[number] ??= new Peer(number, this.queueOf(id))
     for (const id of this.#queues.keys()) if (routes.memberOf(id) === undefined) this.#queues.delete(id)
   }
