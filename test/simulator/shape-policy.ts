@@ -9,7 +9,8 @@ import { randomStream } from './random-stream.js'
  */
 export function withShapes(plan: Plan, mayAim: boolean): Plan {
   const random = randomStream(plan.seed, 'shapes')
-  const shaped = withBuckets(plan, (bucket) => (random.chance(0.7) ? drawQuorums(random, bucket, plan.nodes) : bucket))
+  const nMax = Math.min(plan.nodes, plan.strong === undefined ? 5 : plan.replicas)
+  const shaped = withBuckets(plan, (bucket) => (random.chance(0.7) ? drawQuorums(random, bucket, nMax) : bucket))
   const versionChance = random.pick([0, 0, 0.3])
   const varied: Plan = {
     ...shaped,
@@ -20,8 +21,8 @@ export function withShapes(plan: Plan, mayAim: boolean): Plan {
   return isAimed ? random.pick([longOutage, oneCrash])(varied) : varied
 }
 
-function drawQuorums(random: SeededRandom, bucket: Bucket, nodes: number): Bucket {
-  const n = random.between(1, Math.min(nodes, 5) + 1)
+function drawQuorums(random: SeededRandom, bucket: Bucket, nMax: number): Bucket {
+  const n = random.between(1, nMax + 1)
   const w = random.between(1, n + 1)
   // Mostly quorums that overlap in a single owner.
   return { ...bucket, n, w, r: random.chance(0.7) ? n - w + 1 : random.between(n - w + 1, n + 1) }

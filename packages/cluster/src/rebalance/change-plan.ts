@@ -2,9 +2,9 @@ import type { ChangeOutcome } from '../coordination/change-outcome.js'
 import { createTopology, firstLife } from '../coordination/create-topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { type Pair, pairOf } from '../coordination/two-nodes.js'
-import { majorityOf } from '../port/row.js'
 import { loadsOf, ownerChanges } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
+import { majorityOf } from '../port/row.js'
 import type { Topology } from '../port/topology.js'
 
 /** What changes of the members would move. */

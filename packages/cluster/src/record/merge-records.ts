@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer'
 import { compareStamps } from '../causality/hybrid-clock.js'
 import { findCounter, leftKnowsMore, readActor, readCounter, vectorOrder } from '../causality/vector-bytes.js'
 import type { Resolution, ResolutionCounters } from '../port/resolution.js'

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer'
 import { compareStamps, type HybridClock } from '../causality/hybrid-clock.js'
 import { copyEntries, readActor, readCounter, vectorEntryBytes, writeEntry } from '../causality/vector-bytes.js'
 import { counterOf, covers, descends, emptyVector, joinVectors, withDot } from '../causality/version-vector.js'

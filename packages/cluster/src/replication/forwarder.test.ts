@@ -112,7 +112,9 @@ test.each([
 
 test('a node that has lost its disk does not take itself for the owner that it was', () => {
   const cluster = new SmallCluster({ nodes: 4 })
-  const members = cluster.topology.members.map((each) => each.number === 1 ? { ...each, id: idOf(4), state: 'leaving' as const } : each)
+  const members = cluster.topology.members.map((each) =>
+    each.number === 1 ? { ...each, id: idOf(4), state: 'leaving' as const } : each,
+  )
   cluster.adopt({ ...cluster.topology, epoch: 2, members })
   cluster.start(4)
   expect(askedMinter(cluster)).toBe(2)

@@ -157,13 +157,13 @@ export class GetCoordinator {
     if (request.ownTicket !== Number.POSITIVE_INFINITY) return
     const status = request.isWritingBack
       ? local.absorbCopy(partition, key, request.merged!, bucket)
-      : local.read(partition, key)
+      : local.readCopy(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
       this.#note(request, bit, status, undefined)
       return
     }
     request.repairedMs = Math.max(request.repairedMs, local.stamps.repairedMsFor(partition, bucket))
-    request.own = local.record
+    request.own = request.isWritingBack ? undefined : local.record
     request.ownTicket = local.ticketOf(partition, key)
     this.#countOwn(request)
   }

@@ -1,3 +1,4 @@
+import { ownedCopy } from '@caskade/engine'
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../port/resolution.js'
@@ -25,7 +26,7 @@ export interface RecordObserver {
 
 /** Reads, merges and mints the records of this node, and turns the store's errors into statuses. */
 export class LocalReplica {
-  /** The result of the last `read` or `put`: the record that is in the store. */
+  /** What the last call has found or stored. It is borrowed from the store, except after `readCopy` and `mint`. */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
   readonly stamps: RepairStamps
@@ -46,13 +47,20 @@ export class LocalReplica {
 
   /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refill. */
   read(partition: number, key: Uint8Array): ReplyStatus {
-    this.record = undefined
     return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
   }
 
+  /** As `read`, for a caller that keeps the record. */
+  readCopy(partition: number, key: Uint8Array): ReplyStatus {
+    const status = this.read(partition, key)
+    if (status === replyStatus.ok) this.record = ownedCopy(this.record!, 0, this.record!.length)
+    return status
+  }
+
   #read(partition: number, key: Uint8Array): ReplyStatus {
+    this.record = undefined
     try {
-      this.record = this.#store.get(partition, key)
+      this.record = this.#store.borrow(partition, key)
     } catch (error) {
       this.observer?.damaged(partition)
       return statusOf(error)
@@ -122,22 +130,26 @@ export class LocalReplica {
     wallMs: number,
     other?: Uint8Array,
   ): ReplyStatus {
+    try {
+      this.#epoch.ensure()
+    } catch (error) {
+      return statusOf(error)
+    }
     if (this.read(partition, key) === replyStatus.damaged) return replyStatus.damaged
     const before = this.record
     const known = before && other ? this.merge(before, other, bucket) : (before ?? other)
     let record: Uint8Array
     try {
-      this.#epoch.ensure()
       this.#mint.actor = this.#epoch.actor
       this.#mint.counterFloor = this.#epoch.counterFloor
       this.#mint.resolution = bucket.resolution
       record = mintRecord(known, write.context, write, this.#mint, wallMs)
     } catch (error) {
-      if (!(error instanceof RecordError)) return statusOf(error)
+      if (!(error instanceof RecordError)) throw error
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
     }
     // A retry of a write that is in the record. Its condition held when it was minted.
-    if (record === before) return replyStatus.ok
+    if (record === before) return this.readCopy(partition, key)
     if (write.ifVersion >= 0 && write.ifVersion !== (known ? recordVersion(known, wallMs) : 0))
       return replyStatus.condition
     if (this.#epoch.mayFold(this.stamps.repairedMsFor(partition, bucket), this.#mint.clock.ms))
@@ -147,14 +159,17 @@ export class LocalReplica {
 
   /** Stores a record in place of `before`, which the caller has read in the same turn. */
   put(partition: number, key: Uint8Array, before: Uint8Array | undefined, record: Uint8Array): ReplyStatus {
+    // The observer comes first, because `before` is borrowed. If the write fails, it is told the way back.
+    this.observer?.changed(partition, key, before, record)
     try {
       this.#store.put(partition, key, record)
     } catch (error) {
+      if (this.#read(partition, key) !== replyStatus.damaged)
+        this.observer?.changed(partition, key, record, this.record)
       return statusOf(error)
     }
     this.record = record
     this.#undurable.note(partition, key, this.#store.ticket)
-    this.observer?.changed(partition, key, before, record)
     return replyStatus.ok
   }
 

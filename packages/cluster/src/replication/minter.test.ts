@@ -159,3 +159,13 @@ test('an owner acknowledges a write from before its fence once it has received i
   expect(cluster.put(1, 'k', 'v', { level: 'all' })).toMatchObject({ status: 'ok' })
   expect(cluster.stored(3, 'k')).toEqual(cluster.stored(1, 'k'))
 })
+
+test('a write that the store refuses leaves the hash tree as it was', () => {
+  const cluster = new SmallCluster()
+  cluster.put(1, 'k', 'v', { level: 'all' })
+  const root = () => cluster.nodes[3]!.repair.trees.of(0)!.of(3).hashesOf(0, [0])
+  const before = root()
+  cluster.stores[3]!.full = true
+  for (const key of ['k', 'new']) succeeded(cluster.put(1, key, 'w'))
+  expect(root()).toEqual(before)
+})

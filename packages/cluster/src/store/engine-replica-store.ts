@@ -1,4 +1,5 @@
 import type { KeyRange, OpenOptions, Store } from '@caskade/engine'
+import { copyBytes, ownedCopy } from '@caskade/engine'
 import { type KeyedRecord, type NamedBytes, type ReplicaStore, replicaKeyBytesMax } from './replica-store.js'
 import { StoreError, storeErrorCode } from './store-error.js'
 
@@ -60,10 +61,12 @@ export class EngineReplicaStore implements ReplicaStore {
 
   get(partition: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#store.borrow(this.#key, 0, this.#compose(partition, key))
-    if (found === undefined) return undefined
-    const record = Buffer.allocUnsafe(found.valueEnd - found.valueStart)
-    record.set(found.bytes.subarray(found.valueStart, found.valueEnd))
-    return record
+    return found && ownedCopy(found.bytes, found.valueStart, found.valueEnd)
+  }
+
+  borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
+    const found = this.#store.borrow(this.#key, 0, this.#compose(partition, key))
+    return found?.bytes.subarray(found.valueStart, found.valueEnd)
   }
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {
@@ -177,8 +180,7 @@ export class EngineReplicaStore implements ReplicaStore {
       throw new RangeError(`a key has up to ${replicaKeyBytesMax} bytes, not ${key.length}`)
     this.#key[0] = partition >>> 8
     this.#key[1] = partition
-    this.#key.set(key, prefixBytes)
-    return prefixBytes + key.length
+    return copyBytes(key, 0, key.length, this.#key, prefixBytes)
   }
 
   #ownedKey(partition: number, key: Uint8Array): Uint8Array {

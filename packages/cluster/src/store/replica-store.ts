@@ -9,6 +9,8 @@
 export interface ReplicaStore {
   /** Returns a copy of the record. Throws CASKADE_CORRUPTION if the key may have a record that cannot be read. */
   get(partition: number, key: Uint8Array): Uint8Array | undefined
+  /** As `get`, without a copy. The bytes must not be used after the next call of the store, or after this turn. */
+  borrow(partition: number, key: Uint8Array): Uint8Array | undefined
   /** Keys have 0 to `replicaKeyBytesMax` bytes. Key and record are copied. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
   /** Removes the record without a trace: no tombstone or history remains. Takes no ticket if the key is absent. */

@@ -31,6 +31,7 @@ export class ModelReplicaStore implements ReplicaStore {
   slow = false
   /** Records that scans have returned. */
   scanned = 0
+  #borrowed: Uint8Array | undefined
   #readOnly = false
   #ticket = 0
   #durableTicket = 0
@@ -59,8 +60,15 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   get(partition: number, key: Uint8Array): Uint8Array | undefined {
+    this.#borrowed?.fill(0xee)
     const stored = this.#partitions.get(partition)?.get(nameOf(key))
     return stored === undefined ? undefined : copyOf(readable(stored, partition))
+  }
+
+  /** The next read or write overwrites the bytes, so that a later use of them shows. */
+  borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
+    this.#borrowed = this.get(partition, key)
+    return this.#borrowed
   }
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {
@@ -183,6 +191,7 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   #checkWritable(): void {
+    this.#borrowed?.fill(0xee)
     if (this.#readOnly) throw new StoreError('CASKADE_READ_ONLY', 'a sync has failed: restart the node')
     if (this.full) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full: free some space')
   }

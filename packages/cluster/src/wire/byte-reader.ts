@@ -1,14 +1,13 @@
 import { MalformedFrameError } from './malformed-frame-error.js'
 
 const nothing = new Uint8Array(0)
-const nothingView = new DataView(nothing.buffer)
 
 /** Reads what `ByteWriter` wrote. Each length is checked against the remaining bytes before it is used. */
 export class ByteReader {
   #bytes: Uint8Array = nothing
   /** Asking `#bytes` for it takes as long as to create a view of it. */
-  #buffer: ArrayBufferLike = nothingView.buffer
-  #view: DataView = nothingView
+  #buffer: ArrayBufferLike = nothing.buffer
+  #offset = 0
   position = 0
   end = 0
 
@@ -17,7 +16,7 @@ export class ByteReader {
     if (this.#bytes !== bytes) {
       this.#bytes = bytes
       this.#buffer = bytes.buffer
-      this.#view = new DataView(this.#buffer, bytes.byteOffset, bytes.byteLength)
+      this.#offset = bytes.byteOffset
     }
     this.position = start
     this.end = end
@@ -41,18 +40,24 @@ export class ByteReader {
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#take(2), true)
+    const at = this.#take(2)
+    return this.#bytes[at]! | (this.#bytes[at + 1]! << 8)
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4), true)
+    return this.#u32At(this.#take(4))
+  }
+
+  #u32At(at: number): number {
+    const bytes = this.#bytes
+    return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
   }
 
   u53(): number {
     const start = this.#take(8)
-    const high = this.#view.getUint32(start + 4, true)
+    const high = this.#u32At(start + 4)
     if (high >= 0x20_0000) throw new MalformedFrameError(start, 'a number greater than 2^53 - 1')
-    return high * 0x1_0000_0000 + this.#view.getUint32(start, true)
+    return high * 0x1_0000_0000 + this.#u32At(start)
   }
 
   /** What `ByteWriter.varint` wrote. */
@@ -81,7 +86,7 @@ export class ByteReader {
   bytes(size: number): Uint8Array {
     const start = this.#take(size)
     // `subarray` of a Buffer would create another Buffer, which costs twice as much.
-    return new Uint8Array(this.#buffer, this.#bytes.byteOffset + start, size)
+    return new Uint8Array(this.#buffer, this.#offset + start, size)
   }
 
   shortBytes(): Uint8Array {

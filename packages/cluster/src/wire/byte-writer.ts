@@ -30,8 +30,10 @@ export class ByteWriter {
 
   /** Makes room for `bytes` more bytes. */
   reserve(bytes: number): void {
-    const needed = this.length + bytes
-    if (needed <= this.buffer.length) return
+    if (this.length + bytes > this.buffer.length) this.#grow(this.length + bytes)
+  }
+
+  #grow(needed: number): void {
     let capacity = this.buffer.length * 2
     while (capacity < needed) capacity *= 2
     const grown = allocate(capacity)

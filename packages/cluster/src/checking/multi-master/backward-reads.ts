@@ -1,4 +1,12 @@
-import { byKey, type Checker, describeOperation, disksWithLoss, type Operation, quorumsMeet, type Violation } from './history.js'
+import {
+  byKey,
+  type Checker,
+  describeOperation,
+  disksWithLoss,
+  type Operation,
+  quorumsMeet,
+  type Violation,
+} from './history.js'
 import { KeyHistory } from './key-history.js'
 
 /**
