@@ -45,16 +45,16 @@ export function failoverTime(plan: Plan, { operations }: History): Violation[] {
 
 /**
  * A record does not grow with the number of writes. Its history has an entry for each owner, or under faults for each
- * process that has run, and each of these has at most `siblingsMax` siblings.
+ * actor: a node is a new one when it starts or loses records. Each has at most `siblingsMax` siblings.
  */
-export function recordBytes(plan: Plan, { copies }: History, processes: number): Violation[] {
+export function recordBytes(plan: Plan, { copies }: History, actors: number): Violation[] {
   return copies.flatMap(({ key, record }) => {
     if (record === undefined) return []
     const { n, rule } = plan.buckets.find(({ name }) => key.startsWith(`${name}/`))!
     const { history, siblings } = decodeRecord(Buffer.from(record, 'hex'))
     const entries = history.length / 2
     const siblingsMax = rule === 'lww' ? 1 : entries * plan.siblingsMax
-    if (entries <= (plan.faults.length === 0 ? n : processes) && siblings.length <= siblingsMax) return []
+    if (entries <= (plan.faults.length === 0 ? n : actors) && siblings.length <= siblingsMax) return []
     return [
       violation(
         'record-bytes',

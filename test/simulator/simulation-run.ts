@@ -248,13 +248,14 @@ class SimulationRun {
   }
 
   #excessCosts(history: History): Violation[] {
-    const { topology, nodes, endedProcesses } = this.#world
+    const { topology, nodes, endedProcesses, events } = this.#world
     // The naive cluster has other records and messages.
     if (topology === undefined) return []
+    const losses = (events['partition-dropped'] ?? 0) + (events['partition-refilled'] ?? 0)
     return [
       ...messagesPerOperation(this.#plan, history, this.#requestMessages),
       ...failoverTime(this.#plan, history),
-      ...recordBytes(this.#plan, history, nodes.length + endedProcesses),
+      ...recordBytes(this.#plan, history, nodes.length + endedProcesses + losses),
     ]
   }
 
