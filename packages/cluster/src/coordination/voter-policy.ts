@@ -20,8 +20,8 @@ export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>
 }
 
 /**
- * Chooses the voters among the candidates. Present ones stay. New ones are taken from hosts and zones without a voter
- * first, then by member number. Empty if there are no candidates.
+ * Chooses the voters among the candidates. Present ones stay, unless they crowd a host. New ones are taken from hosts and
+ * zones without a voter first, then by member number. Empty if there are no candidates.
  */
 export function chooseVoters(eligible: readonly Member[], voters: readonly MemberNumber[]): MemberNumber[] {
   const wanted = votersWanted(eligible.length)
@@ -33,5 +33,16 @@ export function chooseVoters(eligible: readonly Member[], voters: readonly Membe
     const others = eligible.filter((each) => !chosen.includes(each))
     chosen.push(others.reduce((best, each) => (crowding(each) < crowding(best) ? each : best)))
   }
+  spreadOverHosts(chosen, eligible)
   return chosen.map(({ number }) => number).sort((a, b) => a - b)
+}
+
+/** The nodes of the first machine are the first voters. If they stayed so, no leader could be appointed after it fails. */
+function spreadOverHosts(chosen: Member[], eligible: readonly Member[]): void {
+  const votersBeside = (member: Member) => chosen.filter(({ host }) => host === member.host).length
+  for (const other of eligible) {
+    const counts = chosen.map(votersBeside)
+    const most = Math.max(...counts)
+    if (!chosen.includes(other) && most >= votersBeside(other) + 2) chosen[counts.lastIndexOf(most)] = other
+  }
 }
