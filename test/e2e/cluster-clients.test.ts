@@ -85,6 +85,11 @@ test('a node that is alone has all slots', async () => {
   ])
   expect(await ioredis.cluster('KEYSLOT', '{foo}bar')).toBe(12182)
   expect(await ioredis.cluster('GETKEYSINSLOT', slotOf('key:7'), 5)).toEqual(['key:7'])
+  const queued = ioredis
+    .multi()
+    .cluster('COUNTKEYSINSLOT', slotOf('key:7'))
+    .cluster('GETKEYSINSLOT', slotOf('key:7'), 1)
+  expect((await queued.exec())!.flat()).toEqual([null, 1, null, ['key:7']])
 })
 
 test('while two nodes join, pipelines and transactions keep their order, and the clients find the new leaders', async () => {

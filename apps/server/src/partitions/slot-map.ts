@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import type { ClientAddresses, Topology } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
 import type { Partitions } from './partitions.js'
@@ -21,6 +22,10 @@ export interface SlotMap {
   readonly nodes: readonly SlotNode[]
   readonly byPartition: readonly SlotNode[]
 }
+
+/** For Redis Cluster: 40 hex digits. A node keeps its number, also when it stops being alone. */
+export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
+  createHash('sha1').update(`node ${number}`).digest('hex')
 
 /** The map as this node, which has these addresses, sees it now. */
 export function currentSlotMap(partitions: Partitions | undefined, addresses: ClientAddresses): SlotMap {

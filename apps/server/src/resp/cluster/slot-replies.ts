@@ -1,8 +1,7 @@
-import { createHash } from 'node:crypto'
 import { type Address, addressFrom } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
 import { asSeenAt } from '../../partitions/advertised-addresses.js'
-import type { SlotMap, SlotNode } from '../../partitions/slot-map.js'
+import { idOf, type SlotMap, type SlotNode } from '../../partitions/slot-map.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
 
@@ -11,9 +10,6 @@ import type { Session } from '../session.js'
  * have one role, and here it leads some partitions and follows in others.
  */
 export type WriteSlotMap = (out: ReplyWriter, map: SlotMap, session: Session) => void
-
-/** 40 hex digits. A node keeps its number, also when it stops being alone. */
-const idOf = ({ number }: SlotNode) => createHash('sha1').update(`node ${number}`).digest('hex')
 
 /** Where the client of this session reaches the node. */
 export const endpointOf = ({ addresses }: SlotNode, { link }: Session): Address =>
