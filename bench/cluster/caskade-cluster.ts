@@ -5,9 +5,8 @@ import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { partitionOfSlot } from '@caskade/cluster'
 import { RespClient } from './cluster-load.js'
-import { allKeys, byLeader, fill, type MeasuredCluster, sum } from './measured-cluster.js'
+import { allKeys, fill, leadersAt, type MeasuredCluster, sum } from './measured-cluster.js'
 import type { NodeFacts } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
@@ -47,12 +46,12 @@ export interface CaskadeCluster extends MeasuredCluster {
 }
 
 /** Waits until each partition has all its copies, and nothing is about to change. */
-async function settled(ask: CaskadeCluster['facts']): Promise<NodeFacts[]> {
+async function settled(ask: CaskadeCluster['facts']): Promise<void> {
   const start = performance.now()
   for (let quietSince = start; ; await delay(200)) {
     const facts = await ask()
-    if (facts.some(({ leaders }) => leaders.length === 0)) quietSince = performance.now()
-    else if (performance.now() - quietSince > 2000) return facts
+    if (facts.some(({ isSettled }) => !isSettled)) quietSince = performance.now()
+    else if (performance.now() - quietSince > 2000) return
     if (performance.now() - start > 120_000) throw new Error('the nodes have not shared the partitions')
   }
 }
@@ -81,11 +80,9 @@ export async function startCaskadeCluster(
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))
   const processes = [first, ...(await Promise.all(others))]
   const facts = () => Promise.all(processes.map((node) => node.ask()))
-  const settledFacts = await settled(facts)
+  await settled(facts)
   const ports = processes.map((node) => node.ports.resp)
-  const portOf = new Map(settledFacts.map(({ member }, i) => [member, ports[i]!]))
-  const { leaders: leading } = settledFacts[0]!
-  const leaders = byLeader(ports, keys, (slot) => portOf.get(leading[partitionOfSlot(slot, leading.length)]!)!)
+  const leaders = await leadersAt(first.ports.resp, keys)
   const connect: MeasuredCluster['connect'] = (port, load) => new RespClient(port, load)
   if (kind !== 'strong') await createBucket(first.ports.http, kind)
   await fill({ leaders, connect })

@@ -1,4 +1,5 @@
-import { slotOfKey } from '@caskade/engine'
+import { slotCount, slotOfKey } from '@caskade/engine'
+import { RespClient } from '@caskade/loadgen/testing'
 import type { MeasuredServer } from '../redis/measured-server.js'
 import { closedLoop, keyOf, type Load, type LoadClient } from './cluster-load.js'
 
@@ -36,12 +37,18 @@ export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage
 
 export const allKeys = (keys: number) => Int32Array.from({ length: keys }, (_, number) => number)
 
-/** For each port, the keys whose slots are led there. */
-export function byLeader(ports: readonly number[], keys: number, portOfSlot: (slot: number) => number): Target[] {
-  const found = new Map<number, number[]>(ports.map((port) => [port, []]))
+/** Asks the node at this port as a cluster client does. For each leader, the keys of its slots. */
+export async function leadersAt(askedPort: number, keys: number): Promise<Target[]> {
+  const client = await RespClient.connect(askedPort)
+  const reply = await client.call('CLUSTER', 'SLOTS').finally(() => client.close())
+  const portOfSlot = new Uint16Array(slotCount)
+  // The first and the last slot of a run, then the host and the port of its leader.
+  for (const [, first, last, port] of reply.matchAll(/:(\d+)\s+:(\d+)\s+\*\d+\s+\$\d+\s+\S+\s+:(\d+)/g))
+    portOfSlot.fill(Number(port), Number(first), Number(last) + 1)
+  const found = new Map<number, number[]>([...new Set(portOfSlot)].map((port) => [port, []]))
   for (let number = 0; number < keys; number++) {
     const key = Buffer.from(keyOf(number))
-    found.get(portOfSlot(slotOfKey(key, 0, key.length)))!.push(number)
+    found.get(portOfSlot[slotOfKey(key, 0, key.length)]!)!.push(number)
   }
   return Array.from(found, ([port, numbers]) => ({ port, keys: Int32Array.from(numbers) }))
 }

@@ -19,9 +19,8 @@ export interface NodeFacts {
   cpuUs: number
   mainThreadUs: number
   rssBytes: number
-  /** By partition: the member that leads it, if the topology is settled. */
-  leaders: readonly number[]
-  member: number
+  /** Each partition has all its copies, and no change is under way. */
+  isSettled: boolean
   framesSent: number
 }
 
@@ -49,8 +48,7 @@ function facts(): NodeFacts {
     cpuUs: user + system,
     mainThreadUs: cpuUsOf(`/proc/self/task/${process.pid}`),
     rssBytes: process.memoryUsage.rss(),
-    leaders: isSettled === true && topology!.moves.length === 0 ? topology!.rows.map((rows) => rows[0]!.leader) : [],
-    member: topology?.members.find(({ host }) => host === name)?.number ?? 0,
+    isSettled: isSettled === true && topology!.moves.length === 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
   }
 }

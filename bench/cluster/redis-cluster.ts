@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { freePort, MeasuredServer } from '../redis/measured-server.js'
 import { RespClient } from './cluster-load.js'
-import { byLeader, fill, type MeasuredCluster, usageOf } from './measured-cluster.js'
+import { fill, leadersAt, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
 const run = promisify(execFile)
 
@@ -26,18 +26,9 @@ export async function startRedisCluster(directory: string, keys: number): Promis
 
   const ask = async (port: number, ...command: string[]) =>
     (await run('redis-cli', ['-p', `${port}`, ...command])).stdout
-  const masters = /127\.0\.0\.1:(\d+)@\S+ (?:myself,)?master .* (\d+)-(\d+)$/gm
-  const ranges = Array.from((await ask(servers[0]!.port, 'CLUSTER', 'NODES')).matchAll(masters), (match) => {
-    const [port, first, last] = match.slice(1).map(Number) as [number, number, number]
-    return { port, first, last }
-  })
-  for (const { port } of ranges) while ((await ask(port, 'WAIT', '1', '1000')).trim() !== '1') await delay(100)
+  const leaders = await leadersAt(servers[0]!.port, keys)
+  for (const { port } of leaders) while ((await ask(port, 'WAIT', '1', '1000')).trim() !== '1') await delay(100)
 
-  const leaders = byLeader(
-    ranges.map(({ port }) => port),
-    keys,
-    (slot) => ranges.find(({ first, last }) => slot >= first && slot <= last)!.port,
-  )
   const connect: MeasuredCluster['connect'] = (port, load) => new RespClient(port, load, true)
   await fill({ leaders, connect })
   return {
