@@ -163,9 +163,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           metrics ??= await loadMetrics()
           return { type: metrics.type, text: await metrics.text() }
         },
+        checkup: async () => (await import('./doctor/checkup.js')).checkup(config, store, cluster),
         status: () => ({
           version,
           pid: process.pid,
+          clockMs: config.clock(),
           uptimeSeconds: Math.round((config.clock() - startedAt) / 1000),
           ready: reasons().length === 0,
           notReadyReasons: reasons(),

@@ -25,7 +25,7 @@ export function commandAt(path: string): string {
 
 const shown = (host: string) => (host.includes(':') ? `[${host}]` : host)
 /** A client cannot connect to the address that stands for all addresses of the machine. */
-const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
+export const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
 
 /** What `caskade server` prints when it is ready. */
 export function startSummary(facts: SummaryFacts): string {

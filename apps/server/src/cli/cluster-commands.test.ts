@@ -113,14 +113,14 @@ test('a node of the demo that was killed starts again, with its records', async 
   const [node] = cluster.nodes
   const { resp } = node!.ports
   await rawExchange(resp, 'SET greeting hello\r\nQUIT\r\n')
-  const { pid } = node!.process
-  node!.process.kill('SIGKILL')
+  const { pid } = node!.child.process
+  node!.child.process.kill('SIGKILL')
   while (said.length < 3) await sleep(20)
   expect(said).toEqual([
     'Node 1 was killed. It starts again in 0 seconds.',
-    `Node 1 starts again, as process ${node!.process.pid}.`,
+    `Node 1 starts again, as process ${node!.child.process.pid}.`,
     expect.stringMatching(/^One node has all records/),
   ])
-  expect(node!.process.pid).not.toBe(pid)
+  expect(node!.child.process.pid).not.toBe(pid)
   expect(await rawExchange(resp, 'GET greeting\r\nQUIT\r\n')).toContain('hello')
 })

@@ -17,6 +17,24 @@ export interface CommandContext {
   out: Output
   err: Output & NodeJS.WritableStream
   input: NodeJS.ReadableStream
+  /** Only in the process of a `ChildNode`. */
+  parent?: Parent
+}
+
+export interface ReadyFacts {
+  number: number
+  resp: string
+  http: string
+  directory: string
+}
+
+/** The process that has started this node and others. */
+export interface Parent {
+  /** Resolves when all its nodes are to stop. */
+  stopped: Promise<void>
+  ready(facts: ReadyFacts): void
+  /** The cluster has removed this node. */
+  removed(): void
   /** See `NodeConfig`. */
   killDemoNode?: (node: number) => void
 }

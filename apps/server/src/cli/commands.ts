@@ -22,7 +22,11 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     name: 'server',
     arguments: [],
     help: 'Run a node in the foreground',
-    examples: ['caskade server', 'caskade server --data-dir /var/lib/caskade --durability sync'],
+    examples: [
+      'caskade server',
+      'caskade server --data-dir /var/lib/caskade --durability sync',
+      'caskade server --nodes auto --join 10.0.0.1',
+    ],
     load: async () => (await import('./server.js')).server,
   },
   {
@@ -111,6 +115,13 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     help: 'Show the state of a node and its cluster',
     examples: ['caskade status', 'caskade status --watch', 'caskade status -o json'],
     load: async () => (await import('./status.js')).status,
+  },
+  {
+    name: 'doctor',
+    arguments: [],
+    help: 'Check the addresses, clocks, disks and limits of all nodes, and say what to do',
+    examples: ['caskade doctor', 'caskade doctor --url http://10.0.0.1:7380 --password-file password'],
+    load: async () => (await import('./doctor.js')).doctor,
   },
   {
     name: 'explain',

@@ -1,12 +1,9 @@
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import type { ClusterReport } from '../http/cluster-schema.js'
+import { ChildNode, type ChildSettings, listenOnce, portOfChild } from './child-node.js'
 import { NodeClient } from './node-client.js'
 
 export interface DemoPorts {
@@ -28,16 +25,11 @@ export interface DemoOptions {
 export interface DemoNode {
   /** As the cluster counts its nodes, once they have joined. */
   number: number
-  readonly directory: string
   readonly ports: DemoPorts
-  process: ChildProcess
+  child: ChildNode
 }
 
-const program = fileURLToPath(new URL('../bin/demo-node.js', import.meta.url))
 const askEveryMs = 500
-const errorCharsMax = 2000
-
-const hasEnded = ({ exitCode, signalCode }: ChildProcess) => exitCode !== null || signalCode !== null
 
 /** A cluster on this machine. Each node is a process. */
 export class DemoCluster {
@@ -52,11 +44,10 @@ export class DemoCluster {
     const cluster = new DemoCluster(options, await mkdtemp(join(tmpdir(), 'caskade-demo-')))
     const taken = new Set<number>()
     for (let number = 1; number <= options.nodes; number++) {
-      const port = (first: number) => freePort(first === 0 ? 0 : first + 3 * (number - 1), taken)
+      const port = (first: number) => freePort(portOfChild(first, number - 1), taken)
       const { resp, http, peer } = options.ports
       const ports = { resp: await port(resp), http: await port(http), peer: await port(peer) }
-      const node = { number, directory: join(cluster.#directory, String(number)), ports }
-      cluster.nodes.push({ ...node, process: cluster.#run(node) })
+      cluster.#add(number, ports)
     }
     return cluster
   }
@@ -66,47 +57,40 @@ export class DemoCluster {
     this.#directory = directory
   }
 
-  #run({ directory, ports: { resp, http, peer } }: Omit<DemoNode, 'process'>): ChildProcess {
-    const first = this.nodes.find((node) => node.directory.endsWith('1'))
-    const settings = {
-      'resp-port': resp,
-      'http-port': http,
-      'peer-port': peer,
-      machine: `demo-${basename(directory)}`,
+  #add(number: number, ports: DemoPorts): void {
+    const [first] = this.nodes
+    const settings: ChildSettings = {
+      'data-dir': join(this.#directory, String(number)),
+      'resp-port': ports.resp,
+      'http-port': ports.http,
+      'peer-port': ports.peer,
+      machine: `demo-${number}`,
       'log-level': 'error',
-      ...(first !== undefined && first.directory !== directory && { join: `127.0.0.1:${first.ports.peer}` }),
+      ...(first !== undefined && { join: `127.0.0.1:${first.ports.peer}` }),
     }
-    const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
-    const child = fork(program, [directory, ...flags], {
-      // Settings of the user are for other nodes.
-      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_'))),
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      // Ctrl-C goes to this process alone, which then ends the nodes.
-      detached: true,
-    })
-    let errors = ''
-    child.stderr!.on('data', (chunk: Buffer) => {
-      errors = (errors + chunk).slice(-errorCharsMax)
-    })
-    // Its admin page names a node to kill.
-    child.on('message', (number) => this.nodes.find((node) => node.number === number)?.process.kill('SIGKILL'))
-    child.once('close', () => void this.#restart(directory, errors))
-    return child
+    const start = () =>
+      new ChildNode(settings, (named) => this.nodes.find((each) => each.number === named)?.child.kill())
+    const node = { number, ports, child: start() }
+    this.nodes.push(node)
+    void this.#keepRunning(node, start)
   }
 
-  async #restart(directory: string, errors: string): Promise<void> {
-    if (this.isStopping) return
+  async #keepRunning(node: DemoNode, start: () => ChildNode): Promise<void> {
     const { restartMs, say } = this.#options
-    const node = this.nodes.find((each) => each.directory === directory)!
-    const { exitCode, signalCode } = node.process
-    const end = signalCode === 'SIGKILL' ? 'was killed' : exitCode === 0 ? 'has stopped' : 'has failed'
-    say(`Node ${node.number} ${end}. It starts again in ${Math.round(restartMs / 1000)} seconds.`)
-    if (errors !== '') say(errors.trimEnd())
-    await sleep(restartMs)
-    if (this.isStopping) return
-    node.process = this.#run(node)
-    say(`Node ${node.number} starts again, as process ${node.process.pid}.`)
-    await this.complete()
+    for (;;) {
+      const end = await node.child.ended
+      if (this.isStopping) return
+      if (node.child.isRemoved) {
+        this.nodes = this.nodes.filter((each) => each !== node)
+        return say(`Node ${node.number} was removed from the cluster, and has ended.`)
+      }
+      say(`Node ${node.number} ${end}. It starts again in ${Math.round(restartMs / 1000)} seconds.`)
+      await sleep(restartMs)
+      if (this.isStopping) return
+      node.child = start()
+      say(`Node ${node.number} starts again, as process ${node.child.process.pid}.`)
+      void this.complete()
+    }
   }
 
   /** Resolves when all nodes have joined, or the cluster stops. */
@@ -146,10 +130,8 @@ export class DemoCluster {
   /** Ends all nodes at once, and removes their data. */
   async stop(): Promise<void> {
     this.isStopping = true
-    const running = this.nodes.map(({ process: child }) => child).filter((child) => !hasEnded(child))
-    const ended = running.map((child) => once(child, 'exit'))
-    for (const child of running) child.kill('SIGKILL')
-    await Promise.all(ended)
+    for (const { child } of this.nodes) child.kill()
+    await Promise.all(this.nodes.map(({ child }) => child.ended))
     await rm(this.#directory, { recursive: true, force: true, maxRetries: 3 })
   }
 }
@@ -169,20 +151,8 @@ async function reportOf({ ports }: DemoNode): Promise<ClusterReport | undefined>
 
 /** The wanted port, or another one if it is taken. */
 async function freePort(wanted: number, taken: Set<number>): Promise<number> {
-  const port = (taken.has(wanted) ? undefined : await listenOnce(wanted)) ?? (await listenOnce(0))!
+  const port = await listenOnce(taken.has(wanted) ? 0 : wanted).catch(() => listenOnce(0))
   if (taken.has(port)) return freePort(0, taken)
   taken.add(port)
   return port
-}
-
-/** `undefined`: the port is taken. 0 stands for any free port. */
-function listenOnce(port: number): Promise<number | undefined> {
-  const server = createServer()
-  return new Promise((resolve) => {
-    server.once('error', () => resolve(undefined))
-    server.listen(port, '127.0.0.1', () => {
-      const address = server.address() as { port: number }
-      server.close(() => resolve(address.port))
-    })
-  })
 }

@@ -1,9 +1,10 @@
 import { fileURLToPath } from 'node:url'
 import { commandAt } from '../start-summary.js'
+import { childrenTable } from './child-node.js'
 import type { Command, Output } from './command-context.js'
 import { DemoCluster } from './demo-cluster.js'
 import { exitCode } from './exit-code.js'
-import { Table } from './table.js'
+import { wantedNodes } from './machine-plan.js'
 
 const restartMs = 10_000
 
@@ -11,7 +12,7 @@ export const demo: Command = async ({ config, out }) => {
   const stopped = new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve())
   })
-  const nodes = config.number('nodes')
+  const nodes = wantedNodes(config) ?? 3
   out.write(`Starting ${nodes} ${nodes === 1 ? 'node' : 'nodes'} on this machine.\n`)
   const cluster = await DemoCluster.start({
     nodes,
@@ -31,23 +32,12 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
   await cluster.joined()
   if (cluster.isStopping) return
   const { nodes } = cluster
-  const table = new Table(
-    ['NODE', 'REDIS', 'HTTP', 'PROCESS'].map((title) => ({ title })),
-    Number.POSITIVE_INFINITY,
-  )
-  const rows = nodes.map(({ number, ports, process: { pid } }) => [
-    String(number),
-    `127.0.0.1:${ports.resp}`,
-    `127.0.0.1:${ports.http}`,
-    String(pid),
-  ])
-  table.fit(rows)
   const [first, last] = [nodes[0]!, nodes.at(-1)!]
   const command = commandAt(fileURLToPath(import.meta.url))
   const url = first.ports.http === 7380 ? '' : ` --url http://127.0.0.1:${first.ports.http}`
   const lines = [
     '',
-    table.header() + table.rows(rows),
+    childrenTable(nodes.map(({ child }) => child)),
     `Open http://127.0.0.1:${first.ports.http} in a browser to see the cluster.`,
     '',
     'Try it in another terminal. Each node answers for all keys:',
@@ -63,5 +53,5 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
   out.write(`${lines.join('\n')}\n`)
   await cluster.complete()
   if (cluster.isStopping || nodes.length < 3) return
-  out.write(`Kill one, and go on:\n\n  kill -9 ${last.process.pid}\n\n`)
+  out.write(`Kill one, and go on:\n\n  kill -9 ${last.child.process.pid}\n\n`)
 }

@@ -2,6 +2,7 @@ import { Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request } fr
 import { createInterface } from 'node:readline'
 import { passwordFrom } from '../config/load-config.js'
 import type { Config } from '../config/resolve-config.js'
+import { reachable } from '../start-summary.js'
 import { CliError, exitCode } from './exit-code.js'
 
 export interface Answer {
@@ -30,12 +31,10 @@ export class ConnectionError extends CliError {
   }
 }
 
-const loopbackFor = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
-
 /** `url`, else `http-host` and `http-port`. */
 export function nodeUrl(config: Config): URL {
   const given = config.optionalText('url')
-  const host = loopbackFor(config.text('http-host'))
+  const host = reachable(config.text('http-host'))
   const text = given ?? `http://${host.includes(':') ? `[${host}]` : host}:${config.number('http-port')}`
   const url = URL.canParse(text) ? new URL(text) : undefined
   if (url?.protocol !== 'http:')

@@ -7,7 +7,7 @@ import type { CommandContext } from './command-context.js'
 import { type CommandDefinition, commandDefinitions, groupHelp } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
 
-export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'killDemoNode'>
+export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'parent'>
 
 const camelCase = (name: string) => name.replace(/-(.)/g, (_match, letter: string) => letter.toUpperCase())
 

@@ -1,15 +1,24 @@
 import { fileURLToPath } from 'node:url'
+import { addressText } from '@caskade/cluster'
 import { defaultLogLevel } from '../log.js'
 import { type Node, startNode } from '../node.js'
-import { nodeConfigFrom } from '../node-config.js'
+import { type NodeConfig, nodeConfigFrom } from '../node-config.js'
 import { commandAt, startSummary } from '../start-summary.js'
 import { onStopSignal } from '../stop-signals.js'
 import { version } from '../version.js'
-import type { Command } from './command-context.js'
-import { exitCode } from './exit-code.js'
+import type { Command, CommandContext } from './command-context.js'
+import { type ExitCode, exitCode } from './exit-code.js'
+import { nodeCount, planMachine } from './machine-plan.js'
+import { MachineRun } from './machine-run.js'
 
-export const server: Command = async ({ config, out, err, killDemoNode }) => {
+export const server: Command = async (context) => {
+  const { config, out, err, parent } = context
   const nodeConfig = await nodeConfigFrom(config, defaultLogLevel(config.has('log-file'), err.isTTY === true))
+  const count = parent === undefined ? nodeCount(config) : 1
+  return count === 1 ? runNode(nodeConfig, context) : new MachineRun(planMachine(config, count), out).run()
+}
+
+async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext): Promise<ExitCode> {
   // Signals can arrive during recovery, before there is a node. They take effect after it.
   let node: Node | undefined
   let logRenamed = false
@@ -17,11 +26,12 @@ export const server: Command = async ({ config, out, err, killDemoNode }) => {
     if (node === undefined) logRenamed = true
     else node.reopenLog()
   })
-  const stopped = onStopSignal((earlier) => {
+  const signalled = onStopSignal((earlier) => {
     if (earlier === 1) node?.hurry()
     else process.exit(exitCode.failed)
   })
-  node = await startNode({ ...nodeConfig, killDemoNode })
+  const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
+  node = await startNode({ ...nodeConfig, killDemoNode: parent?.killDemoNode })
   if (logRenamed) node.reopenLog()
   out.write(
     startSummary({
@@ -38,10 +48,19 @@ export const server: Command = async ({ config, out, err, killDemoNode }) => {
       command: commandAt(fileURLToPath(import.meta.url)),
     }),
   )
+  parent?.ready({
+    number: node.partitions?.node.member || 1,
+    resp: addressText(node.resp),
+    http: addressText(node.http),
+    directory: node.store.directory,
+  })
   const isRemoved = await Promise.race([stopped.then(() => false), node.removed.then(() => true)])
+  if (isRemoved) parent?.removed()
   if (isRemoved) out.write('The cluster has removed this node. Its data directory is not needed any more.\n')
   out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
-  await node.handOver()
+  // If all nodes of the cluster stop together, none can take over.
+  const hasOtherMachines = node.partitions?.node.overview?.members.some(({ host }) => host !== nodeConfig.machine)
+  if (parent === undefined || process.connected || hasOtherMachines) await node.handOver()
   const closed = node.close()
   // No other node answers it any more.
   if (isRemoved) node.hurry()

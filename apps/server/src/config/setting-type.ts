@@ -2,6 +2,7 @@ export type SettingType =
   | 'text'
   | 'path'
   | 'integer'
+  | 'count'
   | 'number'
   | 'bytes'
   | 'port'
@@ -21,6 +22,8 @@ export function describeType(type: SettingType): string {
       return 'a path'
     case 'integer':
       return 'a whole number from 0'
+    case 'count':
+      return 'a whole number or auto'
     case 'number':
       return 'a number'
     case 'bytes':
@@ -50,6 +53,8 @@ export function parseSetting(type: SettingType, input: unknown): SettingValue | 
       const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
       return Number.isSafeInteger(value) && (type !== 'port' || value <= 65_535) ? value : undefined
     }
+    case 'count':
+      return text === 'auto' ? text : parseSetting('integer', text)
     case 'number': {
       const value = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN
       return Number.isFinite(value) ? value : undefined

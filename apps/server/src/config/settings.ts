@@ -21,10 +21,25 @@ export interface Setting {
 
 const server = ['server'] as const
 const nodeChanges = ['node add', 'node drain', 'node remove', 'node replace'] as const
-const clients = ['get', 'put', 'del', 'scan', 'import', 'export', 'status', 'explain', 'bench', ...nodeChanges] as const
+const clients = [
+  'get',
+  'put',
+  'del',
+  'scan',
+  'import',
+  'export',
+  'status',
+  'doctor',
+  'explain',
+  'bench',
+  ...nodeChanges,
+] as const
 /** What needs the address and the password of a node. */
 const connecting = [...clients, 'bucket list', 'bucket put', 'bucket del', 'backup', 'verify'] as const
 const serverAndClients = [...server, ...connecting] as const
+
+/** On one machine. */
+export const nodesMax = 128
 
 export const settings = [
   // Storage
@@ -436,7 +451,15 @@ export const settings = [
     help: 'at most this many records',
     commands: ['scan', 'export'],
   },
-  { name: 'nodes', type: 'integer', min: 1, max: 9, default: 3, help: 'nodes of the cluster', commands: ['demo'] },
+  {
+    name: 'nodes',
+    type: 'count',
+    min: 1,
+    max: nodesMax,
+    unset: 'server: as many as data-dir has, or 1; demo: 3',
+    help: 'nodes on this machine, each a process; auto: one for each core',
+    commands: ['server', 'demo'],
+  },
   {
     name: 'keep',
     type: 'integer',

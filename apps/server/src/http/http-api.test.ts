@@ -560,6 +560,7 @@ describe('operations', () => {
       '/api/v1/buckets',
       '/api/v1/buckets/{prefix}',
       '/api/v1/checkpoint',
+      '/api/v1/checkup',
       '/api/v1/cluster',
       '/api/v1/cluster/changes',
       '/api/v1/cluster/join',

@@ -8,9 +8,10 @@ export interface NodeProbes {
   notReadyReasons(): string[]
   metrics(): Promise<{ type: string; text: string }>
   status(): object
+  checkup(): Promise<object>
 }
 
-/** `/livez`, `/readyz`, `/metrics` and `/api/v1/status`. */
+/** `/livez`, `/readyz`, `/metrics`, `/api/v1/status` and `/api/v1/checkup`. */
 export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
   return async (app) => {
     const config = { openOnLoopback: true }
@@ -46,6 +47,21 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       '/api/v1/status',
       { schema: { summary: 'Version, addresses, readiness and store figures', response: status } },
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify(probes.status())),
+    )
+
+    // Requests at the same time share one.
+    let checkup: Promise<object> | undefined
+    app.post(
+      '/api/v1/checkup',
+      {
+        schema: { summary: 'Try the disk and the addresses of the other nodes, and show the limits', response: status },
+      },
+      async (_request, reply) => {
+        checkup ??= probes.checkup().finally(() => {
+          checkup = undefined
+        })
+        return reply.type(jsonType).send(JSON.stringify(await checkup))
+      },
     )
   }
 }

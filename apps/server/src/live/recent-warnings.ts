@@ -12,6 +12,8 @@ export class RecentWarnings {
 
   add({ level, time, event, msg, err, pid: _pid, component: _component, stack: _stack, ...fields }: LogLine): void {
     const name = `${event ?? msg}${fields.verdict === undefined ? '' : ` ${fields.verdict}`}`
+    // `caskade doctor` and health checks only connect.
+    if (name === 'peer-refused' && fields.reason === 'the other side has closed the connection') return
     const known = adviceByEvent.find(([pattern]) =>
       pattern.test(`${name}${level === 'error' && fields.code ? ` ${fields.code}` : ''}`),
     )

@@ -1,0 +1,35 @@
+import { passwordFrom } from '../config/load-config.js'
+import { findingsOf, topics } from '../doctor/findings.js'
+import { visit } from '../doctor/visit.js'
+import type { ClusterReport } from '../http/cluster-schema.js'
+import { countOf } from '../number-text.js'
+import { nodeNames } from '../partitions/cluster-summary.js'
+import type { Command } from './command-context.js'
+import { exitCode } from './exit-code.js'
+import { NodeClient } from './node-client.js'
+
+export const doctor: Command = async ({ config, out }) => {
+  const client = await NodeClient.from(config)
+  const { body } = await client.ask({ path: '/api/v1/cluster' }).finally(() => client.close())
+  const report: ClusterReport = JSON.parse(body.toString())
+  const password = await passwordFrom(config)
+  const living = report.nodes.filter(({ state }) => state !== 'dead')
+  const visits = await Promise.all(
+    living.map((member) => visit(member, password, member.node === report.node ? client.url : undefined)),
+  )
+  const byTopic = findingsOf(report, visits)
+  const findings = topics.flatMap((topic) => byTopic[topic].map((finding) => ({ topic, ...finding })))
+  const problems = findings.filter(({ level }) => level === 'problem').length
+  const checkups = visits.flatMap(({ checkup }) => checkup ?? [])
+  const unchecked = report.nodes.map(({ node }) => node).filter((node) => !checkups.some((each) => each.node === node))
+  if (config.text('output') === 'table') {
+    for (const topic of topics) {
+      const lines = byTopic[topic].flatMap(({ level, text, advice }) => [`${level}: ${text}`, `  ${advice}`])
+      out.write(`${topic.padEnd(11)}${lines.join('\n'.padEnd(12)) || 'ok'}\n`)
+    }
+    const counts = `${countOf(problems, 'problem')}, ${countOf(findings.length - problems, 'warning')}`
+    out.write(`\nChecked ${countOf(checkups.length, 'node')}: ${counts}.\n`)
+    if (unchecked.length > 0) out.write(`Clock, disk and limits of ${nodeNames(unchecked)} are not known.\n`)
+  } else out.write(`${JSON.stringify({ findings, checkups, unchecked })}\n`)
+  return problems === 0 ? exitCode.ok : exitCode.failed
+}

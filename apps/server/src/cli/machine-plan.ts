@@ -1,0 +1,96 @@
+import { existsSync, readdirSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { join, resolve } from 'node:path'
+import { addressFrom, addressText } from '@caskade/cluster'
+import { ConfigError } from '../config/config-error.js'
+import type { Config } from '../config/resolve-config.js'
+import { nodesMax } from '../config/settings.js'
+import { reachable } from '../start-summary.js'
+import { type ChildSettings, portOfChild } from './child-node.js'
+
+/** The settings of a node's ports, each with that of its host. */
+export const listeners = [
+  ['resp-port', 'resp-host'],
+  ['http-port', 'http-host'],
+  ['peer-port', 'peer-host'],
+  ['cluster-client-port', 'resp-host'],
+] as const
+const advertised = ['advertise', 'advertise-resp', 'advertise-http', 'advertise-cluster-client'] as const
+
+/** The first node has the directory itself, so that of a single node can become the first of several. */
+const directoryOf = (first: string, index: number) => (index === 0 ? first : join(first, 'nodes', `${index + 1}`))
+
+/** This file says that the cluster has removed the node. It would refuse to start. */
+export const removedMarkOf = (settings: ChildSettings): string => join(String(settings['data-dir']), 'REMOVED')
+
+/** The indexes of the nodes after the first that have a directory. */
+function storedNodes(config: Config): number[] {
+  const directory = join(config.text('data-dir'), 'nodes')
+  const numbers = existsSync(directory) ? readdirSync(directory).map(Number) : []
+  return numbers
+    .filter((number) => Number.isInteger(number) && number > 1 && number <= nodesMax)
+    .map((number) => number - 1)
+}
+
+/** The setting `nodes` as a number. */
+export const wantedNodes = (config: Config): number | undefined =>
+  isAuto(config) ? Math.min(availableParallelism(), nodesMax) : config.optionalNumber('nodes')
+
+const isAuto = (config: Config) => config.resolved.get('nodes')?.value === 'auto'
+
+/** How many nodes `caskade server` runs. None that has a directory is left out: the others may need it for a majority. */
+export function nodeCount(config: Config): number {
+  const stored = Math.max(0, ...storedNodes(config)) + 1
+  const wanted = wantedNodes(config) ?? stored
+  if (wanted >= stored || isAuto(config)) return Math.max(wanted, stored)
+  throw new ConfigError(
+    `--nodes is ${wanted}, but the data directory has ${stored} nodes. For fewer, remove the last one with ` +
+      `"caskade node remove", then delete ${directoryOf(config.text('data-dir'), stored - 1)}`,
+  )
+}
+
+/** The settings of each of several nodes on this machine. */
+export function planMachine(config: Config, count: number): ChildSettings[] {
+  if (config.text('store') !== 'lsm') throw new ConfigError('several nodes need their keys in order: use --store lsm')
+  const [host, port] = [reachable(config.text('peer-host')), config.number('peer-port')]
+  if (port === 0) throw new ConfigError('several nodes need a fixed --peer-port to find each other after a restart')
+  const members = [0, ...storedNodes(config)].map((index) => addressText({ host, port: portOfChild(port, index) }))
+  // It would begin a second cluster.
+  if (members.length > 1 && !config.has('join') && !existsSync(join(config.text('data-dir'), 'CURRENT')))
+    throw new ConfigError(
+      `the first node has lost its data. To join the others as a new node, add --join ${members[1]}`,
+    )
+  const plan = Array.from({ length: count }, (_, index) => ({
+    ...(index > 0 && { join: members.join(',') }),
+    ...settingsOf(config, index),
+  }))
+  checkPorts(plan)
+  const remaining = plan.filter((settings) => !existsSync(removedMarkOf(settings)))
+  if (remaining.length === 0)
+    throw new ConfigError('the cluster has removed all these nodes: use an empty data directory')
+  return remaining
+}
+
+function settingsOf(config: Config, index: number): ChildSettings {
+  const settings: ChildSettings = {}
+  // Not the defaults: some settings may only be given together with others.
+  for (const [name, { value, from }] of config.resolved) if (from !== undefined) settings[name] = value
+  for (const [, host] of listeners) settings[host] = config.text(host)
+  const directory = resolve(config.text('data-dir'))
+  settings['data-dir'] = directoryOf(directory, index)
+  settings['backup-dir'] = directoryOf(config.optionalText('backup-dir') ?? `${directory}-backups`, index)
+  for (const [name] of listeners) if (config.has(name)) settings[name] = portOfChild(config.number(name), index)
+  for (const name of advertised) {
+    const address = addressFrom(config.optionalText(name) ?? '')
+    if (address !== undefined) settings[name] = addressText({ ...address, port: portOfChild(address.port, index) })
+  }
+  return settings
+}
+
+function checkPorts(plan: readonly ChildSettings[]): void {
+  const ports = plan.flatMap((settings) => listeners.map(([name]) => Number(settings[name] ?? 0)))
+  const wrong = ports.find((port, i) => port > 65_535 || (port !== 0 && ports.indexOf(port) < i))
+  if (wrong === undefined) return
+  const problem = wrong > 65_535 ? 'is no port' : 'would be used twice'
+  throw new ConfigError(`each node has the ports of the one before plus 3, and ${wrong} ${problem}: choose others`)
+}

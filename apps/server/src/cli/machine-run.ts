@@ -1,0 +1,103 @@
+import { existsSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { countOf } from '../number-text.js'
+import { onStopSignal } from '../stop-signals.js'
+import { version } from '../version.js'
+import { ChildNode, type ChildSettings, childrenTable, listenOnce } from './child-node.js'
+import type { Output } from './command-context.js'
+import { CliError, type ExitCode, exitCode } from './exit-code.js'
+import { listeners, removedMarkOf } from './machine-plan.js'
+
+/** A node that ends starts again after a second. If it ends again soon, the pause doubles up to this. */
+const pauseSecondsMax = 32
+
+/** `caskade server` with several nodes: starts a process for each, starts it again if it ends, and passes signals on. */
+export class MachineRun {
+  readonly #plan: readonly ChildSettings[]
+  readonly #out: Output
+  readonly #children: ChildNode[] = []
+  readonly #stopping = new AbortController()
+
+  constructor(plan: readonly ChildSettings[], out: Output) {
+    this.#plan = plan
+    this.#out = out
+  }
+
+  /** Resolves when all nodes have ended. */
+  async run(): Promise<ExitCode> {
+    // A node joins before it opens its ports. If it failed then, the cluster would have a member that never runs.
+    for (const settings of this.#plan)
+      for (const [port, host] of listeners) await listenOnce(Number(settings[port] ?? 0), String(settings[host]))
+    const stopped = this.#takeSignals()
+    let ends: string[]
+    try {
+      await Promise.race([stopped, this.#serve()])
+    } finally {
+      this.#stopping.abort()
+      for (const child of this.#children) child.stop()
+      ends = await Promise.all(this.#children.map(({ ended }) => ended))
+    }
+    this.#out.write('Stopped.\n')
+    return ends.every((end) => end === 'has stopped') ? exitCode.ok : exitCode.failed
+  }
+
+  async #takeSignals(): Promise<void> {
+    process.on('SIGHUP', () => {
+      // Earlier, the signal might end the node.
+      for (const child of this.#children) void child.ready.then(() => child.process.kill('SIGHUP'))
+    })
+    await onStopSignal(() => {
+      for (const child of this.#children) child.kill()
+    })
+    this.#out.write('Stopping: running requests end, then everything is flushed. A second signal kills the nodes.\n')
+  }
+
+  async #serve(): Promise<void> {
+    const indexes = [...this.#plan.keys()]
+    this.#out.write(`Starting ${countOf(indexes.length, 'node')} on this machine.\n`)
+    // New nodes join those that were there before, and get no directory if one of those cannot start.
+    const earlier = indexes.filter((index) => index === 0 || existsSync(String(this.#plan[index]!['data-dir'])))
+    await Promise.all(earlier.map((index) => this.#start(index)))
+    await Promise.all(indexes.filter((index) => !earlier.includes(index)).map((index) => this.#start(index)))
+    this.#out.write(
+      `Caskade ${version} is ready (process ${process.pid}).\n\n${childrenTable(this.#children, { withData: true })}\n` +
+        'Each node answers for all keys. Ctrl-C stops them all. Acknowledged writes are kept.\n',
+    )
+    await Promise.all(indexes.map((index) => this.#keepRunning(index)))
+  }
+
+  #fork(index: number): ChildNode {
+    this.#stopping.signal.throwIfAborted()
+    this.#children[index] = new ChildNode(this.#plan[index]!)
+    return this.#children[index]
+  }
+
+  async #start(index: number): Promise<void> {
+    const child = this.#fork(index)
+    if (await child.ready) return
+    const code = Object.values(exitCode).find((each) => each === child.process.exitCode) || exitCode.failed
+    throw new CliError(code, `the node of ${this.#plan[index]!['data-dir']} did not start, so all nodes have stopped`)
+  }
+
+  /** Resolves when the cluster has removed the node. */
+  async #keepRunning(index: number): Promise<void> {
+    const { signal } = this.#stopping
+    let child = this.#children[index]!
+    const name = `Node ${child.facts!.number}`
+    for (let pauseSeconds = 1; ; pauseSeconds = Math.min(2 * pauseSeconds, pauseSecondsMax)) {
+      const startMs = performance.now()
+      const end = await child.ended
+      if (child.isRemoved) {
+        await writeFile(removedMarkOf(this.#plan[index]!), '').catch((error) => this.#out.write(`${error}\n`))
+        return void this.#out.write(`${name} was removed from the cluster, and has ended.\n`)
+      }
+      signal.throwIfAborted()
+      if (performance.now() - startMs > 1000 * pauseSecondsMax) pauseSeconds = 1
+      this.#out.write(`${name} ${end}. It starts again in ${countOf(pauseSeconds, 'second')}.\n`)
+      await sleep(1000 * pauseSeconds, undefined, { signal })
+      child = this.#fork(index)
+      if (await child.ready) this.#out.write(`${name} is ready again, as process ${child.process.pid}.\n`)
+    }
+  }
+}
