@@ -133,13 +133,22 @@ export class Leading {
     }
   }
 
+  #flowTo(member: MemberNumber): Flow {
+    const flow = this.#flows.get(member) ?? { bytes: 0, takenAtMs: 0, answerMs: 0, sending: new Set() }
+    this.#flows.set(member, flow)
+    return flow
+  }
+
+  /** The answer to a heartbeat has taken so long. Repeating entries sooner would make a slow node slower. */
+  noteRoundTrip(member: MemberNumber, ms: number): void {
+    this.#flowTo(member).answerMs = Math.min(2 * ms, silencePatience * this.#parts.config.retryMs)
+  }
+
   #progressOf({ journal }: Owner, { progress }: Office, member: MemberNumber): Progress {
     let known = progress.get(member)
     if (known === undefined) {
-      const flow = this.#flows.get(member) ?? { bytes: 0, takenAtMs: 0, sending: new Set() }
-      this.#flows.set(member, flow)
       known = {
-        flow,
+        flow: this.#flowTo(member),
         has: -1,
         applied: 0,
         next: journal.last,
@@ -214,9 +223,9 @@ export class Leading {
   }
 
   /** From then on, what was sent last counts as lost. */
-  #lostAtMs({ journal }: Owner, { has, sentAtMs }: Progress): number {
+  #lostAtMs({ journal }: Owner, { has, sentAtMs, flow }: Progress): number {
     // If it has all entries, it only has to hear that they are committed. The next entry will probably say so.
-    return sentAtMs + (has === journal.last ? commitPatience : 1) * this.#parts.config.retryMs
+    return sentAtMs + Math.max((has === journal.last ? commitPatience : 1) * this.#parts.config.retryMs, flow.answerMs)
   }
 
   /** When `replicate` should be called again if no message comes. */

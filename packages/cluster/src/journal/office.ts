@@ -8,6 +8,8 @@ import type { Promised } from './strong-message.js'
 export interface Flow {
   /** When the node last took a piece of any snapshot, or had none to take. */
   takenAtMs: number
+  /** An answer of the node may take so long at present. */
+  answerMs: number
   /** Of entries. */
   bytes: number
   /** Snapshots of which a piece is under way. */

@@ -392,6 +392,7 @@ export class StrongNode {
     } else if (message.kind === 'beaten') {
       if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
       else this.#refusedAtMs.delete(from)
+      if (message.boot === this.#parts.boot) this.#leading.noteRoundTrip(from, leases.heldClockMs(now) - message.sentMs)
       if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from))
     } else {
       const isNew = this.#leading.noteBoot(from, message.boot)

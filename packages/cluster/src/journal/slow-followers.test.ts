@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { StrongHistory } from '../testing/strong-history.js'
+
+test('an entry is not sent again and again to followers that answer slowly', () => {
+  const history = new StrongHistory()
+  // The answer to a heartbeat takes ten times `retryMs`.
+  history.nowMs += 200
+  history.deliver('beaten', 2, 1)
+  history.write(1)
+  let sent = 0
+  const loseAll = (ms: number) =>
+    history.work(ms, [1, 2, 3], ({ kind }, to) => {
+      if (kind === 'append' && to === 2) sent++
+      return true
+    })
+  loseAll(200)
+  expect(sent).toBe(1)
+  loseAll(300)
+  expect(sent).toBe(2)
+})
