@@ -628,11 +628,14 @@ export class RunningNode {
   #sleepUntil(wakeAtMs: number): void {
     clearTimeout(this.#timer)
     this.#timerAtMs = wakeAtMs
-    this.#timer = setTimeout(() => {
-      this.#timerAtMs = Number.POSITIVE_INFINITY
-      this.#node?.onLoopDelay(performance.now() - wakeAtMs)
-      this.#wake()
-    }, wakeAtMs - performance.now())
+    this.#timer = setTimeout(
+      () => {
+        this.#timerAtMs = Number.POSITIVE_INFINITY
+        this.#node?.onLoopDelay(performance.now() - wakeAtMs)
+        this.#wake()
+      },
+      Math.max(0, wakeAtMs - performance.now()),
+    )
   }
 
   // Closing
