@@ -34,14 +34,14 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   ],
   'a quorum read of a multi-master bucket asks one owner': [
     { bug: ['get-coordinator.js', 'Math.min(read.r || bucket.r, bucket.n)', '1'], cuts: true, multiMaster: true },
-    /FAILED +Multi-master.*\n +(stale-reads|backward-reads|resurrections)/,
+    /FAILED +Multi-master.*\n +(stale-reads|backward-reads|resurrections|write-order)/,
   ],
 }
 
-test.concurrent.for(Object.entries(bugs))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
+test.for(Object.entries(bugs))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
   expect(await verdictOf({ ...run, roundsMax: 40 })).toMatch(said)
 })
 
-test.concurrent('without a bug, they find nothing in the same faults', async ({ expect }) => {
+test('without a bug, they find nothing in the same faults', async ({ expect }) => {
   expect(await verdictOf({ cuts: true, multiMaster: true, roundsMax: 1 })).not.toContain('FAILED')
 })

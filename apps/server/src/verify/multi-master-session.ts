@@ -24,6 +24,7 @@ interface Known {
 interface Body {
   readonly value?: string
   readonly timestamp?: number
+  readonly version?: number
   readonly siblings?: readonly { readonly value: string }[]
   readonly error?: { readonly code: string }
 }
@@ -97,7 +98,7 @@ function requestOf(operation: Operation, known: Known): Ask {
 }
 
 function noteAnswer(operation: Operation, { status, headers, body }: Answer, known: Known): void {
-  const { value = operation.value, timestamp, siblings, error }: Body = JSON.parse(body.toString())
+  const { value = operation.value, timestamp, version, siblings, error }: Body = JSON.parse(body.toString())
   const isOk = status <= 404
   operation.code = isOk ? '' : (error?.code ?? String(status))
   if (status === 500) return
@@ -105,6 +106,7 @@ function noteAnswer(operation: Operation, { status, headers, body }: Answer, kno
   operation.outcome = isOk ? 'ok' : 'failed'
   if (!isOk) return
   operation.timestampMs = timestamp
+  if (version !== undefined) operation.version = version
   known.values = siblings?.map((sibling) => sibling.value) ?? (value === '' ? [] : [value])
   known.context = headers[contextHeader]?.toString() || undefined
   if (operation.kind === 'get') operation.values = known.values
