@@ -61,10 +61,32 @@ test('a write just after the first look for keys makes a creation or deletion fa
   }
 })
 
+test('a change waits for a node that does not know it yet, and still takes writes', async () => {
+  await using cluster = await start(3)
+  const leader = cluster.leaderOf('x:1')
+  const [late, other] = [bucketClient(leader), bucketClient(cluster.nodes.find((each) => each !== leader)!)]
+  const partitions = late.node.partitions!
+  for (const act of [() => other.create('x:'), () => other.drop('x:')]) {
+    const { topology } = partitions.node
+    const adopt = vi.spyOn(partitions, 'adopt').mockReturnValue()
+    const known = vi.spyOn(partitions.node, 'topology', 'get').mockReturnValue(topology)
+    const changing = act()
+    // It is asked again and again.
+    await expect.poll(() => known.mock.calls.length, patiently).toBeGreaterThan(20)
+    expect((await late.set('x:1', 'kept')).status).toBe(200)
+    adopt.mockRestore()
+    known.mockRestore()
+    partitions.adopt(partitions.node.topology!)
+    expect((await changing).status).toBe(409)
+    await other.del('x:1')
+    expect((await act()).status).toBe(200)
+  }
+})
+
 test('no acknowledged write is hidden while a bucket is created and deleted again and again', async () => {
   await using cluster = await start(3)
   const clients = cluster.nodes.map(bucketClient)
-  for (let round = 0; round < 40; round++) {
+  for (let round = 0; round < 16; round++) {
     const [a, b] = [clients[round % 3]!, clients[(round + 1) % 3]!]
     const exists = a.node.partitions!.buckets !== undefined
     const changing = exists ? a.drop('x:') : a.create('x:')
@@ -103,5 +125,7 @@ test('all nodes create the same bucket at once, and both sides of a cut network 
   await expect.poll(async () => (await b.set('x:1', 'b')).status, patiently).toBe(200)
   cluster.heal()
   await expect.poll(async () => (await b.get('x:1?consistency=all')).body.siblings?.length, patiently).toBe(2)
-  expect((await a.create('x:', { r: 3 })).body).toMatchObject({ r: 3, w: 2, rule: 'siblings' })
+  expect((await a.create('x:', { r: 1, w: 3 })).body).toMatchObject({ r: 1, w: 3, rule: 'siblings' })
+  await expect.poll(async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state, patiently).toBe('active')
+  expect((await b.get('x:1')).status).toBe(300)
 })

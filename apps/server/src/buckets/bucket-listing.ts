@@ -52,8 +52,9 @@ export class BucketListing {
     partitions.topics.set('bucket-keys', (question: Question) => this.#answer(question))
   }
 
-  /** The next page of all buckets, given that of the strong ones. */
-  async page(range: PageRange, strong: EntryPage): Promise<EntryPage> {
+  /** The next page of all buckets. `listStrong` gives that of the strong ones. */
+  async page(range: PageRange, listStrong: () => Promise<EntryPage>): Promise<EntryPage> {
+    let strong: EntryPage | undefined
     for (const bucket of this.#partitions.buckets?.multiMaster ?? []) {
       const { bytes } = bucket
       const prefix = range.prefix.length > bytes.length ? range.prefix : bytes
@@ -65,13 +66,16 @@ export class BucketListing {
         )
       const place = orderOf(range.after, bytes)
       if (place > 0) continue
-      if (strong.last !== undefined && orderOf(strong.last, bytes) < 0) break
-      const before = strong.entries.filter(({ key }) => orderOf(key, bytes) < 0)
-      if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
+      if (place < 0) {
+        strong ??= await listStrong()
+        if (strong.last !== undefined && orderOf(strong.last, bytes) < 0) break
+        const before = strong.entries.filter(({ key }) => orderOf(key, bytes) < 0)
+        if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
+      }
       const keys = await this.keys(bucket, prefix, place === 0 ? range.after : undefined, range.limit)
       if (keys.length > 0) return this.#read(bucket, keys, range)
     }
-    return strong
+    return strong ?? listStrong()
   }
 
   async #read(

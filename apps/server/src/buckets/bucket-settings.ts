@@ -9,7 +9,16 @@ export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket)
   const { n, r, w, resolution } = { ...replication, ...replication.change }
   const rule =
     resolution.rule === 'lww' ? resolution : { rule: 'siblings' as const, siblingsMax: resolution.siblingsMax }
-  return { prefix, kind: 'multi-master', state, n, r, w, ...rule, ...expiry }
+  return {
+    prefix,
+    kind: 'multi-master',
+    state: replication.change && state === 'active' ? 'changing' : state,
+    n,
+    r,
+    w,
+    ...rule,
+    ...expiry,
+  }
 }
 
 const refusal = (message: string) => new HttpError('CASKADE_BAD_REQUEST', message)

@@ -57,6 +57,16 @@ describe('over HTTP', () => {
     expect((await b.get('s:cart')).status).toBe(404)
   })
 
+  test('a write is refused if it would make too many siblings', async () => {
+    for (let i = 0; i < 4; i++) await a.set('s:full', i)
+    expect(await b.set('s:full', 4)).toMatchObject({
+      status: 409,
+      body: { error: { code: 'CASKADE_TOO_MANY_SIBLINGS' } },
+    })
+    const remove = () => a.ask('DELETE', '/api/v1/kv/s:full', undefined, { 'if-match': '*' })
+    expect([(await remove()).status, (await remove()).status]).toEqual([200, 412])
+  })
+
   test('a session read finds what its contexts have seen', async () => {
     const contexts = [await a.set('l:session?w=1', 1), await b.set('l:session?w=1', 2)].map(({ body }) => body.context)
     expect((await b.get('l:session?consistency=session', { 'caskade-context': contexts.join() })).body.value).toBe(2)

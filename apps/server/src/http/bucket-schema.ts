@@ -32,7 +32,10 @@ export type BucketSettings = Static<typeof BucketSettings>
 export const BucketAnswer = Type.Object({
   prefix: Type.String(),
   kind: Kind,
-  state: Type.Union([Type.Literal('creating'), Type.Literal('active'), Type.Literal('deleting')]),
+  state: Type.Union(
+    [Type.Literal('creating'), Type.Literal('active'), Type.Literal('changing'), Type.Literal('deleting')],
+    { description: 'changing: it takes requests, with quorums that meet both its earlier n, r and w and these.' },
+  ),
   ...replicationMembers,
   ttlSeconds,
 })

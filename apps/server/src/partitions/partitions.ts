@@ -185,9 +185,9 @@ export class Partitions {
   /** The next records of the whole cluster: see `BucketListing` for their order. There may be none, although others follow. */
   async page(range: ListedRange): Promise<EntryPage> {
     if (range.partitions?.size === 0) return { entries: [], last: undefined }
-    const strong = await this.#strongPage(range)
+    const strong = () => this.#strongPage(range)
     return this.buckets === undefined || range.database
-      ? strong
+      ? strong()
       : this.listing.page({ ...everything, ...range }, strong)
   }
 

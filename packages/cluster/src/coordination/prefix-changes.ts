@@ -52,7 +52,9 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
   const settings = ({ n, r, w, resolution }: BucketOptions) => JSON.stringify([n, r, w, resolution])
   const used = new Set(topology.prefixes?.map(({ multiMaster }) => multiMaster))
-  const free = topology.buckets.find((each) => !used.has(each.name) && settings(each) === settings(options))
+  const free = topology.buckets.find(
+    (each) => !used.has(each.name) && each.change === undefined && settings(each) === settings(options),
+  )
   if (free !== undefined) return [topology, free.name]
   const name = String(topology.epoch + 1)
   return [createBucket(topology, name, options), name]
