@@ -4,7 +4,7 @@ import type { RunningNode } from '@caskade/cluster'
 export function notReadyReason(nodes: readonly RunningNode[]): string | undefined {
   if (nodes.every(({ isAlone }) => isAlone)) return undefined
   if (nodes.some(({ strong }) => strong === undefined)) return 'a node is starting'
-  const { epoch, rows, target } = nodes[0]!.topology!
+  const { epoch, rows, claim, target, prefixes } = nodes[0]!.topology!
   if (nodes.some(({ topology }) => topology!.epoch !== epoch)) return 'the topology is changing'
   const members = new Map(nodes.map(({ strong }) => [strong!.self, strong!]))
   if (nodes[0]!.topology!.members.some(({ number, clientAddresses }) => members.has(number) && !clientAddresses))
@@ -23,5 +23,8 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
     const behind = wanted.find((owner) => owner !== leader && members.has(owner) && !has(owner))
     if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
   }
-  return undefined
+  // Moves of multi-master buckets wait for nodes that do not run.
+  const canMove = prefixes !== undefined && [...claim, ...target].flat().every((owner) => members.has(owner))
+  const isMoved = target.every((wanted, partition) => wanted.every((owner) => claim[partition]!.includes(owner)))
+  return canMove && !isMoved ? 'multi-master buckets are being copied' : undefined
 }

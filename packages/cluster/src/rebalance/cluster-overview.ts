@@ -53,11 +53,14 @@ export function clusterOverview(
   const pair = pairOf(topology)
   const last = topology.rows.map((rows) => rows.at(-1)!)
   const leaders = countLeaders(last.map(({ leader }) => leader))
+  const buckets = topology.buckets.filter(({ name }) =>
+    topology.prefixes?.some(({ multiMaster }) => multiMaster === name),
+  )
   const held = new Map<MemberNumber, number>()
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
-  const spareOf = (nodes: readonly MemberNumber[]) =>
-    Math.max(0, nodes.filter((node) => isAlive(alive, node)).length - majorityOf(nodes))
+  const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(alive, node)).length
+  const spareOf = (nodes: readonly MemberNumber[]) => Math.max(0, livingOf(nodes) - majorityOf(nodes))
   // A majority of the voters appoints new leaders.
   let spareNodes = topology.etcd === undefined ? spareOf(topology.voters) : topology.members.length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
@@ -67,12 +70,18 @@ export function clusterOverview(
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     if (!hasLeader(topology.rows[partition]!, self, alive, () => leads(partition))) withoutLeader++
     spareNodes = Math.min(spareNodes, spareOf(owners))
-    const copies = holders.filter((holder) => isAlive(alive, holder)).length
+    // Multi-master records move by themselves, and may arrive later than the strong ones.
+    const claimed = topology.claim[partition]!
+    const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
+    const complete = isBehind ? claimed : holders
+    for (const { n, r, w } of buckets)
+      spareNodes = Math.min(spareNodes, Math.max(0, livingOf(claimed.slice(0, n)) - Math.max(r, w)))
+    const copies = livingOf(complete)
     if (copies >= copiesWanted) continue
     withFewerCopies++
     fewestCopies = Math.min(fewestCopies, copies)
     for (const member of topology.target[partition]!)
-      if (!holders.includes(member) && isAlive(alive, member)) copyingTo.add(member)
+      if (!complete.includes(member) && isAlive(alive, member)) copyingTo.add(member)
   }
   const members = topology.members
     .filter(({ state }) => state !== 'removed')
