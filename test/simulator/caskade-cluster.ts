@@ -11,6 +11,7 @@ import {
   isCollectable,
   type NodeConfig,
   type Resolution,
+  storedKey,
   storeErrorCode,
   type Topology,
 } from '@caskade/cluster/testing'
@@ -102,7 +103,7 @@ export const caskadeCluster: MakeCluster = (plan) => {
     copies(world, bucket, key): ReplicaCopy[] {
       const bytes = Buffer.from(key, 'latin1')
       const partition = partitionOf(key)
-      const stored = Buffer.concat([Buffer.from([numberOf(bucket) >>> 8, numberOf(bucket)]), bytes])
+      const stored = storedKey(numberOf(bucket), bytes)
       return ownersOf(world.topology ?? topology, world, bucket, partition).map((node) => ({
         node,
         key: `${bucket.name}/${key}`,

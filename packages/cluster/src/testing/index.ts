@@ -24,6 +24,7 @@ export { type Bucket, defaultSettings, type Topology } from '../port/topology.js
 export { isCollectable } from '../record/collectable.js'
 export { joinContexts } from '../record/context-format.js'
 export { decodeRecord } from '../record/record-format.js'
+export { storedKey } from '../replication/stored-key.js'
 export { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 export type { ReplicaStore } from '../store/replica-store.js'
 export { StoreError, storeErrorCode } from '../store/store-error.js'
