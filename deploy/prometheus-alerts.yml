@@ -74,6 +74,14 @@ groups:
           summary: Node {{ $labels.instance }} answers HTTP requests with server errors.
           description: See the view Logs of the admin page.
 
+      - alert: CaskadeCollectionStopped
+        expr: caskade_cluster_collection_stopped == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} keeps deleted records of multi-master buckets, because another node is away.
+          description: Start that node, or remove it. After --away-max-seconds it is removed automatically.
+
       - alert: CaskadeNoBackup
         expr: time() - caskade_backup_time_seconds > 26 * 3600
         for: 5m

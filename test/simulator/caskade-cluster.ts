@@ -65,7 +65,10 @@ function topologyOf(plan: Plan): Topology {
 }
 
 /** The real cluster. Its first nodes start with the same topology. */
-export const caskadeCluster: MakeCluster = (plan) => {
+export const caskadeCluster: MakeCluster = (plan) => clusterOf(CoordinatedNode, plan)
+
+/** `Node` may have a deliberate bug. */
+export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<MakeCluster> {
   const topology = topologyOf(plan)
   const config = {
     ...defaultCoordinatedNodeConfig,
@@ -74,7 +77,7 @@ export const caskadeCluster: MakeCluster = (plan) => {
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
     factory: ({ index, identity, store, strongDisk, isFirstDisk, sink, random }) =>
-      new CoordinatedNode({
+      new Node({
         clusterId: identity.clusterId,
         id: identity.id,
         host: `host${index}`,
@@ -118,7 +121,8 @@ function partitionOf(key: string): number {
   return partitionOfSlot(slotOfKey(bytes, 0, bytes.length), partitions)
 }
 
-function ownersOf({ claim, members }: Topology, world: World, { n }: Bucket, partition: number): number[] {
+function ownersOf({ claim, members, buckets }: Topology, world: World, { name }: Bucket, partition: number): number[] {
+  const { n } = buckets.find((each) => each.name === name)!
   const owners = claim[partition]!.slice(0, n)
   return owners.map((owner) => world.nodeOf(members.find(({ number }) => number === owner)!.id).index)
 }

@@ -1,4 +1,5 @@
 import type { Violation } from '@caskade/cluster/checking'
+import { withAlteredBuckets } from './altering-policy.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { engineDisk } from './engine-disk.js'
@@ -55,7 +56,8 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
-  return withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
+  const plan = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
+  return faults === undefined && seed % 8 === 0 ? withAlteredBuckets(plan) : plan
 }
 
 export function runPlan(

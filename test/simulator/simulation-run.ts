@@ -9,6 +9,7 @@ import { Nemesis } from './nemesis.js'
 import { OperationLog } from './operation-log.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { randomStream } from './random-stream.js'
+import { recordsScanned } from './repair-costs.js'
 import { failoverTime, messagesPerOperation, recordBytes } from './request-costs.js'
 import { StrongLoad } from './strong-load.js'
 import { Trace } from './trace.js'
@@ -115,6 +116,7 @@ class SimulationRun {
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + recoveryMs)
     this.#requestMessages = world.requestMessages
+    world.failures.push(...recordsScanned(plan, world))
     // Also while owners still change.
     if (strong !== undefined) world.failures.push(...(await strong.probe()))
     await this.#waitForMoves()

@@ -47,6 +47,7 @@ export interface NodeConfig {
   /** Commands wait so long for a leader. */
   requestTimeoutMs: number
   moveBytesPerSecond: number
+  awayMaxSeconds: number
   scriptTimeoutMs: number
   maxClients: number
   password: string | undefined
@@ -94,6 +95,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     machine: hostname(),
     zone: '',
     requestTimeoutMs: number('request-timeout-ms'),
+    awayMaxSeconds: number('away-max-seconds'),
     moveBytesPerSecond: number('move-bytes-per-second'),
     scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
@@ -138,6 +140,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
     requestTimeoutMs: config.number('request-timeout-ms'),
+    awayMaxSeconds: config.number('away-max-seconds'),
     moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),

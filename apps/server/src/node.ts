@@ -196,6 +196,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         loopDelay,
         ready: () => reasons().length === 0,
         backups,
+        isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
         cluster: () => cluster.overview,
       })
 

@@ -156,3 +156,25 @@ export const replicas = defineFault<{ replicas: number; id: string; through: num
     return () => {}
   },
 })
+
+/** Gives a bucket any valid n, r and w. Only for plans of `withAlteredBuckets`. */
+export const bucketAltered = defineFault<{ chosen: number; n: number; w: number; id: string; through: number }>({
+  name: 'bucket-altered',
+  durationMaxMs: 1,
+  draw: (random, { nodes }) => ({
+    chosen: random.between(0, 60),
+    n: random.between(1, 6),
+    w: random.between(0, 60),
+    id: drawId(random),
+    through: random.between(0, nodes),
+  }),
+  begin(world, { chosen, id, through, ...drawn }) {
+    const { buckets, settings } = world.topology ?? {}
+    const bucket = buckets?.[chosen % buckets.length]
+    if (bucket === undefined) return () => {}
+    const n = Math.min(drawn.n, settings!.replicas)
+    const w = 1 + (drawn.w % n)
+    change(world, { type: 'alterBucket', name: bucket.name, options: { n, w, r: n - w + 1 } }, id, through)
+    return () => {}
+  },
+})

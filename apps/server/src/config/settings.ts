@@ -201,6 +201,14 @@ export const settings = [
     commands: ['server', 'verify'],
   },
   {
+    name: 'away-max-seconds',
+    type: 'integer',
+    min: 0,
+    default: 604_800,
+    help: 'with multi-master buckets, a node that is away for longer is removed, so that deleted records can be collected; 0: never',
+    commands: server,
+  },
+  {
     name: 'move-bytes-per-second',
     type: 'bytes',
     min: 1024,

@@ -46,6 +46,21 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the disk. Stop the node, and run "caskade check" on its data directory.',
   ],
   [
+    /^records-discarded$/,
+    'Damaged records of a multi-master bucket were discarded, and are fetched from the other owners.',
+    'Check the disk. Records of which this node had the only copy are lost.',
+  ],
+  [
+    /^collection-stopped$/,
+    'A node is away, so deleted and expired records of multi-master buckets stay on the disks.',
+    'Start it, or run "caskade node remove". After --away-max-seconds it is removed automatically.',
+  ],
+  [
+    /^away-too-long$/,
+    'A node was away for longer than --away-max-seconds, and is being removed.',
+    'Add a node with an empty data directory in its place.',
+  ],
+  [
     /^(tail-cut|segment-dropped)$/,
     'The end of the log was incomplete, and was removed at the start.',
     'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.',

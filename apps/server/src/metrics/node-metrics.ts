@@ -34,6 +34,7 @@ export interface MetricSources {
   stats: () => StoreStats
   loopDelay: LoopDelay
   ready: () => boolean
+  isCollectionStopped: () => boolean
   backups: Pick<Backups, 'completedAt'>
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
@@ -121,6 +122,12 @@ export function createMetrics(sources: MetricSources): Metrics {
       const overview = sources.cluster()
       return overview === undefined ? 0 : read(overview)
     })
+
+  gauge(
+    'caskade_cluster_collection_stopped',
+    '1 while deleted records of multi-master buckets are kept because a node is away.',
+    () => Number(sources.isCollectionStopped()),
+  )
 
   gauge('caskade_http_connections', 'Open HTTP connections.', () => sources.http.connections())
   counter(

@@ -51,6 +51,9 @@ export async function openRecords(config: NodeConfig, directory: string, log: Lo
   }
 }
 
+/** Events of the cluster that an operator should act on. */
+const warnings = ['etcd-unusable', 'records-corrupt', 'records-discarded', 'collection-stopped', 'away-too-long']
+
 async function openPartitions(
   config: NodeConfig,
   directory: string,
@@ -74,12 +77,16 @@ async function openPartitions(
     zone: config.zone,
     isDurable: config.durability === 'sync',
     passBytesPerSecond: config.moveBytesPerSecond,
+    nodeConfig: {
+      awayMaxMs: 1000 * config.awayMaxSeconds || Number.POSITIVE_INFINITY,
+      repairBytesPerSecond: config.moveBytesPerSecond,
+    },
     run: partitions.runHere,
     tell: partitions.answer,
     stateOptions: { durability: config.durability, syncIntervalMs: config.syncIntervalMs, mmap: config.mmap },
     sink: {
       adopted: (topology) => partitions.adopt(topology),
-      event: (name, details) => peerLog(name === 'etcd-unusable' ? 'warn' : 'info', details, name),
+      event: (name, details) => peerLog(warnings.includes(name) ? 'warn' : 'info', details, name),
       removed: () => partitions.removal.abort(),
       failed(error) {
         log.fatal({ event: 'cluster-failed', err: error }, 'this node can take no more writes, and ends')

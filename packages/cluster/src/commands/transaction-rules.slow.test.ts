@@ -8,7 +8,7 @@ import { Violation } from '../testing/checked-partition.js'
 import { ModelJournalStorage, ModelStrongStore } from '../testing/model-journal.js'
 import { transactionBugs } from '../testing/transaction-bugs.js'
 import { runTransactionHistory } from '../testing/transaction-world.js'
-import { withStrongBug } from '../testing/with-strong-bug.js'
+import { withStrongBug } from '../testing/with-bug.js'
 import { runStep } from './transaction-steps.js'
 
 const withoutLimit = 'an attempt has no limit'

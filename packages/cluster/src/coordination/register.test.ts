@@ -158,11 +158,10 @@ describe('harsh faults', () => {
     faults: { loss: 0.3, duplicate: 0.1, delayMaxMs: 60, crash: 0.005, sync: 0.3 },
   }
   test.each([
-    ['acceptor-answers-early', crashing],
-    ['ballot-reused', losing],
-    ['chosen-by-new-voters-only', losing],
-    ['life-not-new', { ...losing, nodes: 3, wipes: 10 }],
-  ] as const)('no sign of %s', (_, each) => {
+    ['crashes', crashing],
+    ['lost messages', losing],
+    ['lost disks', { ...losing, nodes: 3, wipes: 10 }],
+  ] as const)('no violation with many %s', (_, each) => {
     for (const seed of [1, 2, 3, 4, 5]) expect(violations(run(seed, each)), `seed ${seed}`).toEqual([])
   })
 })

@@ -3,7 +3,7 @@ import { Violation } from '../testing/checked-partition.js'
 import { strongBugs } from '../testing/strong-bugs.js'
 import { strongHistories } from '../testing/strong-histories.js'
 import { runStrongHistory } from '../testing/strong-world.js'
-import { withStrongBug } from '../testing/with-strong-bug.js'
+import { withStrongBug } from '../testing/with-bug.js'
 
 test.each(Object.entries(strongHistories))('an exact history finds that %s, and only that', async (name, run) => {
   run()

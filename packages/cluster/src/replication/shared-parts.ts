@@ -6,7 +6,7 @@ import type { ReplicaStore } from '../store/replica-store.js'
 import type { Outbox } from '../wire/outbox.js'
 import type { Merges } from './answer.js'
 import type { LocalReplica } from './local-replica.js'
-import type { Peers } from './peers.js'
+import { doubt, type Peers } from './peers.js'
 import type { RoutingTable } from './route.js'
 
 /** What the state machines of a node share. Only `ClusterNode` changes `routes`. */
@@ -25,9 +25,9 @@ export interface SharedParts {
   routes: RoutingTable
 }
 
-/** False for a member that is considered dead, or whose node has become another member. */
+/** False for a member that has stopped or is considered dead, or whose node has become another member. */
 export function isAlive({ peers, self, routes }: SharedParts, member: MemberNumber): boolean {
   if (member === self) return true
   const peer = peers.of(member)
-  return peer !== undefined && peers.verdict(peer) !== 'dead' && routes.memberOf(peer.queue.id)?.number === member
+  return peer !== undefined && peers.doubtOf(member) !== doubt.dead && routes.memberOf(peer.queue.id)?.number === member
 }

@@ -12,10 +12,11 @@ import { type Transaction, transactionMemory } from '../commands/transactions.js
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
+import type { ClusterNode } from '../node/cluster-node.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
-import { defaultNodeConfig } from '../port/node-config.js'
+import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { Now } from '../port/now.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
@@ -60,6 +61,8 @@ export interface RunningNodeOptions {
   readonly isDurable: boolean
   /** See `StrongConfig`. */
   readonly passBytesPerSecond?: number
+  /** Settings of multi-master buckets. */
+  readonly nodeConfig?: Partial<NodeConfig>
   readonly run: RunCommand
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
@@ -171,6 +174,11 @@ export class RunningNode {
   /** Has the records of the multi-master buckets. Only for reading. */
   get replicaStore(): ReplicaStore | undefined {
     return this.#state
+  }
+
+  /** `undefined` until this node is a member. */
+  get repairState(): ClusterNode['repairState'] | undefined {
+    return this.#node?.node?.repairState
   }
 
   /** Hears of each write to `records` while this node is not alone. */
@@ -379,7 +387,7 @@ export class RunningNode {
     this.#node = new CoordinatedNode({
       ...labels,
       clusterId: transport.clusterId!,
-      config: defaultCoordinatedNodeConfig,
+      config: { ...defaultCoordinatedNodeConfig, node: { ...defaultNodeConfig, ...this.#options.nodeConfig } },
       etcdKey: this.#etcd?.keyOf(transport.clusterId!, (input) => {
         if (!this.#isClosed) input(this.now)
         this.#wake()

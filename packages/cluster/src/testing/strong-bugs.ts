@@ -1,4 +1,4 @@
-/** A deliberate bug: text of a compiled module in `journal/`, `commands/` or `port/`, and what stands there instead. */
+/** A deliberate bug: text of a compiled module, and what stands there instead. */
 export interface StrongBug {
   readonly file: string
   readonly text: string

@@ -6,6 +6,8 @@ export type Rule = 'lww' | 'siblings' | 'union'
 export interface Bucket {
   readonly name: string
   readonly rule: Rule
+  /** Its quorums change during the run. Reads meet writes, but it is not known whether two writes meet. */
+  readonly isAltered?: boolean
   readonly n: number
   /** How many owners must answer a read and a write at the level `quorum`. */
   readonly r: number

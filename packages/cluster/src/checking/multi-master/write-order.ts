@@ -22,7 +22,7 @@ export const writeOrder: Checker = (history) => {
     const byValue = new Map(writes.map((write) => [write.value, write]))
     for (const read of operations) {
       const first = byValue.get(read.values[0]!)
-      if (first === undefined || first.contested) continue
+      if (first === undefined || first.contested || first.bucket.isAltered) continue
       const second = writes.find(
         (each) =>
           first.endedAtMs < each.beganAtMs &&

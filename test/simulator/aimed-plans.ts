@@ -1,13 +1,12 @@
-import { expect, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
+import type { multiMasterBugs } from '@caskade/cluster/testing'
+import { withAlteredBuckets } from './altering-policy.js'
 import type { Plan, PlannedOperation } from './plan.js'
-import { simulationRun } from './simulation-run.js'
 import { drawPlan } from './swarm-policy.js'
 
 interface BugCase {
-  readonly bug: string
-  /** The bug is found with one of the seeds 1 to `seeds`. */
-  readonly seeds: number
+  readonly bug: keyof typeof multiMasterBugs
+  /** The search begins with this seed, which has found the bug before. */
+  readonly seed: number
   readonly nodes: number
   /** Only these kinds of faults are used. Absent: all. */
   readonly faults?: readonly string[]
@@ -26,12 +25,24 @@ const contended = each((operation) => ({
   keys: [operation.keys[0]!.replace(/\d+/, (place) => String(Number(place) % 2))],
 }))
 const slowDisks = (plan: Plan): Plan => ({ ...plan, syncMs: [20, 300] })
-/** Turns every second put into a deletion. */
-const deleting = each((operation) => {
-  const { kind, bucket, number } = operation
-  const deletes = kind === 'put' && bucket.rule !== 'union' && number % 2 === 0
-  return { ...operation, kind: deletes ? 'delete' : kind, level: 'quorum' }
-})
+
+/** An owner is down while keys are deleted, and reads them as soon as it is back. */
+function deleting(plan: Plan): Plan {
+  const bucket = { name: 'lww', rule: 'lww', n: 3, r: 2, w: 2 } as const
+  const operations = busy(plan, { count: 30, clients: 30, keys: 1, thinkMaxMs: 1 }).operations.map(
+    (operation, place): PlannedOperation => ({
+      ...operation,
+      bucket,
+      keys: [`key${Math.floor(place / 3)}`],
+      kind: (['put', 'delete', 'get'] as const)[place % 3]!,
+      thinkMs: [0, 4000, 11_505][place % 3]!,
+      coordinator: place % 3,
+      expiresInMs: 0,
+    }),
+  )
+  const faults = [{ kind: 'crash', atMs: 1500, durationMs: 10_500, details: { node: 2 } }]
+  return { ...plan, buckets: [bucket], operations, faults, healAtMs: 13_000, latencyMs: [0.2, 3] }
+}
 
 /** Replaces r and w of every bucket. */
 const withQuorums = (plan: Plan, r: number, w: number): Plan => ({
@@ -78,30 +89,28 @@ function growing(plan: Plan): Plan {
 }
 
 /**
- * Half of eight nodes are down until they are considered dead. The others keep hints for them, which are then sent over
- * an unreliable network.
+ * Of two owners one is down, and the other then loses its disk. So hints have the only copies of some writes, and they
+ * are sent over an unreliable network.
  */
 function hinting(plan: Plan): Plan {
-  const down = [0, 1, 2, 3]
-  const noise = { loss: 0.5, reorder: 0, delay: 0, delayMs: 0 }
+  const noise = { loss: 0.3, duplicate: 0, reorder: 0, delay: 0, delayMs: 0 }
   const faults = [
-    { kind: 'crash-many', atMs: 500, durationMs: 18_000, details: { nodes: down } },
-    { kind: 'loss', atMs: 17_000, durationMs: 7000, details: { nodes: down, noise } },
+    { kind: 'crash', atMs: 300, durationMs: 5000, details: { node: 4 } },
+    { kind: 'disk-lost', atMs: 5000, durationMs: 6000, details: { node: 3 } },
+    { kind: 'loss', atMs: 5000, durationMs: 6000, details: { nodes: [4], noise } },
   ]
-  const healAtMs = 24_000
-  const operations = plan.operations.map(
-    (operation, place): PlannedOperation => ({
+  const bucket = { name: 'siblings', rule: 'siblings', n: 2, r: 1, w: 2 } as const
+  const operations = busy(plan, { count: 80, clients: 80, keys: 80, thinkMaxMs: 3000 }).operations.map(
+    (operation): PlannedOperation => ({
       ...operation,
-      kind: operation.kind === 'getMany' ? 'get' : operation.kind,
-      keys: [`key${place % 40}`],
+      bucket,
+      kind: 'put',
       level: 'eventual',
-      coordinator: 4 + (place % 4),
-      thinkMs: Math.floor((operation.thinkMs * 20_000) / plan.healAtMs),
-      timeoutMs: 1000,
-      attempts: 4,
+      coordinator: 3,
+      expiresInMs: 0,
     }),
   )
-  return withQuorums({ ...plan, operations, faults, healAtMs }, 3, 1)
+  return { ...plan, buckets: [bucket], operations, faults, healAtMs: 12_000, latencyMs: [0.2, 3], syncMs: [0.1, 0.5] }
 }
 
 /** Three administrators at a time change the voters, over slow links. */
@@ -133,58 +142,66 @@ function retried(plan: Plan): Plan {
   return { ...shaped, operations, buckets: [bucket], latencyMs: [20, 120] }
 }
 
-/**
- * An owner that was removed while it was down starts again. It can reach only two nodes, which own partitions together
- * with its successor. Clients write through it, because it still considers itself the owner, and read from the
- * successor, which it cannot reach. Another owner is down, so that no partition can move.
- */
+/** While a node is down, others join and partitions move. As soon as it is back, it reads from the former owners. */
 function returning(plan: Plan): Plan {
-  const [successor, returned] = [1, 4]
-  const returnsAtMs = 14_000
-  const down = (node: number, durationMs: number) => ({ kind: 'crash', atMs: 700, durationMs, details: { node } })
-  const remove = { chosen: returned, dead: true, id: '00000000000000aa', through: successor }
+  const [returned, returnsAtMs, warmUpMs] = [5, 14_000, 500]
   const faults = [
-    down(returned, returnsAtMs - 700),
-    down(0, 17_300),
-    { kind: 'leave', atMs: 900, durationMs: 1, details: remove },
-    {
-      kind: 'partition-bridge',
-      atMs: returnsAtMs - 500,
-      durationMs: 4500,
-      details: { side: [0, successor], bridge: 2 },
-    },
+    { kind: 'crash', atMs: 1500, durationMs: returnsAtMs - 1500, details: { node: returned } },
+    ...[1600, 1700, 1800].map((atMs) => ({ kind: 'join', atMs, durationMs: 1, details: {} })),
   ]
-  const warmUpMs = 500
-  const base = busy(plan, { count: 600, clients: 600, keys: 40, thinkMaxMs: 1 }).operations
-  const operations = base.map((operation, place): PlannedOperation => {
-    const isPut = place < 200
-    const afterMs = isPut ? place >> 2 : 150 + 4 * (place - 200)
-    return {
+  const operations = busy(plan, { count: 160, clients: 160, keys: 40, thinkMaxMs: 1 }).operations.map(
+    (operation, place): PlannedOperation => ({
       ...operation,
-      kind: isPut ? 'put' : 'get',
-      thinkMs: returnsAtMs - warmUpMs + afterMs,
-      coordinator: isPut ? returned : successor,
-    }
-  })
-  return withQuorums({ ...plan, operations, faults, healAtMs: 18_000, latencyMs: [20, 120], syncMs: [0.1, 0.5] }, 1, 3)
+      bucket: plan.buckets[0]!,
+      kind: place < 80 ? 'put' : 'get',
+      expiresInMs: 0,
+      thinkMs: place < 80 ? 0 : returnsAtMs - warmUpMs + 5,
+      coordinator: returned,
+    }),
+  )
+  return withQuorums({ ...plan, operations, faults, healAtMs: 16_000, latencyMs: [20, 30], syncMs: [0.1, 0.5] }, 1, 3)
 }
 
-const cases: BugCase[] = [
-  { bug: 'sibling-dropped-on-merge', seeds: 10, nodes: 4, faults: ['loss', 'delay'], always: true, aim: contended },
+/** Fills one partition, then writes one of its keys all the time, so that owners always differ in it. */
+function onePartition(plan: Plan): Plan {
+  const bucket = { name: 'lww', rule: 'lww', n: 3, r: 2, w: 2 } as const
+  const operations = busy(plan, { count: 900, clients: 8, keys: 1, thinkMaxMs: 50 }).operations.map(
+    (operation): PlannedOperation => ({
+      ...operation,
+      bucket,
+      kind: 'put',
+      keys: [`{one}${Math.min(operation.number, 150)}`],
+      ifAbsent: false,
+      expiresInMs: 0,
+    }),
+  )
+  return { ...plan, buckets: [bucket], operations, healAtMs: 20_000, latencyMs: [20, 60], syncMs: [0.1, 0.5] }
+}
+
+export const bugCases: BugCase[] = [
+  { bug: 'bucket-altered-at-once', seed: 4, nodes: 4, faults: ['delay'], always: true, aim: withAlteredBuckets },
+  {
+    bug: 'whole-partition-scanned',
+    seed: 4,
+    nodes: 3,
+    faults: [],
+    aim: onePartition,
+  },
+  { bug: 'sibling-dropped-on-merge', seed: 1, nodes: 4, faults: ['loss', 'delay'], always: true, aim: contended },
   {
     bug: 'read-repair-without-write-back',
-    seeds: 10,
+    seed: 3,
     nodes: 4,
     faults: ['loss', 'delay', 'partition-full'],
     always: true,
     aim: (plan) => withQuorums(busy(plan, { count: 600, clients: 16, keys: 3, thinkMaxMs: 500 }), 2, 2),
   },
-  { bug: 'late-reply-counted', seeds: 20, nodes: 4, faults: ['pause', 'delay'] },
-  { bug: 'ack-before-write', seeds: 10, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
-  { bug: 'ballot-reused', seeds: 10, nodes: 5, faults: ['voters', 'leave'] },
+  { bug: 'late-reply-counted', seed: 7, nodes: 4, faults: ['pause', 'delay'] },
+  { bug: 'ack-before-write', seed: 1, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
+  { bug: 'ballot-reused', seed: 1, nodes: 5, faults: ['voters', 'leave'] },
   {
     bug: 'replica-overwrites',
-    seeds: 10,
+    seed: 1,
     nodes: 4,
     faults: ['loss', 'delay', 'partition-full'],
     always: true,
@@ -192,17 +209,17 @@ const cases: BugCase[] = [
   },
   {
     bug: 'hint-counts-strictly',
-    seeds: 20,
+    seed: 2,
     nodes: 5,
     faults: ['partition-full', 'partition-one-way'],
     always: true,
     aim: contended,
   },
-  { bug: 'wall-clock-stamps', seeds: 30, nodes: 3, faults: ['clock-jump'], always: true, aim: contended },
-  { bug: 'chosen-by-new-voters-only', seeds: 5, nodes: 9, faults: [], aim: rivalling },
+  { bug: 'wall-clock-stamps', seed: 19, nodes: 3, faults: ['clock-jump'], always: true, aim: contended },
+  { bug: 'chosen-by-new-voters-only', seed: 1, nodes: 9, faults: [], aim: rivalling },
   {
     bug: 'acceptor-answers-early',
-    seeds: 10,
+    seed: 3,
     nodes: 3,
     faults: ['voters', 'power-cut', 'crash-on-adopt'],
     always: true,
@@ -210,7 +227,7 @@ const cases: BugCase[] = [
   },
   {
     bug: 'epoch-not-bumped',
-    seeds: 20,
+    seed: 11,
     nodes: 3,
     faults: ['crash', 'crash-many', 'power-cut'],
     always: true,
@@ -218,26 +235,19 @@ const cases: BugCase[] = [
   },
   {
     bug: 'tombstone-collected-by-age',
-    seeds: 30,
-    nodes: 4,
-    faults: ['partition-full', 'partition-one-way'],
-    always: true,
-    aim: (plan) => contended(deleting(plan)),
+    seed: 1,
+    nodes: 3,
+    faults: [],
+    aim: deleting,
   },
-  { bug: 'life-not-new', seeds: 5, nodes: 4, faults: ['disk-lost'], always: true },
-  { bug: 'quorum-in-new-set-only', seeds: 10, nodes: 4, faults: [], aim: growing },
-  { bug: 'retry-minted-twice', seeds: 5, nodes: 5, faults: ['loss', 'delay', 'pause'], always: true, aim: retried },
-  { bug: 'epoch-unchecked', seeds: 10, nodes: 5, faults: [], aim: returning },
-  { bug: 'hint-forgotten-when-sent', seeds: 15, nodes: 8, faults: [], aim: hinting },
+  { bug: 'life-not-new', seed: 1, nodes: 4, faults: ['disk-lost'], always: true },
+  { bug: 'quorum-in-new-set-only', seed: 1, nodes: 4, faults: [], aim: growing },
+  { bug: 'retry-minted-twice', seed: 1, nodes: 5, faults: ['loss', 'delay', 'pause'], always: true, aim: retried },
+  { bug: 'epoch-unchecked', seed: 1, nodes: 6, faults: [], aim: returning },
+  { bug: 'hint-forgotten-when-sent', seed: 1, nodes: 5, faults: [], aim: hinting },
 ]
 
-function planOf({ nodes, faults, always, aim = (plan) => plan }: BugCase, seed: number): Plan {
+export function aimedPlan({ nodes, faults, always, aim = (plan) => plan }: BugCase, seed: number): Plan {
   const chosen = faults === undefined ? {} : { faults }
   return aim(drawPlan({ seed, nodes, strong: false, ...chosen, ...(always ? { faultChance: 1 } : {}) }))
 }
-
-const violations = async (plan: Plan) => (await simulationRun(plan, { cluster: caskadeCluster })).violations
-
-test.each(cases)('the plan aimed at $bug finds no violation', { timeout: 600_000 }, async (bugCase) => {
-  expect(await violations(planOf(bugCase, 1))).toEqual([])
-})

@@ -2,18 +2,39 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { runStep } from '../commands/transaction-steps.js'
+import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { TransactionModules } from './transaction-world.js'
-
-const folders = ['journal', 'commands', 'port']
 
 interface Modules extends StrongModules, TransactionModules {
   readonly runStep: typeof runStep
 }
 
-/** A copy of the compiled modules in these folders, with one text replaced. It lies one level below them. */
-export async function withStrongBug({ file, text, instead }: StrongBug): Promise<Modules> {
+export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
+  withBug(
+    bug,
+    ['journal', 'commands', 'port'],
+    ['journal/strong-node', 'port/row', 'commands/strong-partitions', 'commands/transaction-steps'],
+  )
+
+const multiMasterFolders = [
+  'causality',
+  'convergence',
+  'coordination',
+  'membership',
+  'node',
+  'rebalance',
+  'replication',
+  'wire',
+]
+
+export const withMultiMasterBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
+  withBug(bug, multiMasterFolders, ['node/coordinated-node'])
+
+/** Loads `paths` from a copy of the compiled modules in these folders, with one text replaced. It lies one level below them. */
+async function withBug<T>({ file, text, instead }: StrongBug, folders: string[], paths: string[]): Promise<T> {
+  const outside = new RegExp(`(from '[.][.]/)(?!${folders.join('|')})`, 'g')
   const original = fileURLToPath(new URL('..', import.meta.url))
   const copy = mkdtempSync(join(original, 'with-bug-'))
   let found = 0
@@ -23,7 +44,7 @@ export async function withStrongBug({ file, text, instead }: StrongBug): Promise
       for (const name of readdirSync(join(original, folder)).filter((each) => /^[^.]+\.js$/.test(each))) {
         const code = readFileSync(join(original, folder, name), 'utf8')
           .replace(/^\/\/# sourceMappingURL.*/m, '')
-          .replace(/(from '\.\.\/)(?!journal|commands|port)/g, '$1../')
+          .replace(outside, '$1../')
         const parts = name === file ? code.split(text) : [code]
         found += parts.length - 1
         writeFileSync(join(copy, folder, name), parts.join(instead))
@@ -31,7 +52,6 @@ export async function withStrongBug({ file, text, instead }: StrongBug): Promise
     }
     if (found !== 1) throw new Error(`${file} has ${found} times: ${text}`)
     const load = (path: string) => import(pathToFileURL(join(copy, path)).href)
-    const paths = ['journal/strong-node', 'port/row', 'commands/strong-partitions', 'commands/transaction-steps']
     return Object.assign({}, ...(await Promise.all(paths.map((path) => load(`${path}.js`)))))
   } finally {
     rmSync(copy, { recursive: true })

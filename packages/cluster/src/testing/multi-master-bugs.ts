@@ -1,0 +1,49 @@
+import { inFile } from './strong-bugs.js'
+
+const local = inFile('local-replica.js')
+const minter = inFile('minter.js')
+
+/** Deliberate bugs of multi-master buckets and of the register. The simulator must find each. */
+export const multiMasterBugs = {
+  'ack-before-write': local('this.#undurable.ticketOf(partition, key)', '0'),
+  'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),
+  'epoch-unchecked': inFile('replica.js')('if (message.since > route.since)', 'return replyStatus.ok; if (false)'),
+  'quorum-in-new-set-only': inFile('route.js')('[mask(now), mask(next)]', '[mask(next)]'),
+  'wall-clock-stamps': inFile('hybrid-clock.js')(
+    'if (!isAccepted)',
+    'this.stampMs = wallMs; this.stampLogical = 0; if (false)',
+  ),
+  'read-repair-without-write-back': inFile('get-coordinator.js')(
+    'this.#writeBack(request, now);',
+    'request.holders = route.everyone;',
+  ),
+  'sibling-dropped-on-merge': local('mergeRecords(a, b, bucket.resolution', 'mergeRecords(a, b, lww'),
+  'epoch-not-bumped': inFile('minting-epoch.js')('this.#keep(this.#epoch + 1,', 'this.#keep(1,'),
+  'late-reply-counted': inFile('request-table.js')(
+    'this.#lastId = (this.#lastId + 1) & idMask;',
+    'for (this.#lastId = 0; this.open.has(this.#lastId); ) this.#lastId++;',
+  ),
+  'retry-minted-twice': local('write.context, write,', 'write.context, { ...write, requestHigh: 0, requestLow: 0 },'),
+  'tombstone-collected-by-age': inFile('repair-rounds.js')(
+    'const intervalMs =',
+    `for (const partition of claim.keys()) {
+      this.#parts.local.stamps.repairedMs[partition] = now.wallMs - config.tombstoneGraceMs;
+      this.#round.repaired(partition);
+    }
+    const intervalMs =`,
+  ),
+  'hint-forgotten-when-sent': inFile('hint-replay.js')(
+    'this.#sent.add(sent);',
+    'this.#sent.add(sent); this.#hints.remove(hint);',
+  ),
+  'replica-overwrites': local('this.merge(before, record, bucket)', 'record'),
+  'acceptor-answers-early': inFile('message-type.js')('vouching.has(type)', 'false'),
+  'ballot-reused': inFile('proposer.js')('this.#self = self;', 'this.#self = { member: 0, boot: 0 };'),
+  'chosen-by-new-voters-only': inFile('proposer.js')('[base.voters, value.voters]', '[value.voters]'),
+  'life-not-new': inFile('coordinated-node.js')('member?.life ?? this.#draw()', "'0'.repeat(16)"),
+  'bucket-altered-at-once': inFile('bucket-changes.js')(
+    'return withNewOwners({ ...topology, buckets, moves })',
+    'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
+  ),
+  'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
+}
