@@ -82,6 +82,14 @@ groups:
           summary: Node {{ $labels.instance }} keeps deleted records of multi-master buckets, because another node is away.
           description: Start that node, or remove it. After --away-max-seconds it is removed automatically.
 
+      - alert: CaskadeClockDiffers
+        expr: abs(caskade_cluster_clock_offset_seconds) > 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of node {{ $labels.instance }} differs from those of the others, so records expire at wrong times.
+          description: Stop the node, set the clock of its machine, and start it again.
+
       - alert: CaskadeNoBackup
         expr: time() - caskade_backup_time_seconds > 26 * 3600
         for: 5m

@@ -19,6 +19,8 @@ const commands = {
   'bench:client': { filter: '@caskade/bench...', project: 'bench', entry: 'client/client-main.js' },
   'bench:cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'cluster/cluster-main.js' },
   'bench:peers': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'peers-main.js' },
+  'bench:scale': { filter: '@caskade/bench...', project: 'bench', entry: 'cluster/scale-main.js' },
+  'bench:durability': { filter: '@caskade/bench...', project: 'bench', entry: 'durability/durability-main.js' },
   'bench:large': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'large-main.js' },
   'bench:bitcask': { filter: '@caskade/bench-peers...', project: 'bench/peers', entry: 'bitcask-main.js' },
   // All packages: it packs ours, with tools of the root.

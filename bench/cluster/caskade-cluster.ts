@@ -7,19 +7,24 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { RespClient } from './cluster-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, sum } from './measured-cluster.js'
-import type { NodeFacts } from './node-process-main.js'
+import type { NodeFacts, Order } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
 
-class NodeProcess {
-  readonly #child: ChildProcess
+export class NodeProcess {
+  readonly directory: string
   ports = { resp: 0, http: 0, peers: 0 }
+  readonly #args: readonly string[]
+  #child!: ChildProcess
 
   constructor(directory: string, members: string, name: string) {
-    this.#child = fork(entry, [directory, members, name], { execArgv: ['--single-threaded-gc'] })
+    this.directory = directory
+    this.#args = [directory, members, name]
   }
 
-  async started(): Promise<this> {
+  /** Also after `stop`. */
+  async start(): Promise<this> {
+    this.#child = fork(entry, [...this.#args, `${this.ports.peers}`], { execArgv: ['--single-threaded-gc'] })
     const [ports] = await Promise.race([once(this.#child, 'message'), once(this.#child, 'exit')])
     if (typeof ports !== 'object') throw new Error('a node has ended')
     this.ports = ports
@@ -27,31 +32,35 @@ class NodeProcess {
   }
 
   /** `profile`: a path. The first time, a profile begins. The second time, it is written there. */
-  async ask(profile?: string): Promise<NodeFacts> {
-    this.#child.send({ profile })
+  ask(profile?: string): Promise<NodeFacts> {
+    return this.order({ profile })
+  }
+
+  async order(order: Order): Promise<NodeFacts> {
+    this.#child.send(order)
     const [facts] = await once(this.#child, 'message')
     return facts
   }
 
   async stop(): Promise<void> {
-    this.#child.kill('SIGKILL')
-    await once(this.#child, 'exit')
+    if (this.#child.kill('SIGKILL')) await once(this.#child, 'exit')
   }
 }
 
 export interface CaskadeCluster extends MeasuredCluster {
+  readonly processes: readonly NodeProcess[]
   facts(): Promise<NodeFacts[]>
   /** Profiles of all nodes while `run` runs. Each is also written to `PATH-n1.cpuprofile` and so on. */
   profile(path: string, run: () => Promise<unknown>): Promise<Profiler.Profile[]>
 }
 
 /** Waits until each partition has all its copies, and nothing is about to change. */
-async function settled(ask: CaskadeCluster['facts']): Promise<void> {
+export async function settled(ask: CaskadeCluster['facts']): Promise<NodeFacts[]> {
   const start = performance.now()
   for (let quietSince = start; ; await delay(200)) {
     const facts = await ask()
     if (facts.some(({ isSettled }) => !isSettled)) quietSince = performance.now()
-    else if (performance.now() - quietSince > 2000) return
+    else if (performance.now() - quietSince > 2000) return facts
     if (performance.now() - start > 120_000) throw new Error('the nodes have not shared the partitions')
   }
 }
@@ -74,7 +83,7 @@ export async function startCaskadeCluster(
   keys: number,
   kind: BucketKind = 'strong',
 ): Promise<CaskadeCluster> {
-  const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`).started()
+  const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`).start()
   const first = await start(1)
   const members = `127.0.0.1:${first.ports.peers}`
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))
@@ -92,6 +101,7 @@ export async function startCaskadeCluster(
     anywhere: ports.map((port) => ({ port, keys: all })),
     connect,
     facts,
+    processes,
     async profile(path, run) {
       const paths = processes.map((_, i) => `${path}-n${i + 1}.cpuprofile`)
       const toggle = () => Promise.all(processes.map((node, i) => node.ask(paths[i])))

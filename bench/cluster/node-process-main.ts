@@ -4,12 +4,12 @@ import { Session } from 'node:inspector/promises'
 import { startNode } from '@caskade/server'
 import { cpuUsOf } from '../redis/measured-server.js'
 
-const [dataDir, join, name] = process.argv.slice(2) as [string, string, string]
+const [dataDir, join, name, peerPort] = process.argv.slice(2) as [string, string, string, string]
 const node = await startNode({
   dataDir,
   respPort: 0,
   httpPort: 0,
-  peerPort: 0,
+  peerPort: Number(peerPort),
   join: join === '' ? [] : [join],
   machine: name,
 })
@@ -22,6 +22,21 @@ export interface NodeFacts {
   /** Each partition has all its copies, and no change is under way. */
   isSettled: boolean
   framesSent: number
+  member: number
+  /** By partition: the member that leads it. */
+  leaders: readonly number[]
+  /** Partitions whose commands it runs now. */
+  leads: number
+  /** Rises by one with each record that its store writes. */
+  sequence: number
+}
+
+export interface Order {
+  profile?: string | undefined
+  /** See `ownedRecords`. */
+  fill?: { keys: number; version: number }
+  /** A member that is dead. */
+  remove?: number
 }
 
 let session: Session | undefined
@@ -43,17 +58,40 @@ async function toggleProfile(path: string): Promise<void> {
 function facts(): NodeFacts {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
-  const isSettled = topology?.rows.every((rows) => rows.length === 1 && rows[0]!.settled && rows[0]!.owners.length >= 3)
+  const isSettled = topology?.rows.every(([row, later], partition) => {
+    const { settled, owners } = row!
+    return (
+      !later && settled && owners.length === 3 && owners.every((owner) => topology.target[partition]!.includes(owner))
+    )
+  })
   return {
     cpuUs: user + system,
     mainThreadUs: cpuUsOf(`/proc/self/task/${process.pid}`),
     rssBytes: process.memoryUsage.rss(),
     isSettled: isSettled === true && topology!.moves.length === 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
+    leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
+    member: node.partitions?.node.strong?.self ?? 0,
+    leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
+    sequence: node.store.stats().sequence,
   }
 }
 
-process.on('message', async ({ profile }: { profile?: string }) => {
+async function fillStore(keys: number, version: number): Promise<void> {
+  const { ownedRecords } = await import('./scale-records.js')
+  const { member } = facts()
+  const isOwned = node.partitions!.node.topology!.target.map((owners) => owners.includes(member))
+  await node.store.ingest(ownedRecords(keys, isOwned, version))
+}
+
+async function removeMember(member: number): Promise<void> {
+  const result = await node.partitions!.node.change({ type: 'remove', member }, 60_000)
+  if (result.status !== 'ok') throw new Error(result.message)
+}
+
+process.on('message', async ({ profile, fill, remove }: Order) => {
+  if (fill !== undefined) await fillStore(fill.keys, fill.version)
+  if (remove !== undefined) await removeMember(remove)
   if (profile !== undefined) await toggleProfile(profile)
   process.send!(facts())
 })

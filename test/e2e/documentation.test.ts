@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -7,6 +7,7 @@ import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
 import { ClassicLevel } from 'classic-level'
 import { open as openLmdb } from 'lmdb'
 import { expect, test } from 'vitest'
+import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
 import { caskadePath, freePorts } from '../server-process.js'
 import { Shell } from '../shell.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -33,47 +34,7 @@ const pages = [
   ...packages,
 ]
 
-interface Block {
-  language: string
-  text: string
-}
-
-function blocksOf(page: string): Block[] {
-  const text = readFileSync(join(root, page), 'utf8').replace(/^!\[.*\]\((.*\.svg)\)/gm, (_, picture) => {
-    const svg = readFileSync(join(root, dirname(page), picture), 'utf8')
-    return [
-      '```console',
-      ...Array.from(svg.matchAll(/<text.*?>(.*)<\/text>/g), ([, line]) => lineOf(line!)),
-      '```',
-    ].join('\n')
-  })
-  const blocks = text.matchAll(/^```(\w*)\n(.*?)^```/gms)
-  return Array.from(blocks, ([, language, content]) => ({ language: language!, text: content! }))
-}
-
-/** The text of a line in an SVG. */
-const lineOf = (line: string) =>
-  line.replace(/<.*?>/g, '').replaceAll('&lt;', '<').replaceAll('&gt;', '>').replaceAll('&amp;', '&')
-
 const fileNameOf = (text: string) => /^(?:\/\/|#) ([\w-]+\.\w+|\/etc\/\S+)\n/.exec(text)?.[1]
-
-/** A line that ends in a backslash goes on in the next one. */
-const stepsOf = (text: string) =>
-  Array.from(text.matchAll(/^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm), ([, command, output]) => ({
-    command: command!,
-    output: output!.trimEnd(),
-  }))
-
-/** Dates, times and the width of columns differ from those on the page. */
-function patternOf(output: string): RegExp {
-  const pattern = output
-    .replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
-    .replaceAll('…', '.+?')
-    .replace(/ {2,}/g, ' {2,}')
-    .replace(/\b20[\d-]+T[\d-]+Z/g, '20[\\d-]+T[\\d-]+Z')
-    .replace(/\b1\d{12}\b/g, '\\d{13}')
-  return new RegExp(`^${pattern}$`, 's')
-}
 
 async function runProgram(text: string, cwd: string): Promise<void> {
   mkdirSync(cwd)

@@ -9,6 +9,7 @@ import { LiveView } from './live/live-view.js'
 import { RecentWarnings } from './live/recent-warnings.js'
 import { Traffic } from './live/traffic.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
+import { GivingUp } from './members/giving-up.js'
 import { Members } from './members/members.js'
 import { clusterFields } from './metrics/cluster-gauges.js'
 import { watchLoopDelay } from './metrics/loop-delay.js'
@@ -16,6 +17,7 @@ import type { Metrics } from './metrics/node-metrics.js'
 import { notReadyReasons, type ReadinessFacts } from './metrics/readiness.js'
 import { bindRefusal, type NodeConfig, resolveNodeConfig } from './node-config.js'
 import { advertisedToClients } from './partitions/advertised-addresses.js'
+import { ClockWatch } from './partitions/clock-watch.js'
 import { ClusterView } from './partitions/cluster-view.js'
 import { openRecords } from './partitions/open-records.js'
 import type { Partitions } from './partitions/partitions.js'
@@ -85,16 +87,23 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     zone: config.zone,
     clock: config.clock,
   })
+  const clockWatch =
+    partitions && new ClockWatch(partitions, config.clock, (offsetMs) => log.warn({ event: 'clock-differs', offsetMs }))
+  const clockOffsetMs = () => clockWatch?.offsetMs ?? 0
+  const writesRefused = () =>
+    store.stats().writesRefused ??
+    (partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
   const reasons = () =>
     notReadyReasons({
       phase,
-      writesRefused: store.stats().writesRefused,
+      writesRefused: writesRefused(),
       loopDelayP99Ms: loopDelay.p99Ms,
       cluster: cluster.notReadyReason,
     })
   const listening: { server: RespServer | HttpPort }[] = []
 
   async function halt(): Promise<void> {
+    clockWatch?.stop()
     loopDelay.stop()
     // The second call closes the connections at once.
     await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
@@ -181,6 +190,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
       cluster,
       members: new Members(partitions, { host: config.machine, zone: config.zone }),
+      givingUp: partitions && new GivingUp(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
     })
     listening.push({ server: http })
@@ -198,6 +208,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         backups,
         isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
         cluster: () => cluster.overview,
+        clockOffsetMs,
       })
 
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
@@ -208,7 +219,13 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     const addresses = advertisedToClients(config, ports)
     resp.addresses = addresses
     if (partitions !== undefined) partitions.node.clientAddresses = addresses
-    cluster.facts = () => ({ version, ...addresses, residentMemoryBytes: process.memoryUsage.rss() })
+    cluster.facts = () => ({
+      version,
+      ...addresses,
+      clockOffsetMs: clockOffsetMs(),
+      refusesWrites: writesRefused() !== undefined,
+      residentMemoryBytes: process.memoryUsage.rss(),
+    })
     phase = 'running'
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, directory, durability: config.durability })
 
@@ -217,6 +234,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       phase = 'draining'
       log.info({ event: 'draining', drainMs: config.drainMs })
       await Promise.all([resp.close(config.drainMs), http.close(config.drainMs)])
+      clockWatch?.stop()
       loopDelay.stop()
       await closeStore()
       log.info({ event: 'stopped' })

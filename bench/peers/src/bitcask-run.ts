@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
+import { diskBytes } from '@caskade/bench/disk-bytes'
 import { type OpenOptions, openStore, type Store } from '@caskade/engine'
 import { Keydir } from '@caskade/engine/testing'
-import { diskBytes } from './disk-bytes.js'
 import { keyBytes, writeKey } from './key-bytes.js'
 import { uniformNumbers } from './key-numbers.js'
 import { type Figures, measured } from './measured.js'

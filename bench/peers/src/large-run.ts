@@ -1,5 +1,5 @@
+import { diskBytes } from '@caskade/bench/disk-bytes'
 import { type OpenOptions, openStore, type Store } from '@caskade/engine'
-import { diskBytes } from './disk-bytes.js'
 import { keyBytes, writeKey } from './key-bytes.js'
 import { uniformNumbers } from './key-numbers.js'
 import type { Figures } from './measured.js'

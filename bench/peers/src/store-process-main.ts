@@ -1,4 +1,4 @@
-import { diskBytes } from './disk-bytes.js'
+import { diskBytes } from '@caskade/bench/disk-bytes'
 import type { Measurement } from './measurement.js'
 import { mix } from './mix-workload.js'
 import { checkSample, readOne, reads } from './read-workloads.js'

@@ -3,6 +3,7 @@ export type { ListedPage } from './commands/listing.js'
 export type { PageRange } from './commands/page-format.js'
 export type { Transaction } from './commands/transactions.js'
 export type { BucketOptions } from './coordination/bucket-changes.js'
+export { blockedPartitions, type GiveUp, giveUpRefusal, survivorsOf } from './coordination/give-up-changes.js'
 export type { PrefixStep } from './coordination/prefix-changes.js'
 export type { TopologyChange } from './coordination/topology-change.js'
 export {
@@ -13,7 +14,9 @@ export {
   writeNothing,
 } from './journal/command-view.js'
 export { tokenMs } from './journal/locks.js'
+export type { PartitionCopy } from './journal/owner.js'
 export { WriteCursor, WriteListBuilder } from './journal/write-list.js'
+export { claimPartitions } from './placement/claim-policy.js'
 export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
 export type { Level } from './port/client-request.js'

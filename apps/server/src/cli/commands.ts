@@ -178,6 +178,13 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./backup-commands.js')).restore,
   },
   {
+    name: 'node give-up',
+    arguments: [['<nodes...>', 'the numbers of all nodes that are lost for good']],
+    help: 'Go on without lost nodes, even if they were a majority; without --accept-loss, only tell what may be lost',
+    examples: ['caskade node give-up 2 3', 'caskade node give-up 2 3 --accept-loss'],
+    load: async () => (await import('./give-up.js')).giveUp,
+  },
+  {
     name: 'convert',
     arguments: [
       ['<from>', 'a data directory that no node has open'],
@@ -223,6 +230,16 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     help: 'Check that a running cluster keeps its promises; its keys begin with caskade-verify: and are deleted at the end',
     examples: ['caskade verify', `caskade verify --seconds 300 --chaos 'ssh "$NODE_HOST" sudo kill -9 "$NODE_PID"'`],
     load: async () => (await import('./verify.js')).verify,
+  },
+  {
+    name: 'size',
+    arguments: [],
+    help: 'Estimate how many machines a cluster needs, from measured figures',
+    examples: [
+      'caskade size --keys 1000000000 --ops 1000000',
+      'caskade size --keys 50000000 --ops 80000 --machine-count 3',
+    ],
+    load: async () => (await import('./size.js')).size,
   },
   {
     name: 'config print',

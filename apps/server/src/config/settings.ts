@@ -33,6 +33,7 @@ const clients = [
   'explain',
   'bench',
   ...nodeChanges,
+  'node give-up',
 ] as const
 /** What needs the address and the password of a node. */
 const connecting = [...clients, 'bucket list', 'bucket put', 'bucket del', 'backup', 'verify'] as const
@@ -334,7 +335,7 @@ export const settings = [
     type: { oneOf: ['table', 'json', 'ndjson'] },
     default: 'table',
     help: 'format of the output',
-    commands: [...connecting, 'check', 'repair', 'restore', 'config print'],
+    commands: [...connecting, 'check', 'repair', 'restore', 'size', 'config print'],
   },
   {
     name: 'key-base64',
@@ -476,6 +477,13 @@ export const settings = [
     help: 'afterwards remove the oldest backups beyond this many; those with a name of their own stay',
     commands: ['backup'],
   },
+  {
+    name: 'accept-loss',
+    type: 'boolean',
+    default: false,
+    help: 'give the nodes up, although acknowledged writes may be lost',
+    commands: ['node give-up'],
+  },
   { name: 'keys-only', type: 'boolean', default: false, help: 'keys without values', commands: ['scan'] },
   {
     name: 'batch-records',
@@ -551,7 +559,7 @@ export const settings = [
     max: 1000,
     default: 16,
     help: 'Redis commands that each connection has under way',
-    commands: ['bench'],
+    commands: ['bench', 'size'],
   },
   {
     name: 'value-bytes',
@@ -561,6 +569,33 @@ export const settings = [
     default: 100,
     help: 'size of a value',
     commands: ['bench'],
+  },
+  { name: 'keys', type: 'integer', help: 'keys in the cluster', commands: ['size'] },
+  { name: 'ops', type: 'integer', help: 'operations a second, at the busiest time', commands: ['size'] },
+  {
+    name: 'record-bytes',
+    type: 'bytes',
+    min: 1,
+    default: 100,
+    help: 'size of a key with its value',
+    commands: ['size'],
+  },
+  { name: 'cores', type: 'integer', min: 1, default: 8, help: 'cores of a machine', commands: ['size'] },
+  {
+    name: 'memory-bytes',
+    type: 'bytes',
+    min: 2 ** 30,
+    default: 2 ** 36,
+    help: 'memory of a machine',
+    commands: ['size'],
+  },
+  {
+    name: 'machine-count',
+    type: 'integer',
+    min: 3,
+    unset: 'as many as cores and memory-bytes need',
+    help: 'machines of the cluster',
+    commands: ['size'],
   },
 ] as const satisfies readonly Setting[]
 

@@ -18,6 +18,8 @@ const ownFacts = {
   version: Type.Optional(Type.String()),
   ...addresses,
   residentMemoryBytes: Type.Optional(Type.Integer()),
+  refusesWrites: Type.Optional(Type.Boolean({ description: 'Its disk is full, or has failed.' })),
+  clockOffsetMs: Type.Optional(Type.Number({ description: 'How far its clock is ahead of those of most others.' })),
 }
 export type NodeFacts = Required<Static<ReturnType<typeof Type.Object<typeof ownFacts>>>>
 

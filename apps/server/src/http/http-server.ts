@@ -6,6 +6,8 @@ import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { Backups } from '../backups.js'
 import type { Traffic } from '../live/traffic.js'
 import { kind } from '../live/update.js'
+import { giveUpRoute } from '../members/give-up-route.js'
+import type { GivingUp } from '../members/giving-up.js'
 import { memberRoutes } from '../members/member-routes.js'
 import type { Members } from '../members/members.js'
 import type { ClusterView } from '../partitions/cluster-view.js'
@@ -44,6 +46,7 @@ export interface HttpServerOptions extends RecordsOptions, PageOptions {
   probes: NodeProbes
   cluster: ClusterView
   members: Members
+  givingUp?: GivingUp | undefined
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
   isLazy?: boolean
@@ -204,6 +207,7 @@ async function createRouter(
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),
     memberRoutes(options.members),
+    giveUpRoute(options.givingUp),
   ]
   for (const plugin of documented) await app.register(plugin)
   await app.register(pageRoutes(options))

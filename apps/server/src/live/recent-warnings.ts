@@ -17,7 +17,7 @@ export class RecentWarnings {
     const known = adviceByEvent.find(([pattern]) =>
       pattern.test(`${name}${level === 'error' && fields.code ? ` ${fields.code}` : ''}`),
     )
-    // The cluster logs all its events as `info`.
+    // The cluster logs most of its events as `info`.
     if ((known === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
     const [, text = msg ?? name, advice = generalAdvice] = known ?? []
     const about = fields.node ?? fields.peer

@@ -76,6 +76,16 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the latest writes of your application. With --durability sync they survive a power cut of several machines.',
   ],
   [
+    /^nodes-given-up$/,
+    'Lost nodes were given up. Acknowledged writes may be lost with them.',
+    'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',
+  ],
+  [
+    /^clock-differs$/,
+    'The clock of this node differs from those of the others, so records expire at wrong times.',
+    'Stop the node, set the clock of its machine, and start it again.',
+  ],
+  [
     /^(keydir|hint)-unusable$/,
     'A saved index could not be used, and was built again.',
     'No record is lost. If it happens again, check the disk.',

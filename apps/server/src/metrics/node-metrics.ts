@@ -38,6 +38,7 @@ export interface MetricSources {
   backups: Pick<Backups, 'completedAt'>
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
+  clockOffsetMs: () => number
 }
 
 /** Prometheus asks for base units in names. */
@@ -122,6 +123,11 @@ export function createMetrics(sources: MetricSources): Metrics {
       const overview = sources.cluster()
       return overview === undefined ? 0 : read(overview)
     })
+  gauge(
+    'caskade_cluster_clock_offset_seconds',
+    'How far the clock of this node is ahead of those of most others. Negative: behind.',
+    () => sources.clockOffsetMs() / 1000,
+  )
 
   gauge(
     'caskade_cluster_collection_stopped',

@@ -1,5 +1,6 @@
 import type { ClusterReport, Explanation } from '../http/cluster-schema.js'
-import { countText } from '../number-text.js'
+import { countText, durationText } from '../number-text.js'
+import { clockOffsetMaxMs } from './clock-watch.js'
 
 /** `node 3`, or `nodes 1, 2 and 3`. */
 export function nodeNames(nodes: readonly number[]): string {
@@ -32,11 +33,15 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
           : ''
     sentences.push(`${some(withFewerCopies)} have ${few}${reason}.`)
   }
+  const refusing = nodes.filter(({ state, refusesWrites }) => state === 'alive' && refusesWrites === true)
+  for (const { node } of refusing) sentences.push(`The disk of node ${node} refuses writes, so its copies fall behind.`)
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
   if (report.etcdProblem !== undefined)
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
-  if (withoutLeader === 0 && report.pair === undefined) sentences.push(spareSentence(report.spareNodes, dead.length))
-  return [...sentences, ...pairSentences(report.pair)]
+  const spareNodes = Math.max(0, report.spareNodes - refusing.length)
+  if (withoutLeader === 0 && report.pair === undefined)
+    sentences.push(spareSentence(spareNodes, dead.length + refusing.length))
+  return [...sentences, ...pairSentences(report.pair), ...nodes.flatMap(clockSentence)]
 }
 
 export function pairSentences(pair: ClusterReport['pair']): string[] {
@@ -45,6 +50,12 @@ export function pairSentences(pair: ClusterReport['pair']): string[] {
     `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
     `If node ${pair.owner} ends, requests wait until it is back. With a third node, any one may end.`,
   ]
+}
+
+function clockSentence({ node, state, clockOffsetMs = 0 }: ClusterReport['nodes'][number]): string[] {
+  if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
+  const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
+  return [`The clock of node ${node} is ${how}: records expire at wrong times.`]
 }
 
 function spareSentence(spareNodes: number, dead: number): string {

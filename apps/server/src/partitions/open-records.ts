@@ -41,7 +41,15 @@ export async function openRecords(config: NodeConfig, directory: string, log: Lo
   if (config.store === 'bitcask' || config.peerPort === undefined) return alone()
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, log)
-    return { store: partitions.node.records, partitions, closeStore: () => partitions.close() }
+    // After a power cut the store keeps only what the journals have, so its own syncs are not enough.
+    const syncJournals = () => partitions.node.strong?.syncJournals()
+    const syncing =
+      config.durability === 'interval' ? setInterval(syncJournals, config.syncIntervalMs).unref() : undefined
+    const closeStore = () => {
+      clearInterval(syncing)
+      return partitions.close()
+    }
+    return { store: partitions.node.records, partitions, closeStore }
   } catch (error) {
     // The data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
@@ -52,7 +60,14 @@ export async function openRecords(config: NodeConfig, directory: string, log: Lo
 }
 
 /** Events of the cluster that an operator should act on. */
-const warnings = ['etcd-unusable', 'records-corrupt', 'records-discarded', 'collection-stopped', 'away-too-long']
+const warnings = [
+  'etcd-unusable',
+  'records-corrupt',
+  'records-discarded',
+  'collection-stopped',
+  'away-too-long',
+  'writes-may-be-lost',
+]
 
 async function openPartitions(
   config: NodeConfig,

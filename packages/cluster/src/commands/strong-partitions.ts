@@ -1,6 +1,7 @@
 import type { RowStep } from '../coordination/row-changes.js'
 import type { RecordView } from '../journal/command-view.js'
 import type { JournalStorage, StrongStore } from '../journal/journal-storage.js'
+import type { PartitionCopy } from '../journal/owner.js'
 import { readStrong, writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
@@ -464,6 +465,15 @@ export class StrongPartitions implements ColdReceiver {
     if (isHandingOver(this.#topology, this.#view(now))) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
     return leadsOn || !this.#router.owesAnswers
+  }
+
+  /** The disk of this node has refused a write in the last seconds. */
+  get refusesWrites(): boolean {
+    return this.#node.refuses(this.#options.self)
+  }
+
+  get ownCopies(): PartitionCopy[] {
+    return this.#node.ownCopies
   }
 
   /** The other members. */

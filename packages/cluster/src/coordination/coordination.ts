@@ -177,6 +177,7 @@ export class Coordination implements ColdReceiver {
       return
     }
     this.#changes++
+    if (change.type === 'giveUp') this.#register.goOnWithout(change.members, now)
     const ended = (result: ChangeResult, at: Now) => {
       this.#changes--
       done(result, at)

@@ -4,6 +4,7 @@ import type { Member, Topology } from '../port/topology.js'
 import { majority } from '../replication/quorum.js'
 import { type Ballot, compareBallots, noBallot } from './ballot.js'
 import type { AcceptedMessage, PromiseMessage } from './coordination-format.js'
+import { votersWithout } from './give-up-changes.js'
 import type { Register, RegisterOperation, RegisterReply } from './register.js'
 import { decodeTopology, encodeTopology, sameTopology } from './topology-format.js'
 
@@ -85,6 +86,7 @@ export class Proposer implements Register {
   #retryAtMs = 0
   #resendAtMs = 0
   #losses = 0
+  #givenUp: readonly MemberNumber[] = []
 
   /** `boot` distinguishes this process from earlier ones of the same member: see `Ballot`. */
   constructor(
@@ -126,6 +128,16 @@ export class Proposer implements Register {
     this.#losses = 0
     this.#base = topology
     if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#begin(now)
+  }
+
+  /** No survivor hears from these members any more, and none knows a newer topology than this node: see `GiveUp`. */
+  goOnWithout(members: readonly MemberNumber[], now: Now): void {
+    this.#givenUp = [...this.#givenUp, ...members]
+    if (this.#attempt !== undefined) this.#begin(now)
+  }
+
+  #sets(sets: VoterSet[]): VoterSet[] {
+    return this.#givenUp.length === 0 ? sets : sets.flatMap((set) => votersWithout(this.#base, set, this.#givenUp))
   }
 
   onPromise(message: PromiseMessage, now: Now): void {
@@ -185,7 +197,7 @@ export class Proposer implements Register {
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
       base: this.#base,
-      sets: [this.#base.voters],
+      sets: this.#sets([this.#base.voters]),
       promised: new Set(),
       newest: undefined,
       newestAt: noBallot,
@@ -225,7 +237,7 @@ export class Proposer implements Register {
     attempt.newest = value
     attempt.newestAt = at
     const asked = new Set(attempt.sets.flat())
-    attempt.sets = [attempt.base.voters, value.previousVoters, value.voters]
+    attempt.sets = this.#sets([attempt.base.voters, value.previousVoters, value.voters])
     for (const voter of votersOf(attempt, attempt.sets, asked)) this.#sink.prepare(voter, attempt.ballot)
   }
 
@@ -244,6 +256,7 @@ export class Proposer implements Register {
       attempt.proposal = base
       attempt.acceptSets = [base.voters]
     }
+    attempt.acceptSets = this.#sets(attempt.acceptSets)
     attempt.bytes = encodeTopology(attempt.proposal)
     this.#ask(attempt, now)
   }

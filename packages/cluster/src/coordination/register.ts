@@ -1,3 +1,4 @@
+import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 
@@ -9,6 +10,8 @@ import type { Topology } from '../port/topology.js'
  * `Proposer` and `EtcdRegister`.
  */
 export interface Register {
+  /** These members were given up, and no answer of them is waited for any more. */
+  goOnWithout(members: readonly MemberNumber[], now: Now): void
   readonly wakeAtMs: number
   /** Why calls fail, for error messages. */
   readonly silence: string

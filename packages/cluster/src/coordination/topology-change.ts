@@ -3,6 +3,7 @@ import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topo
 import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
+import { type GiveUp, giveUp } from './give-up-changes.js'
 import {
   dismiss,
   join,
@@ -47,6 +48,7 @@ export type TopologyChange =
   | { readonly type: 'moves'; readonly step: MoveStep; readonly partitions: readonly number[] }
   /** Leaders and owners of strong partitions. */
   | { readonly type: 'rows'; readonly steps: readonly RowStep[] }
+  | GiveUp
 
 /**
  * Computes the next topology, or why the change is refused. A pure function. Changes of members recompute the whole
@@ -107,6 +109,8 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       return stepMoves(topology, change.step, change.partitions)
     case 'rows':
       return stepRows(topology, change.steps)
+    case 'giveUp':
+      return giveUp(topology, change)
   }
 }
 

@@ -167,7 +167,10 @@ export class Following {
     if (receipt === undefined) {
       if (!owner.partial || owner.eraser !== undefined || durableTicket < storeTicket) return
       this.#data.save(owner, { partial: false })
-    } else if (receipt.complete !== undefined && durableTicket >= receipt.complete.ticket) {
+    } else if (receipt.complete === undefined) {
+      // This node is to lead, and no earlier row is left: the sender was given up.
+      if (owner.office !== undefined && !owner.rows[0]!.settled) this.erase(owner)
+    } else if (durableTicket >= receipt.complete.ticket) {
       const { leader, complete } = receipt
       const { end, entries, last, time } = complete
       owner.time = Math.max(owner.time, time)

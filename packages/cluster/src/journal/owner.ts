@@ -84,3 +84,24 @@ export interface Wait {
   readonly wrote: boolean
   readonly deadlineMs: number
 }
+
+/** What a member has of a partition. */
+export interface PartitionCopy {
+  readonly member: MemberNumber
+  readonly partition: number
+  /** The highest term that it has promised, or was asked for. */
+  readonly term: number
+  readonly last: EntryId
+  /** It has all writes up to this hybrid time. 0: not known. */
+  readonly time: number
+  readonly leads: boolean
+  readonly whole: boolean
+  readonly damaged: boolean
+}
+
+export function copyOf(member: MemberNumber, owner: Owner): PartitionCopy {
+  const { partition, promised, asked, journal, appliedTime, office, whole, damaged } = owner
+  const term = Math.max(promised, asked)
+  const last = { number: journal.last, term: journal.lastTerm }
+  return { member, partition, term, last, time: appliedTime, leads: office?.leads === true, whole, damaged }
+}

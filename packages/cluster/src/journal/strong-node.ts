@@ -9,7 +9,7 @@ import { Leading } from './leading.js'
 import { Leases } from './leases.js'
 import { hiddenKind, locksOf } from './locks.js'
 import type { Office } from './office.js'
-import { Owner } from './owner.js'
+import { copyOf, Owner, type PartitionCopy } from './owner.js'
 import { OwnerData } from './owner-data.js'
 import { PartitionJournal } from './partition-journal.js'
 import { StorePass } from './store-pass.js'
@@ -247,6 +247,10 @@ export class StrongNode {
     const { promised: term, leader, office, commit: applied, whole, partial } = owner
     const appliedTime = this.appliedTime(partition)
     return { term, leader, leads: office !== undefined && serves(owner, office), applied, appliedTime, whole, partial }
+  }
+
+  get ownCopies(): PartitionCopy[] {
+    return Array.from(this.#present(), (owner) => copyOf(this.#parts.self, owner))
   }
 
   /** Of a partition that this node knows: see `PartitionStatus`. */

@@ -28,6 +28,7 @@ export const verdicts = [
   'no common version',
   'no member',
   'other process',
+  'given up',
 ] as const
 export type Verdict = (typeof verdicts)[number]
 

@@ -30,6 +30,7 @@ const reasons: Record<Verdict, string> = {
   'no common version': 'the nodes speak different versions of the protocol: update one release after the other',
   'no member': 'the called node is not in a cluster yet',
   'other process': 'both processes are the same node: one of them runs on a copy of its data directory',
+  'given up': 'the cluster has given up the calling node',
 }
 
 /** There will be no connection. */
@@ -77,8 +78,10 @@ export async function call(socket: Socket, own: OwnHello, isBulk: boolean): Prom
   socket.write(proofOf(own.secret, 'caller', sent, received))
   const end = await take(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
-  if (verdict !== 'welcome') throw notWelcome(verdict ?? 'no common version')
+  if (verdict !== 'welcome' && verdict !== 'given up') throw notWelcome(verdict ?? 'no common version')
   if (!timingSafeEqual(end.subarray(1), proofOf(own.secret, 'called', sent, received))) throw notWelcome('other secret')
+  // Only after the proof, because it ends this node for good.
+  if (verdict === 'given up') throw notWelcome(verdict)
   return hello
 }
 

@@ -228,3 +228,15 @@ test('a sync during a turn does not put off the one of what the turn has written
 })
 
 const sorted = (state: Record<string, string>) => JSON.stringify(Object.fromEntries(Object.entries(state).sort()))
+
+test('records from before the journals survive a power cut, as the journals say', async () => {
+  const storage = new PowerCutStorage({ mapped: true })
+  const records = await openInline(storage, {})
+  records.putSync(Buffer.from('a'), Buffer.from('alone'))
+  await openStrongDisk(
+    { isAdopted: true, openLog: (damage) => openInlineRecordLog(storage, damage), openRecords: async () => records },
+    { partitions: 1, onSynced() {}, onSyncFailed() {}, onDamage() {} },
+  )
+  const { store } = await openDisk(storage.crashClone(0, 1))
+  expect(store.records.getEntry(Buffer.from('a'))).toBeDefined()
+})

@@ -58,6 +58,8 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
       await log.close()
     }
     try {
+      // The journals say that the store has them on disk.
+      if (parts.isAdopted === true) await records.sync()
       await storage.noteStore()
     } catch (error) {
       await closeRecords()

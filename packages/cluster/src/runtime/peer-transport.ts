@@ -20,6 +20,8 @@ export interface PeerTransportSink {
   absent(id: NodeId): void
   /** There is a connection to the node. */
   present(id: NodeId): void
+  /** A member says that the cluster has given up this node. */
+  givenUp?(): void
   /** `isFull` may be false again. */
   writable(to: NodeId): void
   event(name: string, details: Readonly<Record<string, string | number>>): void
@@ -31,6 +33,8 @@ export interface PeerTransportOptions extends OwnHello {
   readonly addressOf: (id: NodeId) => Address | undefined
   /** Opens a connection to another node. Absent: TCP, as it is. */
   readonly connect?: ((address: Address) => Socket) | undefined
+  /** Calls of such a node are refused. */
+  readonly isGivenUp?: (id: NodeId) => boolean
   /** So many bytes may wait for one node. */
   readonly peerBytesMax: number
   readonly sink: PeerTransportSink
@@ -224,12 +228,17 @@ export class PeerTransport {
   async #meet({ host, port }: Address, isBulk: boolean, own = this.#own): Promise<[Socket, Hello]> {
     const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
     const handshake = once(socket, 'connect').then(() => call(socket, own, isBulk))
-    return [socket, await this.#within(socket, handshake)]
+    try {
+      return [socket, await this.#within(socket, handshake)]
+    } catch (error) {
+      if (error instanceof HandshakeError && error.verdict === 'given up') this.#options.sink.givenUp?.()
+      throw error
+    }
   }
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
-  async ask(address: Address, { ofAnyCluster = false } = {}): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address, false, {
+  async ask(address: Address, { ofAnyCluster = false, isBulk = false } = {}): Promise<Hello> {
+    const [socket, hello] = await this.#meet(address, isBulk, {
       ...this.#own,
       ...(ofAnyCluster && { clusterId: undefined }),
     })
@@ -259,6 +268,7 @@ export class PeerTransport {
   #judge({ id, run, isBulk }: Hello): Verdict {
     const peer = (isBulk ? this.#bulkPeers : this.#peers).get(id)
     if (id === this.#options.id) return run === this.#options.run ? 'connected' : 'other process'
+    if (this.#options.isGivenUp?.(id) === true) return 'given up'
     if (peer === undefined) return 'welcome'
     const { link, isCalling } = peer
     const isAlive = link !== undefined && link.run === run && performance.now() - link.receivedAtMs < quietMs
@@ -311,6 +321,10 @@ export class PeerTransport {
     const { waiting } = peer
     this.#lose(peer)
     for (const frame of waiting) link.send(frame)
+  }
+
+  disconnect(id: NodeId): void {
+    for (const peers of [this.#peers, this.#bulkPeers]) peers.get(id)?.link?.close()
   }
 
   async close(): Promise<void> {

@@ -26,6 +26,7 @@ import type { RecordListener } from './engine-strong-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd/etcd-client.js'
 import { openEtcd } from './etcd/open-etcd.js'
 import type { Founder } from './founding.js'
+import { askWhetherGivenUp, GivenUpNodes } from './given-up-nodes.js'
 import { HandshakeError } from './handshake.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
@@ -93,6 +94,7 @@ const nothing = new Uint8Array()
 const supplanted = 'another process has taken the place of this node'
 const removed = 'the cluster has removed this node'
 const hasRecords = 'a node that joins a cluster has no records of its own: give it an empty data directory'
+const givenUp = 'the cluster has given up this node, and has gone on without its data'
 const startAnew = 'start it with an empty data directory and --join'
 
 /**
@@ -108,6 +110,8 @@ export class RunningNode {
   /** To all other nodes. */
   framesSent = 0
   readonly requests: MultiMasterRequests = new MultiMasterRequests(() => this.#wake())
+  /** `undefined` while this node is alone. */
+  givenUp: GivenUpNodes | undefined
   readonly #options: RunningNodeOptions
   /** What is open, in the order of opening. */
   readonly #opened: { close(): Promise<void> }[] = []
@@ -256,7 +260,7 @@ export class RunningNode {
       return
     }
     const isMember = identity !== undefined && identity.member !== 0
-    if (isMember) await this.#refuseCopy()
+    if (isMember) await Promise.all([this.#refuseCopy(), this.#refuseIfGivenUp()])
     else if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
     else this.#seeds = await membersAt(this.#transport, this.#options)
     await this.#openDisk(openRecords, false)
@@ -297,6 +301,16 @@ export class RunningNode {
     }
   }
 
+  /** Before it serves anything: nodes that were given up together may be a majority of their old cluster. */
+  async #refuseIfGivenUp(): Promise<void> {
+    const { storedTopology } = await import('../coordination/topology-exchange.js')
+    const others = (storedTopology(this.#state!)?.members ?? [])
+      .filter(({ id, state }) => id !== this.#id && state !== 'removed' && !this.givenUp!.has(id))
+      .flatMap(({ address }) => addressFrom(address) ?? [])
+    await askWhetherGivenUp(this.#transport, others)
+    if (this.givenUp!.has(this.#id)) throw new RangeError(`${givenUp}: ${startAnew}`)
+  }
+
   #add<T extends { close(): Promise<void> }>(opened: T): T {
     this.#opened.push(opened)
     return opened
@@ -312,6 +326,7 @@ export class RunningNode {
       listen,
       connect: this.#options.connect,
       addressOf: (peer) => this.#addressOf(peer),
+      isGivenUp: (peer) => this.givenUp?.has(peer) === true,
       peerBytesMax: defaultNodeConfig.peerBytesMax,
       sink: {
         received: (from, frame) => this.#receive(from, frame),
@@ -325,6 +340,11 @@ export class RunningNode {
           this.#wake()
         },
         present: (id) => this.strong?.present(id),
+        givenUp: () => {
+          if (this.#isClosed) return
+          this.givenUp?.add([this.#id])
+          this.#wake()
+        },
         writable: () => this.#wake(),
         event: sink.event,
       },
@@ -340,7 +360,9 @@ export class RunningNode {
       }),
     )
     const { failed } = this.#options.sink
-    const state = new EngineReplicaStore(engine, { onDurable: () => this.#wake(), onSyncFailed: failed })
+    // A node must never forget who it is, or how it has voted. Hints are as durable as the records in them.
+    const mustReachDisk = (name: string) => !name.startsWith('hint/')
+    const state = new EngineReplicaStore(engine, { onDurable: () => this.#wake(), onSyncFailed: failed, mustReachDisk })
     const close = async () => {
       try {
         state.markClosed()
@@ -354,6 +376,7 @@ export class RunningNode {
     // See `EngineReplicaStore`.
     await engine.sync()
     this.#state = state
+    this.givenUp = new GivenUpNodes(state, (id) => this.#transport.disconnect(id))
   }
 
   /** `isAdopted`: the records were there before any journal. */
@@ -578,12 +601,13 @@ export class RunningNode {
   }
 
   #addressOf(id: NodeId): Address | undefined {
+    if (this.givenUp?.has(id) === true) return undefined
     const text = this.#node?.addressOf(id)
     return text === undefined ? this.#seeds.get(id) : addressFrom(text)
   }
 
   #receive(from: NodeId, frame: Uint8Array): void {
-    if (this.#isClosed) return
+    if (this.#isClosed || this.givenUp?.refuses(from, frame, this.topology) === true) return
     this.#submittedAt = undefined
     if (this.#isAlone) this.#leaveAlone()
     if (this.#node !== undefined) this.#node.receive(from, frame, this.now)
@@ -616,6 +640,10 @@ export class RunningNode {
     if (this.#isClosed) return
     const { now } = this
     const node = this.#node
+    if (node !== undefined && this.givenUp!.has(this.#id)) {
+      this.#options.sink.failed(new Error(`${givenUp}: ${startAnew}`))
+      return
+    }
     node?.onDurable(now)
     if (node !== undefined) this.requests.run(node, now)
     node?.tick(now)

@@ -22,6 +22,8 @@ export interface EngineReplicaStoreOptions {
   onDurable: () => void
   /** Called after a failed sync. No further write becomes durable, and the engine refuses all writes. */
   onSyncFailed: (error: unknown) => void
+  /** Metadata with such a name is durable only when it is on disk, whatever the durability of the engine is. */
+  mustReachDisk?: (name: string) => boolean
 }
 
 /**
@@ -41,6 +43,8 @@ export class EngineReplicaStore implements ReplicaStore {
   #ticket = 0
   #durableTicket = 0
   #syncingTicket = 0
+  /** Of the latest write that must reach the disk. */
+  #diskTicket = 0
   #markedClosed = false
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
@@ -123,6 +127,7 @@ export class EngineReplicaStore implements ReplicaStore {
 
   putMeta(name: string, bytes: Uint8Array): void {
     this.put(metaPartition, latin1(name), bytes)
+    if (this.#options.mustReachDisk?.(name) === true) this.#diskTicket = this.#ticket
   }
 
   removeMeta(name: string): void {
@@ -137,7 +142,7 @@ export class EngineReplicaStore implements ReplicaStore {
   sync(): void {
     const ticket = this.#ticket
     if (ticket === this.#durableTicket || ticket === this.#syncingTicket) return
-    const durable = this.#store.durable()
+    const durable = this.#diskTicket > this.#durableTicket ? this.#store.sync() : this.#store.durable()
     if (durable === undefined) {
       this.#durableTicket = ticket
       return

@@ -67,6 +67,10 @@ export function readFrameHeader(frame: Uint8Array, reader: ByteReader, into: Fra
   into.epoch = reader.u53()
 }
 
+/** The `member` of the header, without any check. 0: the sender has not joined yet. */
+export const senderOfFrame = (frame: Uint8Array): MemberNumber =>
+  frame[16]! | (frame[17]! << 8) | (frame[18]! << 16) | (frame[19]! << 24)
+
 /** Begins a message. Returns its offset, which `endMessage` needs. */
 export function beginMessage(writer: ByteWriter, type: number): number {
   const start = writer.length

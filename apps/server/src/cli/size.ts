@@ -1,0 +1,37 @@
+import { bytesText, countOf, countText } from '../number-text.js'
+import type { Command } from './command-context.js'
+import { CliError, exitCode } from './exit-code.js'
+import { cpuUsPerOp, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
+
+export const size: Command = async ({ config, out }) => {
+  if (!config.has('keys') || !config.has('ops'))
+    throw new CliError(exitCode.usage, 'give the number of keys with --keys, and the operations a second with --ops')
+  const workload = {
+    keys: config.number('keys'),
+    opsPerSecond: config.number('ops'),
+    recordBytes: config.number('record-bytes'),
+    pipeline: config.number('pipeline'),
+  }
+  const machine = { cores: config.number('cores'), memoryBytes: config.number('memory-bytes') }
+  const machines = config.optionalNumber('machine-count') ?? machinesFor(workload, machine)
+  const each = needsOfMachine(workload, machines ?? nodesMax)
+  if (machines === undefined || machines * each.cores > nodesMax)
+    throw new CliError(
+      exitCode.failed,
+      `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this`,
+    )
+  const cpuUs = cpuUsPerOp(workload.pipeline)
+  const lines = [
+    `${countText(machines)} machines, of which one may fail. Each needs:`,
+    '',
+    `processor  ${countOf(each.cores, 'core')}, with one node on each`,
+    `memory     ${bytesText(each.memoryBytes)}, so that all its records are cached`,
+    `disk       ${bytesText(each.diskBytes)}`,
+    `network    ${bytesText(each.networkBytesPerSecond)} a second`,
+    '',
+    `This is an estimate: ${cpuUs} µs for an operation were measured with three nodes, 70 % reads and 100-byte values.`,
+  ]
+  const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each })
+  out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)
+  return exitCode.ok
+}

@@ -1,0 +1,129 @@
+import { readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { partitionOfSlot } from '@caskade/cluster'
+import { hybridTimeOf } from '@caskade/engine'
+import { diskBytes } from '../disk-bytes.js'
+import { type CaskadeCluster, type NodeProcess, settled } from './caskade-cluster.js'
+import { closedLoop, keyOf } from './cluster-load.js'
+import { sum } from './measured-cluster.js'
+import type { NodeFacts } from './node-process-main.js'
+import { slotOfNumber } from './scale-records.js'
+
+export const connectionsPerNode = 8
+export const pipeline = 16
+
+const rounded = (value: number) => Number(value.toFixed(2))
+const below = (count: number) => Math.floor(Math.random() * count)
+const secondsSince = (startMs: number) => rounded((performance.now() - startMs) / 1000)
+const growth = (before: readonly NodeFacts[], after: readonly NodeFacts[], field: 'cpuUs' | 'sequence') =>
+  sum(after.map((facts, i) => facts[field] - before[i]![field]))
+
+/** Of all programs on this machine. */
+const loopbackBytes = () => Number(/lo: *(\d+)/.exec(readFileSync('/proc/net/dev', 'latin1'))![1])
+
+/** Each client goes to one node, with random keys that are led there. */
+export async function measureLoad(cluster: CaskadeCluster, keys: number, seconds: number) {
+  const before = await settled(cluster.facts)
+  const clients = before.flatMap(({ member, leaders }, i) => {
+    const next = () => {
+      for (;;) {
+        const number = below(keys)
+        if (leaders[partitionOfSlot(slotOfNumber(number), leaders.length)] === member) return number
+      }
+    }
+    const connect = () => cluster.connect(cluster.processes[i]!.ports.resp, { pipeline, next, reads: 0.7 })
+    return leaders.includes(member) ? Array.from({ length: connectionsPerNode }, connect) : []
+  })
+  const [startMs, bytesBefore] = [performance.now(), loopbackBytes()]
+  closedLoop(clients)
+  await delay(seconds * 1000)
+  await Promise.all(clients.map((client) => client.stop()))
+  const after = await cluster.facts()
+  const n = sum(clients.map(({ done }) => done))
+  return {
+    n,
+    keys,
+    opsPerSec: Math.round(n / secondsSince(startMs)),
+    cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / n),
+    networkBytesPerOp: Math.round((loopbackBytes() - bytesBefore) / n),
+    rssBytes: Math.max(...after.map(({ rssBytes }) => rssBytes)),
+    clientsWithErrors: clients.filter(({ failure }) => failure !== '').length,
+  }
+}
+
+/** Reads so many random keys through a node. Waits for partitions without a leader, and throws if a key is absent. */
+async function readSome({ ports }: NodeProcess, keys: number, count: number): Promise<void> {
+  const read = async (key: string): Promise<void> => {
+    const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/kv/${key}`)
+    const text = await response.text()
+    if (response.status === 503) return read(key)
+    if (!response.ok) throw new Error(`${key} cannot be read: ${text}`)
+  }
+  await Promise.all(Array.from({ length: count }, () => read(keyOf(below(keys)))))
+}
+
+/** Each node builds the tables of its own partitions. The records pass through no journal and no compaction. */
+export async function measureFill({ processes, facts }: CaskadeCluster, keys: number) {
+  const before = await settled(facts)
+  const disk = () => sum(processes.map(({ directory }) => diskBytes(directory)))
+  const startMs = performance.now()
+  const fill = { keys, version: hybridTimeOf(Date.now()) }
+  // With all at the same time, they would answer each other too late.
+  const waiting = [...processes]
+  const work = async () => {
+    while (waiting.length > 0) await waiting.pop()!.order({ fill })
+  }
+  await Promise.all([work(), work()])
+  const seconds = secondsSince(startMs)
+  const after = await facts()
+  await readSome(processes[0]!, keys, 200)
+  return {
+    n: keys,
+    seconds,
+    cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / keys),
+    diskBytes: disk(),
+    // All three copies.
+    tableBytesPerKey: rounded(sum(processes.map(({ directory }) => diskBytes(directory, '.sst'))) / keys),
+  }
+}
+
+/** After `kill -9`: from the start of the process until it answers reads, and until it leads partitions again. */
+export async function measureRestart({ processes, facts }: CaskadeCluster, keys: number) {
+  const node = processes.at(-1)!
+  await node.stop()
+  const startMs = performance.now()
+  await node.start()
+  const listensSeconds = secondsSince(startMs)
+  await readSome(node, keys, 20)
+  const answersSeconds = secondsSince(startMs)
+  while ((await node.ask()).leads === 0) await delay(50)
+  const leadsSeconds = secondsSince(startMs)
+  await settled(facts)
+  return { n: Math.round((3 * keys) / processes.length), listensSeconds, answersSeconds, leadsSeconds }
+}
+
+/** A node is killed and removed. `n`: the records that the others have stored since, until all is copied or the time is over. */
+export async function measureCopying({ processes }: CaskadeCluster, keys: number, secondsMax: number) {
+  const [others, lost] = [processes.slice(0, -1), processes.at(-1)!]
+  const facts = () => Promise.all(others.map((node) => node.ask()))
+  const { member } = await lost.ask()
+  await lost.stop()
+  await readSome(others[0]!, keys, 100)
+  const before = await facts()
+  const startMs = performance.now()
+  await others[0]!.order({ remove: member })
+  const isComplete = async () => (await others[0]!.ask()).isSettled
+  while (!(await isComplete()) && secondsSince(startMs) < secondsMax) await delay(200)
+  const after = await facts()
+  const n = growth(before, after, 'sequence')
+  const seconds = secondsSince(startMs)
+  await readSome(others[0]!, keys, 200)
+  return {
+    n,
+    wanted: Math.round((3 * keys) / processes.length),
+    isComplete: after[0]!.isSettled,
+    seconds,
+    opsPerSec: Math.round(n / seconds),
+    cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / n),
+  }
+}

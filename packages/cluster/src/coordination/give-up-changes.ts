@@ -1,0 +1,112 @@
+import type { PartitionCopy } from '../journal/owner.js'
+import type { MemberNumber } from '../port/identity.js'
+import { majorityOf, type Row } from '../port/row.js'
+import type { Topology } from '../port/topology.js'
+import { ChangeRefusal } from './change-outcome.js'
+import { retarget } from './member-changes.js'
+import { ascending } from './row-changes.js'
+
+/**
+ * The cluster goes on without members that are lost, also where they were a majority. This may lose acknowledged writes.
+ * It is only safe after the steps in docs/cluster/giving-up.md: no survivor may hear from these members any more.
+ */
+export interface GiveUp {
+  readonly type: 'giveUp'
+  readonly members: readonly MemberNumber[]
+  /** What the survivors have. */
+  readonly copies: readonly PartitionCopy[]
+}
+
+/** A strong partition that cannot go on by its rules. */
+export interface BlockedPartition {
+  readonly partition: number
+  /** The newest copy that is left. Absent: there is none. */
+  readonly best: PartitionCopy | undefined
+  /** The highest term that a survivor knows of. */
+  readonly term: number
+}
+
+const without = (members: readonly MemberNumber[], lost: readonly MemberNumber[]) =>
+  members.filter((member) => !lost.includes(member))
+
+const keepsMajority = (members: readonly MemberNumber[], lost: readonly MemberNumber[]) =>
+  without(members, lost).length >= majorityOf(members)
+
+export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]): MemberNumber[] =>
+  members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)
+
+/**
+ * The sets of which a majority must answer in place of a majority of `voters`. If too many of those are lost, each survivor
+ * must answer. So every value is found that any survivor has accepted.
+ */
+export function votersWithout(topology: Topology, voters: readonly MemberNumber[], lost: readonly MemberNumber[]) {
+  return keepsMajority(voters, lost) ? [voters] : survivorsOf(topology, lost).map((member) => [member])
+}
+
+export function blockedPartitions(topology: Topology, { members: lost, copies }: GiveUp): BlockedPartition[] {
+  const byPartition = topology.rows.map((): PartitionCopy[] => [])
+  for (const copy of copies) byPartition[copy.partition]!.push(copy)
+  return topology.rows.flatMap((rows, partition) => {
+    const left = byPartition[partition]!
+    const isLed = left.some(({ leads }) => leads)
+    const forgetful = isLed ? [] : left.filter(({ whole }) => !whole).map(({ member }) => member)
+    // Rule 13 would wait for a lost owner.
+    const waits = ({ owners }: Row) =>
+      owners.some((owner) => lost.includes(owner)) && !keepsMajority(owners, [...lost, ...forgetful])
+    // A higher term comes from a topology that only lost members know.
+    const term = Math.max(rows.at(-1)!.term, ...left.map((copy) => copy.term))
+    if (!rows.some(waits) && term === rows.at(-1)!.term) return []
+    const [best] = left.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
+    return [{ partition, best, term }]
+  })
+}
+
+/** As in rule 14. */
+const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
+  Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number
+
+export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber[]): string | undefined {
+  const mayOwn = members.some(({ number, state }) => !lost.includes(number) && (state === 'up' || state === 'joining'))
+  return mayOwn ? undefined : 'no node would be left that may own partitions'
+}
+
+/** Partitions that are not blocked lose nothing: their lost owners are replaced by the usual steps. */
+export function giveUp(topology: Topology, change: GiveUp): Topology {
+  const lost = change.members
+  const refusal = giveUpRefusal(topology, lost)
+  if (refusal !== undefined) throw new ChangeRefusal('CASKADE_LAST_MEMBER', refusal)
+  const members = topology.members.map((each) =>
+    lost.includes(each.number) && each.state !== 'removed' ? { ...each, state: 'leaving' as const } : each,
+  )
+  const next = retarget({ ...topology, members })
+  const rows = [...next.rows]
+  for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstRow(next, blocked, lost)]
+  return { ...next, rows, ...claimWithout(next, lost) }
+}
+
+/** The row replaces all earlier ones, so its leader waits for no lost owner. */
+function firstRow(
+  { rows, target }: Topology,
+  { partition, best, term }: BlockedPartition,
+  lost: readonly MemberNumber[],
+): Row {
+  const leader = best?.member ?? target[partition]![0]!
+  const before = rows[partition]!.flatMap(({ owners }) => without(owners, lost))
+  return { term: term + 1, leader, owners: ascending([...new Set([leader, ...before])]), settled: false }
+}
+
+/** The same for multi-master partitions: a move could not end without a majority of the old and of the new owners. */
+function claimWithout(topology: Topology, lost: readonly MemberNumber[]) {
+  const claim = [...topology.claim]
+  const changedAt = [...(topology.changedAt ?? claim.map(() => 1))]
+  const moves = new Map(topology.moves.map((move) => [move.partition, move]))
+  for (const [partition, owners] of claim.entries()) {
+    if (keepsMajority(owners, lost) && keepsMajority(moves.get(partition)?.to ?? owners, lost)) continue
+    moves.delete(partition)
+    changedAt[partition] = topology.epoch + 1
+    if (keepsMajority(owners, lost)) continue
+    const left = without(owners, lost)
+    claim[partition] = left.length > 0 ? left : topology.target[partition]!
+  }
+  return { claim, changedAt, moves: [...moves.values()] }
+}

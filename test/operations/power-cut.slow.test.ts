@@ -1,0 +1,99 @@
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { canRunMachines, Machine } from './machine.js'
+import { Machines, patience } from './machines.js'
+import { Writer } from './writer.js'
+
+// The table of docs/operations/durability.md. The tests share one cluster, and run in this order.
+describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () => {
+  let machines: Machines
+  beforeAll(async () => {
+    machines = await Machines.create(3)
+  })
+  afterAll(() => machines.end())
+
+  async function start(which: readonly Machine[]): Promise<void> {
+    await Promise.all(which.map((machine) => machine.start()))
+    await machines.complete()
+  }
+
+  async function restartWith(config: Machine['config']): Promise<void> {
+    await Promise.all(machines.all.map((machine) => machine.stop('SIGKILL')))
+    for (const machine of machines.all) Object.assign(machine.config, config)
+    await start(machines.all)
+  }
+
+  const reportsLoss = () => machines.all.some(({ output }) => /"warn".*writes-may-be-lost/.test(output))
+
+  /** Also those that only a follower has, or lacks. */
+  async function expectEqualCopies({ acknowledged }: Writer): Promise<void> {
+    for (const { key } of acknowledged.slice(-32))
+      await vi.waitFor(async () => {
+        const path = `explain/${encodeURIComponent(key)}`
+        const { copies } = await machines.at(1).get<{ copies: { record?: object }[] }>(path)
+        expect(copies.map(({ record }) => record)).toEqual(Array(3).fill(copies[0]!.record))
+      }, patience)
+  }
+
+  async function cutOne(name: string): Promise<void> {
+    const writer = new Writer(machines.at(2), name)
+    await writer.more(100)
+    await Machine.cutPower([machines.at(1)])
+    await writer.more(50)
+    await writer.stop()
+    await start([machines.at(1)])
+    expect(await writer.lost(machines.at(1))).toEqual([])
+    expect(reportsLoss()).toBe(false)
+  }
+
+  /** Returns how old the lost writes were. */
+  async function cutAll(name: string, writes: number): Promise<number[]> {
+    const writer = new Writer(machines.at(2), name)
+    await writer.more(writes)
+    const cutAtMs = performance.now()
+    await Machine.cutPower(machines.all)
+    await start(machines.all)
+    const lost = await writer.lost(machines.at(1))
+    const afterLost = writer.acknowledged.filter((write) =>
+      lost.some(({ group, atMs }) => group === write.group && atMs <= write.atMs),
+    )
+    expect(lost, 'a partition loses only its last writes').toEqual(afterLost)
+    await expectEqualCopies(writer)
+    return lost.map(({ atMs }) => cutAtMs - atMs)
+  }
+
+  test('os: a node that is alone loses its last writes', async () => {
+    const first = machines.at(1)
+    await first.start()
+    const writer = new Writer(first, 'first')
+    await writer.more(100)
+    await Machine.cutPower([first])
+    await first.start()
+    expect(await writer.lost(first)).not.toEqual([])
+  })
+
+  test('os: one machine of three loses nothing, not even what it wrote while it was alone', async () => {
+    const alone = new Writer(machines.at(1), 'alone')
+    await alone.more(100)
+    await alone.stop()
+    await start(machines.all.slice(1))
+    await cutOne('os-one')
+    expect(await alone.lost(machines.at(1))).toEqual([])
+    await expectEqualCopies(alone)
+  })
+
+  test('sync: neither one machine nor all lose anything', async () => {
+    await restartWith({ durability: 'sync' })
+    await cutOne('sync-one')
+    expect(await cutAll('sync-all', 100)).toEqual([])
+    expect(reportsLoss()).toBe(false)
+  })
+
+  test('interval: one machine loses nothing, and all lose the last interval and say so', async () => {
+    await restartWith({ durability: 'interval', syncIntervalMs: 100 })
+    await cutOne('interval-one')
+    const agesMs = await cutAll('interval-all', 450)
+    // A sync takes time too, on a busy machine much more than the interval.
+    expect(Math.max(...agesMs)).toBeLessThan(1500)
+    expect(reportsLoss()).toBe(true)
+  })
+})

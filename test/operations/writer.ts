@@ -1,0 +1,63 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { expect, vi } from 'vitest'
+import type { Machine } from './machine.js'
+import { patience } from './machines.js'
+
+const groups = 16
+
+export interface Acknowledged {
+  readonly key: string
+  /** The keys of a group are in one partition. */
+  readonly group: number
+  readonly atMs: number
+}
+
+/** Writes ever new keys through one node, and notes which writes were acknowledged. */
+export class Writer {
+  readonly acknowledged: Acknowledged[] = []
+  readonly #ended: Promise<void>
+  #isStopped = false
+
+  /** Ends when the node does. */
+  constructor(machine: Machine, name: string) {
+    this.#ended = this.#write(machine, name)
+  }
+
+  async #write({ ports }: Machine, name: string): Promise<void> {
+    const client = await RespClient.connect(ports.resp)
+    for (let round = 0; !this.#isStopped && !client.closed; round++) {
+      const keys = Array.from({ length: groups }, (_, group) => `{${group}}${name}:${round}`)
+      client.send(Buffer.concat(keys.map((key) => encodeCommand(['SET', key, key]))))
+      for (const [group, reply] of (await client.replies(groups)).entries())
+        if (reply === '+OK\r\n') this.acknowledged.push({ key: keys[group]!, group, atMs: performance.now() })
+      await delay(100)
+    }
+    client.close()
+  }
+
+  /** Resolves when so many more writes were acknowledged. */
+  async more(count: number): Promise<void> {
+    const wanted = this.acknowledged.length + count
+    await vi.waitFor(() => expect(this.acknowledged.length).toBeGreaterThanOrEqual(wanted), patience)
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#ended
+  }
+
+  /** Stops, and reads all acknowledged writes through this node. */
+  async lost({ ports }: Machine): Promise<Acknowledged[]> {
+    await this.stop()
+    const client = await RespClient.connect(ports.resp)
+    const values = await vi.waitFor(async () => {
+      client.send(Buffer.concat(this.acknowledged.map(({ key }) => encodeCommand(['GET', key]))))
+      const replies = await client.replies(this.acknowledged.length)
+      expect(replies.find((reply) => reply.startsWith('-'))).toBeUndefined()
+      return stringsIn(replies.join(''))
+    }, patience)
+    client.close()
+    return this.acknowledged.filter(({ key }, i) => values[i] !== key)
+  }
+}

@@ -1,0 +1,46 @@
+// The examples on a page of the documentation. e2e/documentation.test.ts says how they are written.
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+
+interface Block {
+  language: string
+  text: string
+}
+
+export function blocksOf(page: string): Block[] {
+  const text = readFileSync(join(root, page), 'utf8').replace(/^!\[.*\]\((.*\.svg)\)/gm, (_, picture) => {
+    const svg = readFileSync(join(root, dirname(page), picture), 'utf8')
+    return [
+      '```console',
+      ...Array.from(svg.matchAll(/<text.*?>(.*)<\/text>/g), ([, line]) => lineOf(line!)),
+      '```',
+    ].join('\n')
+  })
+  const blocks = text.matchAll(/^```(\w*)\n(.*?)^```/gms)
+  return Array.from(blocks, ([, language, content]) => ({ language: language!, text: content! }))
+}
+
+/** The text of a line in an SVG. */
+const lineOf = (line: string) =>
+  line.replace(/<.*?>/g, '').replaceAll('&lt;', '<').replaceAll('&gt;', '>').replaceAll('&amp;', '&')
+
+/** A line that ends in a backslash goes on in the next one. */
+export const stepsOf = (text: string) =>
+  Array.from(text.matchAll(/^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm), ([, command, output]) => ({
+    command: command!,
+    output: output!.trimEnd(),
+  }))
+
+/** Dates, times and the width of columns differ from those on the page. */
+export function patternOf(output: string): RegExp {
+  const pattern = output
+    .replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
+    .replaceAll('…', '.+?')
+    .replace(/ {2,}/g, ' {2,}')
+    .replace(/\b20[\d-]+T[\d-]+Z/g, '20[\\d-]+T[\\d-]+Z')
+    .replace(/\b1\d{12}\b/g, '\\d{13}')
+  return new RegExp(`^${pattern}$`, 's')
+}
