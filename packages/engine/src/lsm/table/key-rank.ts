@@ -29,20 +29,19 @@ export class KeyRank {
    * different numbers.
    */
   constructor(bytes: Uint8Array, starts: Uint32Array, ends: Uint32Array, wanted: number) {
-    const ranks: number[] = []
+    const ranks = new Int16Array(placesMax << 8)
     const radices: number[] = []
     for (let place = 0, numbers = 1; place < placesMax && numbers < wanted; place++) {
       const occurs = new Uint8Array(256)
       for (let i = 0; i < starts.length; i++) if (starts[i]! + place < ends[i]!) occurs[bytes[starts[i]! + place]!] = 1
       let radix = 0
-      const placeRanks = Array.from(occurs, (yes) => (yes ? radix++ : ~radix))
+      for (let byte = 0; byte < 256; byte++) ranks[(place << 8) | byte] = occurs[byte] ? radix++ : ~radix
       if (radix === 0 || numbers * radix > ranksMax) break
       numbers *= radix
-      ranks.push(...placeRanks)
       radices.push(radix)
     }
     this.#places = radices.length
-    this.#ranks = Int16Array.from(ranks)
+    this.#ranks = ranks.slice(0, this.#places << 8)
     this.#weights = new Int32Array(this.#places + 1).fill(1)
     for (let place = this.#places; place > 0; place--)
       this.#weights[place - 1] = this.#weights[place]! * radices[place - 1]!

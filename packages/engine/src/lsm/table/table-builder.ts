@@ -37,6 +37,8 @@ import { makeDictionary } from './value-dictionary.js'
  * cache line takes 0.28 µs, otherwise 0.48.
  */
 const writeBytes = 2 << 20
+/** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
+const firstPendingBytes = 32 << 10
 /** A value of this size or more gets a block of its own. It is written without a copy and never compressed. */
 const streamedBytesMin = compressedValueBytesMax
 const sequenceMax = 2 ** 48 - 1
@@ -61,7 +63,7 @@ export class TableBuilder {
   #indexBytes = 0
   #hashes = new Uint32Array(1024)
   #hashCount = 0
-  readonly #pending = Buffer.allocUnsafeSlow(writeBytes)
+  #pending = Buffer.allocUnsafeSlow(firstPendingBytes)
   #pendingLength = 0
   /** Bytes written, with those still pending. */
   #offset = 0
@@ -296,6 +298,11 @@ export class TableBuilder {
 
   #write(bytes: Uint8Array): void {
     this.#offset += bytes.length
+    if (this.#pending.length < Math.min(this.#pendingLength + bytes.length, writeBytes)) {
+      const whole = Buffer.allocUnsafeSlow(writeBytes)
+      whole.set(this.#pending)
+      this.#pending = whole
+    }
     let from = 0
     while (bytes.length - from >= writeBytes - this.#pendingLength) {
       const to = from + writeBytes - this.#pendingLength
