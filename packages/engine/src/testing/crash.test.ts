@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { isPassing, TooOldError } from '../errors.js'
+import { reserveName } from '../manifest/file-names.js'
 import type { Durability, Store } from '../store.js'
 import { type Backend, type BackendOptions, backends } from './backends.js'
 import { crashWorkload, type Step, storeState, workloadStates } from './crash-workload.js'
@@ -41,6 +42,7 @@ async function crashEverywhere(
   mapped: boolean,
   { backend, durability }: Subject,
   onCrash: OnCrash,
+  isWanted = () => true,
 ): Promise<number> {
   let calls = 0
   let started = 0
@@ -67,14 +69,15 @@ async function crashEverywhere(
       calls++
       if (calls % everyCall !== 0) return
       const label = `call ${calls} (${operation} ${path}) in step ${started} (${workload[started - 1]?.name})`
-      crashes.push({
-        disk: storage.processCrashClone(),
-        label: `process crash after ${label}`,
-        stepsMin: finished,
-        stepsMax: started,
-        syncedSteps,
-      })
-      for (const p of [0, 0.5, 1]) {
+      if (isWanted())
+        crashes.push({
+          disk: storage.processCrashClone(),
+          label: `process crash after ${label}`,
+          stepsMin: finished,
+          stepsMax: started,
+          syncedSteps,
+        })
+      for (const p of [0, 0.5, 1].filter(isWanted)) {
         crashes.push({
           disk: storage.crashClone(p, calls),
           label: `power cut with p ${p} after ${label}`,
@@ -145,7 +148,8 @@ function filesHash(disk: PowerCutStorage): string {
   const hash = createHash('sha1')
   for (const name of disk.list(storeDirectory)) {
     const content = disk.contentOf(`${storeDirectory}/${name}`)
-    hash.update(`${name} ${content.length} `).update(content)
+    hash.update(`${name} ${content.length} `)
+    if (name !== reserveName) hash.update(content)
   }
   return hash.digest('hex')
 }
@@ -211,8 +215,11 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     const random = new SeededRandom(seed)
     let recoveries = 0
-    await crashEverywhere(workload, mapped, subject, async (crash) => {
-      if (recoveries === rounds(Infinity, 1) || !random.chance(rounds(0.004, 0.04))) return
+    // Odd numbers, so that the four kinds of crash take turns.
+    const every = rounds(249, 25)
+    let crashes = random.below(every)
+    const isWanted = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0
+    const onCrash: OnCrash = async (crash) => {
       recoveries++
       let depth = 0
       const recoverCrashing = async (next: Crash): Promise<void> => {
@@ -241,7 +248,8 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
         if (++depth < 4 && clones.length > 0) await recoverCrashing(clones[random.below(clones.length)]!)
       }
       await recoverCrashing(crash)
-    })
+    }
+    await crashEverywhere(workload, mapped, subject, onCrash, isWanted)
     expect(recoveries).toBeGreaterThan(rounds(3, 0))
   }, 240_000)
 })

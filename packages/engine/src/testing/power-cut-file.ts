@@ -8,6 +8,8 @@ export class PowerCutFile {
   content: Uint8Array
   /** Only the first bytes of a segment take disk space. */
   allocated = Infinity
+  /** It has only zeros, and nobody writes to it. So its clones share its bytes. */
+  isBlank = false
   #durable: Uint8Array
   #syncsBegun = 0
   #lastSynced = 0
@@ -46,6 +48,7 @@ export class PowerCutFile {
 
   /** The file after the process has died: nothing is lost, and what was not synced is still not synced. */
   processClone(): PowerCutFile {
+    if (this.isBlank) return blankFile(this.content, this.#durable)
     return new PowerCutFile(this.content.slice(), this.#durable)
   }
 
@@ -60,11 +63,16 @@ export class PowerCutFile {
     for (let page = 0; page < pages; page++) {
       const start = page * pageBytes
       const end = start + pageBytes
-      if (Buffer.compare(content.subarray(start, end), durable.subarray(start, end)) === 0) continue
+      if (
+        start < durable.length &&
+        (this.isBlank || Buffer.compare(content.subarray(start, end), durable.subarray(start, end)) === 0)
+      )
+        continue
       if (!random.chance(p)) continue
       kept.push(start)
       if (start < content.length) length = Math.max(length, Math.min(end, content.length))
     }
+    if (this.isBlank) return blankFile(content.subarray(0, length))
     const left = new Uint8Array(length)
     left.set(durable.subarray(0, length))
     for (const start of kept)
@@ -72,3 +80,6 @@ export class PowerCutFile {
     return new PowerCutFile(left, left.slice())
   }
 }
+
+const blankFile = (content: Uint8Array, durable = content): PowerCutFile =>
+  Object.assign(new PowerCutFile(content, durable), { isBlank: true })

@@ -3,6 +3,7 @@ import { CaskadeError, LockedError } from '../errors.js'
 import { endOfFile } from '../io/descriptor.js'
 import type { AppendFile, DiskBytes, LockMode, ReadFile, SegmentFile, Storage, StorageLock } from '../io/storage.js'
 import { storageError } from '../io/storage-error.js'
+import { reserveName } from '../manifest/file-names.js'
 import { PowerCutFile } from './power-cut-file.js'
 import { SeededRandom } from './seeded-random.js'
 
@@ -268,6 +269,8 @@ export class PowerCutStorage implements Storage {
     const file = this.#enter(path)
     file.allocated = allocated
     file.resize(capacity)
+    // It is larger than all other files of a small store together.
+    file.isBlank = basename(path) === reserveName
     this.onChange('createSegment', path)
     return new PowerCutSegmentFile(this, path, file, this.mapped ? file.content : new Uint8Array(capacity), allocated)
   }

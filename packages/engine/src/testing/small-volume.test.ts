@@ -16,7 +16,9 @@ const run = (command: string, ...args: string[]) => execFileSync(command, args)
 /** A value of 4 KB that does not compress. The same seed gives the same value. */
 function valueFrom(seed: number): Buffer {
   const random = new SeededRandom(seed)
-  return Buffer.from(Uint32Array.from({ length: 1024 }, () => random.next() * 2 ** 32).buffer)
+  const words = new Uint32Array(1024)
+  for (let i = 0; i < words.length; i++) words[i] = random.next() * 2 ** 32
+  return Buffer.from(words.buffer)
 }
 
 /** ext4 has blocks of 1 KiB on a small volume: less than a memory page. */
@@ -127,8 +129,8 @@ describe.skipIf(!canMount()).each(cases.slice(0, rounds(4, 2)))('%s on a small v
       }
       if (other !== undefined) fs.rmSync(other)
       for (let waits = 0; store.stats().writesRefused !== undefined; waits++) {
-        expect(waits, `round ${round}: ${store.stats().writesRefused}`).toBeLessThan(600)
-        await setTimeout(50)
+        expect(waits, `round ${round}: ${store.stats().writesRefused}`).toBeLessThan(3000)
+        await setTimeout(10)
       }
       for (let at = 0; at < keys; at += 7) expectValue(store, model, at)
     }
