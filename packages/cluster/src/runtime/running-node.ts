@@ -697,16 +697,17 @@ const randomId = () => randomBytes(8).toString('hex')
 
 /** The first of these nodes that answers, and its cluster. @throws RangeError if none does */
 async function askMembers(transport: PeerTransport, members: readonly Address[]) {
-  const failures: string[] = []
-  for (const address of members) {
+  const failures = new Set<string>()
+  // A busy node may miss the deadline of a handshake.
+  for (const address of [...members, ...members, ...members]) {
     try {
       const { id, clusterId } = await transport.ask(address, { ofAnyCluster: true })
       return { clusterId, seeds: new Map([[id, address]]) }
     } catch (error) {
-      failures.push(`${addressText(address)}: ${(error as Error).message}`)
+      failures.add(`${addressText(address)}: ${(error as Error).message}`)
     }
   }
-  throw new RangeError(`the new node reaches no node of the cluster (${failures.join('; ')})`)
+  throw new RangeError(`the new node reaches no node of the cluster (${[...failures].join('; ')})`)
 }
 
 /** The nodes at the addresses that should let this one join. Asks until one of them answers. */
