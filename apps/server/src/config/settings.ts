@@ -213,8 +213,8 @@ export const settings = [
     name: 'move-bytes-per-second',
     type: 'bytes',
     min: 1024,
-    default: 33_554_432,
-    help: 'how fast the node reads its records to copy partitions to other nodes, and to remove them afterwards',
+    default: 16_777_216,
+    help: 'limit for copying partitions to other nodes: what the node reads, sends and afterwards removes counts',
     commands: server,
   },
   {

@@ -58,6 +58,10 @@ export interface StrongPartitionsOptions extends StrongOptions {
 const lookEveryMs = 50
 const lookIdleMs = 1000
 const soonMs = 3000
+/** Changes that are not urgent are gathered for so long: a new topology costs every node time for each partition. */
+const planMsPerPartition = 0.5
+/** Pieces of snapshots share a frame until it has so many bytes. */
+const bulkBytes = 64 << 10
 /** Deadline of a proposal. Afterwards it is made again. */
 const proposalMs = 2000
 /** If a member's wishes have had no effect for so long, it tells them to another proposer. */
@@ -75,6 +79,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #listing: Listing
   readonly #pages: PageReader
   readonly #writer = new ByteWriter()
+  readonly #bulkWriter = new ByteWriter()
   readonly #reader = new ByteReader()
   #topology: Topology
   /** Not of members whose node has lost its data: it is another member now. */
@@ -89,6 +94,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #absent = new Set<MemberNumber>()
   readonly #silence: SilenceWatch
   #looksAtMs = 0
+  #plansAtMs = 0
   #changedAtMs = 0
   #isProposing = false
   #snapshotBytes = 0
@@ -245,8 +251,11 @@ export class StrongPartitions implements ColdReceiver {
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
     if (this.#isProposing) return
-    const own = nextRows(this.#topology, this.#view(now))
-    this.#wishesSinceMs = own.length > 0 ? Math.min(this.#wishesSinceMs, now.monotonicMs) : Number.POSITIVE_INFINITY
+    const onlyUrgent = now.monotonicMs < this.#plansAtMs
+    if (!onlyUrgent) this.#plansAtMs = now.monotonicMs + planMsPerPartition * this.#topology.rows.length
+    const own = nextRows(this.#topology, this.#view(now), onlyUrgent)
+    if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)
+    else if (!onlyUrgent) this.#wishesSinceMs = Number.POSITIVE_INFINITY
     const isAsked = this.#wishes.size > 0
     for (const step of own) this.#wishes.set(step.partition, step)
     if (this.#wishes.size === 0) return
@@ -288,18 +297,24 @@ export class StrongPartitions implements ColdReceiver {
   #send(to: MemberNumber, messages: readonly StrongMessage[]): void {
     const id = this.#ids.get(to)
     if (id === undefined) return
-    const writer = this.#writer
-    writer.clear()
     const { send, sendBulk } = this.#options
+    const [writer, bulk] = [this.#writer, this.#bulkWriter]
+    writer.clear()
+    bulk.clear()
     for (const message of messages) {
-      const start = writer.length
-      writeStrong(writer, message)
       if (message.kind === 'piece') this.#snapshotBytes += message.writes.length
-      if (sendBulk === undefined || (message.kind !== 'piece' && message.kind !== 'taken')) continue
-      sendBulk(id, strongType.partitions, writer.buffer.subarray(start, writer.length))
-      writer.length = start
+      const isBulk = sendBulk !== undefined && (message.kind === 'piece' || message.kind === 'taken')
+      writeStrong(isBulk ? bulk : writer, message)
+      if (bulk.length >= bulkBytes) this.#sendBulk(id)
     }
+    if (bulk.length > 0) this.#sendBulk(id)
     if (writer.length > 0) send(id, strongType.partitions, writer.buffer.subarray(0, writer.length))
+  }
+
+  #sendBulk(to: NodeId): void {
+    const bulk = this.#bulkWriter
+    this.#options.sendBulk!(to, strongType.partitions, bulk.buffer.subarray(0, bulk.length))
+    bulk.clear()
   }
 
   /** Valid until the next message. */

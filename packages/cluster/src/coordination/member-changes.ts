@@ -1,5 +1,6 @@
 import { claimPartitions } from '../placement/claim-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
+import { allOwners } from '../port/row.js'
 import type { Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
@@ -135,10 +136,9 @@ export function renewVoters(topology: Topology): Topology {
 
 /** Leaving members that own nothing and do not vote become `removed`. */
 export function dismiss(topology: Topology): Topology {
-  const needed = new Set<MemberNumber>(topology.voters)
+  const needed = new Set([...topology.voters, ...allOwners(topology.rows)])
   for (const row of topology.claim) for (const number of row) needed.add(number)
   for (const { to } of topology.moves) for (const number of to) needed.add(number)
-  for (const { owners } of topology.rows.flat()) for (const number of owners) needed.add(number)
   const done = topology.members.filter(({ number, state }) => state === 'leaving' && !needed.has(number))
   const numbers = done.map(({ number }) => number)
   return { ...topology, members: forgetOldest(withState(topology.members, numbers, 'removed')) }

@@ -65,8 +65,17 @@ function appoint(rows: Rows, { partition, term, leader, owners }: Appoint): Rows
 /** The first rows. Each member leads about as many partitions as any other. */
 export function firstRows(claim: Claim): Rows[] {
   const leaders = claim.map((owners) => owners[0]!)
-  for (const { partition, to } of evenLeaders(leaders, claim, Number.POSITIVE_INFINITY)) leaders[partition] = to
+  for (const { partition, to } of evenLeaders(leaders, claim)) leaders[partition] = to
   return claim.map((owners, i) => [{ term: 1, leader: leaders[i]!, owners: ascending(owners), settled: false }])
 }
 
-export const ascending = (members: readonly MemberNumber[]): MemberNumber[] => [...members].sort((a, b) => a - b)
+/** An insertion sort: the lists are so short that `sort` takes several times as long. */
+export function ascending(members: readonly MemberNumber[]): MemberNumber[] {
+  const sorted = members.slice()
+  for (let i = 1; i < sorted.length; i++)
+    for (let at = i; at > 0 && sorted[at - 1]! > sorted[at]!; at--) {
+      sorted[at] = sorted[at - 1]!
+      sorted[at - 1] = members[i]!
+    }
+  return sorted
+}

@@ -155,9 +155,10 @@ export class Following {
         store.sync()
       }
     }
-    if (receipt.complete !== undefined) return
+    // The last piece has arrived, but is not taken until `finish` says so. If that answer is lost, the piece comes again.
+    const next = receipt.complete === undefined ? receipt.next : receipt.next - 1
     const { partition } = owner
-    this.#parts.send(owner, receipt.leader, { kind: 'taken', partition, term, snapshot, next: receipt.next })
+    this.#parts.send(owner, receipt.leader, { kind: 'taken', partition, term, snapshot, next })
   }
 
   /** Call it at the end of each turn: notes what the store has on disk now. */

@@ -37,6 +37,8 @@ export class Leading {
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
+  /** The partition is looked at when the turn ends. */
+  readonly #touch: (owner: Owner) => void
   readonly #view: CommandView
   /** Whose command runs. */
   #running: Owner | undefined
@@ -44,10 +46,11 @@ export class Leading {
   readonly #boots = new Map<MemberNumber, number>()
   #snapshots: number
   readonly #flows = new Map<MemberNumber, Flow>()
-  /** So much may always be under way to a node for one partition. A piece of a snapshot has half of it. */
+  /** So much may always be under way to a node for one partition. A piece of a snapshot has an eighth of it. */
   readonly #shareBytes: number
 
-  constructor(parts: StrongParts, data: OwnerData, pass: StorePass) {
+  constructor(parts: StrongParts, data: OwnerData, pass: StorePass, touch: (owner: Owner) => void) {
+    this.#touch = touch
     this.#parts = parts
     this.#data = data
     this.#pass = pass
@@ -134,7 +137,13 @@ export class Leading {
   }
 
   #flowTo(member: MemberNumber): Flow {
-    const flow = this.#flows.get(member) ?? { bytes: 0, takenAtMs: 0, answerMs: 0, sending: new Set() }
+    const flow = this.#flows.get(member) ?? {
+      bytes: 0,
+      takenAtMs: 0,
+      answerMs: 0,
+      sending: new Set(),
+      queued: new Set(),
+    }
     this.#flows.set(member, flow)
     return flow
   }
@@ -190,7 +199,10 @@ export class Leading {
     }
     const isNewLearner = progress.next === 1 && commit > learnedEntriesMax && !office.row.owners.includes(member)
     if (progress.next <= journal.base || isNewLearner) {
-      progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 2, this.#pass)
+      progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 8, this.#pass, () =>
+        this.#touch(owner),
+      )
+      this.#touch(owner)
       return false
     }
     // A slow owner is not sent more than it can take. Each partition has its share, so that none waits for another one.
@@ -231,14 +243,15 @@ export class Leading {
   /** When `replicate` should be called again if no message comes. */
   repeatsAtMs(owner: Owner, { progress }: Office): number {
     const { now, config } = this.#parts
-    let atMs = Number.POSITIVE_INFINITY
-    for (const each of progress.values()) atMs = Math.min(atMs, this.#lostAtMs(owner, each))
+    let atMs = now.monotonicMs + config.pieceRetryMs
+    for (const each of progress.values())
+      if (each.snapshot === undefined && each.applied < owner.commit) atMs = Math.min(atMs, this.#lostAtMs(owner, each))
     return Math.max(atMs, now.monotonicMs + config.retryMs)
   }
 
   #sendPiece(owner: Owner, { term }: Office, to: MemberNumber, progress: Progress, snapshot: SnapshotSender): void {
     const { now, config } = this.#parts
-    const { sending, takenAtMs } = progress.flow
+    const { sending, queued, takenAtMs } = progress.flow
     const isQueued = snapshot.hasBegun && !sending.has(snapshot) && sending.size >= sharesMax
     const isStuck = now.monotonicMs - (isQueued ? takenAtMs : snapshot.waitsSinceMs) > snapshotPatience * config.retryMs
     if (isStuck || !snapshot.follow(owner)) {
@@ -247,6 +260,8 @@ export class Leading {
       progress.has = -1
       return
     }
+    if (isQueued && snapshot.hasUnsentPiece) queued.add(snapshot)
+    else queued.delete(snapshot)
     const piece = isQueued ? undefined : snapshot.next(now.monotonicMs, config.pieceRetryMs)
     if (piece === undefined) return
     if (sending.size === 0) progress.flow.takenAtMs = now.monotonicMs
@@ -258,7 +273,7 @@ export class Leading {
   #endSnapshot(progress: Progress): void {
     if (progress.snapshot === undefined) return
     this.#pass.leave(progress.snapshot)
-    progress.flow.sending.delete(progress.snapshot)
+    makeRoom(progress.flow, progress.snapshot)
     progress.snapshot = undefined
   }
 
@@ -295,7 +310,7 @@ export class Leading {
     if (office === undefined || office.term !== term) return
     const progress = office.progress.get(from)
     if (progress?.snapshot?.id !== snapshot) return
-    progress.flow.sending.delete(progress.snapshot)
+    makeRoom(progress.flow, progress.snapshot)
     progress.flow.takenAtMs = this.#parts.now.monotonicMs
     progress.snapshot.taken(next)
   }
@@ -399,6 +414,15 @@ export class Leading {
       else waits.push({ id, number, term: journal.termAt(number)!, wrote: false, deadlineMs })
     }
   }
+}
+
+/** No piece of this snapshot is under way any more, so another snapshot may send one. */
+function makeRoom({ sending, queued }: Flow, snapshot: SnapshotSender): void {
+  queued.delete(snapshot)
+  const [next] = queued
+  if (!sending.delete(snapshot) || next === undefined) return
+  queued.delete(next)
+  next.wake()
 }
 
 function setUnanswered(progress: Progress, bytes: number): void {

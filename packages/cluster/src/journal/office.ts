@@ -14,6 +14,8 @@ export interface Flow {
   bytes: number
   /** Snapshots of which a piece is under way. */
   readonly sending: Set<SnapshotSender>
+  /** Snapshots whose next piece waits for one of those, oldest first. */
+  readonly queued: Set<SnapshotSender>
 }
 
 /** How far the leader is with another owner, or a learner. */

@@ -27,6 +27,8 @@ export class SnapshotSender implements PassReader {
   readonly from: EntryId
   /** Since when the receiver has not taken the piece that is on its way. */
   waitsSinceMs = Number.POSITIVE_INFINITY
+  /** Has the leader look at the partition in this turn. */
+  readonly wake: () => void
   readonly #pass: StorePass
   /** `StorePass.visited` when the reading began. */
   #visitedBefore = Number.POSITIVE_INFINITY
@@ -43,7 +45,14 @@ export class SnapshotSender implements PassReader {
   #added: number
   #last: { readonly end: EntryId; readonly entries: readonly Entry[] } | undefined
 
-  constructor({ partition, commit, journal }: Owner, id: number, pieceBytes: number, pass: StorePass) {
+  constructor(
+    { partition, commit, journal }: Owner,
+    id: number,
+    pieceBytes: number,
+    pass: StorePass,
+    wake: () => void,
+  ) {
+    this.wake = wake
     this.partition = partition
     this.id = id
     this.from = { number: commit, term: journal.termAt(commit)! }
@@ -64,13 +73,19 @@ export class SnapshotSender implements PassReader {
     return this.#index > 0
   }
 
+  get hasUnsentPiece(): boolean {
+    return this.#pieces.length > 0 && this.#sentAtMs === Number.NEGATIVE_INFINITY
+  }
+
   get isReady(): boolean {
     return this.#pieces.length < piecesMax
   }
 
   visit({ keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp }: BorrowedEntry): void {
     this.#builder.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-    if (this.#builder.length >= this.#nextBytes) this.#endPiece()
+    if (this.#builder.length < this.#nextBytes) return
+    this.#endPiece()
+    this.wake()
   }
 
   #endPiece(): void {
@@ -80,6 +95,7 @@ export class SnapshotSender implements PassReader {
 
   end(): void {
     this.#isRead = true
+    this.wake()
   }
 
   /** Adds entries that followed. False: the journal does not have them any more. */

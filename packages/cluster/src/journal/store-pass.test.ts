@@ -64,8 +64,8 @@ test('a reader that comes later shares the rest of the pass, and then gets only 
   expect([early.keys.length, pass.visited]).toEqual([100, 110])
 })
 
-test('the pass reads no more bytes per second than it may', () => {
-  const pass = passOverHundred(1000)
+test('the pass reads and hands out no more bytes per second than it may', () => {
+  const pass = passOverHundred(2000)
   pass.join(new Reader(0))
   for (let nowMs = 0; nowMs < 3000; nowMs++) pass.work(10, 1e6, nowMs)
   expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])

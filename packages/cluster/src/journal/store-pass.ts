@@ -23,6 +23,8 @@ interface Place {
 const beginning = new Uint8Array()
 /** A record counts as so many bytes more than it has, for the work that does not depend on its length. */
 const recordOverheadBytes = 32
+/** A turn does no more than what the limit allows for so long. So the turns of a slow pass are short. */
+const stepMs = 4
 
 /**
  * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
@@ -71,18 +73,22 @@ export class StorePass {
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
     let bytes = 0
+    let spentMs = 0
     for (const record of this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })) {
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
       const readers = this.#byPartition[this.#store.partitionOf(keyBytes, keyStart, keyEnd)]
       if (readers !== undefined) for (const reader of readers) reader.visit(record)
-      bytes += keyEnd - keyStart + valueEnd - valueStart
-      if (++visited < limit && bytes < bytesMax) continue
+      const length = keyEnd - keyStart + valueEnd - valueStart
+      bytes += length
+      spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
+      if (++visited < limit && bytes < bytesMax && spentMs < stepMs) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }
     this.#place = next
     this.visited += visited
-    this.#pausesUntilMs = nowMs + (bytes + visited * recordOverheadBytes) / this.#bytesPerMs
+    // A timer that is a little late does not slow the pass down.
+    this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs
     for (const reader of this.#readers.keys()) reader.rest?.()
     for (const [reader, end] of this.#readers) {
       if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break

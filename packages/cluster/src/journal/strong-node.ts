@@ -122,7 +122,7 @@ export class StrongNode {
     this.#here = new CommandView(store.records)
     this.#data = new OwnerData(parts, this.#owners)
     const leave = (owner: Owner) => this.#leave(owner)
-    this.#leading = new Leading(parts, this.#data, this.#pass)
+    this.#leading = new Leading(parts, this.#data, this.#pass, (owner) => this.#touch(owner))
     this.#following = new Following(parts, this.#data, this.#pass, leave)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
       this.#leading.lead(owner, office)
@@ -340,7 +340,7 @@ export class StrongNode {
     const owner = this.#owners[partition]
     const progress = owner?.office?.progress.get(member)
     if (this.refuses(member)) return false
-    return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.journal.last
+    return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.commit
   }
 
   /** From 0 to 1: how much of a partition this node has given to a learner, if its store has about so many records. */

@@ -24,7 +24,7 @@ export interface StrongConfig extends LeaseConfig {
   readonly pendingBytesMax: number
   /** So many records are read for snapshots in one turn: about a millisecond. */
   readonly scannedPerTurn: number
-  /** So fast the store is read for snapshots, and to remove partitions. */
+  /** For snapshots, and to remove partitions. A record counts when it is read, and each time it is sent or removed. */
   readonly passBytesPerSecond: number
 }
 
@@ -60,7 +60,7 @@ export const defaultStrongConfig: StrongConfig = {
   checkpointBytes: 64 << 20,
   pendingBytesMax: 16 << 20,
   scannedPerTurn: 1000,
-  passBytesPerSecond: 32 << 20,
+  passBytesPerSecond: 16 << 20,
 }
 
 /** What the parts of a `StrongNode` share. */

@@ -6,7 +6,7 @@ export interface HandOver {
 }
 
 /**
- * The next changes of leaders, at most `most`, after which members lead more equal numbers of partitions. `candidates`:
+ * The next changes of leaders, after which members lead more equal numbers of partitions. `candidates`:
  * who may lead each partition instead of its present leader.
  *
  * Each change goes to a member that leads at least two partitions less. So there is an end, and no way back.
@@ -14,13 +14,12 @@ export interface HandOver {
 export function evenLeaders(
   leaders: readonly MemberNumber[],
   candidates: readonly (readonly MemberNumber[])[],
-  most: number,
 ): HandOver[] {
   const counts = countLeaders(leaders)
   const count = (member: MemberNumber) => counts.get(member) ?? 0
   const ways = waysOf(leaders, candidates)
   const changes = new Map<number, HandOver>()
-  while (changes.size < most) {
+  for (;;) {
     let best: Way | undefined
     let gain = 1
     for (const way of ways) {

@@ -17,6 +17,13 @@ export type Rows = readonly Row[]
 
 export const majorityOf = (owners: readonly MemberNumber[]): number => (owners.length >> 1) + 1
 
+/** The members that any row of any partition names. */
+export function allOwners(partitions: readonly Rows[]): Set<MemberNumber> {
+  const found = new Set<MemberNumber>()
+  for (const rows of partitions) for (const { owners } of rows) for (const owner of owners) found.add(owner)
+  return found
+}
+
 /** The highest number that a majority of the owners has reached. */
 export function reachedByMajority(owners: readonly MemberNumber[], reachedBy: (owner: MemberNumber) => number): number {
   if (owners.length !== 3) return owners.map(reachedBy).sort((a, b) => (a > b ? -1 : 1))[majorityOf(owners) - 1]!

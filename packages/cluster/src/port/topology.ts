@@ -133,7 +133,7 @@ export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
 export interface Settings {
   /** Owners of each partition; fewer if the cluster has fewer members. */
   readonly replicas: number
-  /** How many partitions may change their owners at the same time. */
+  /** How many partitions may move their multi-master buckets at the same time. */
   readonly movesMax: number
 }
 

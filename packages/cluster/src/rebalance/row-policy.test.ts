@@ -8,7 +8,7 @@ import { decodeTopology, encodeTopology } from '../coordination/topology-format.
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { majorityOf, type Row } from '../port/row.js'
-import type { Topology } from '../port/topology.js'
+import { defaultSettings, type Topology } from '../port/topology.js'
 import { learnersOf, nextRows, type RowView } from './row-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
@@ -19,7 +19,6 @@ interface WorldOptions {
   readonly seed: number
   readonly members: number
   readonly partitions: number
-  readonly movesMax: number
   readonly replicas?: number
 }
 
@@ -39,12 +38,12 @@ class World {
   #known: Topology[]
   #nowMs = 0
 
-  constructor({ seed, members, partitions, movesMax, replicas = 3 }: WorldOptions) {
+  constructor({ seed, members, partitions, replicas = 3 }: WorldOptions) {
     this.#random = new SeededRandom(seed)
     this.topology = createTopology({
       nodes: Array.from({ length: members }, (_, i) => node(i + 1)),
       partitions,
-      settings: { replicas, movesMax },
+      settings: { ...defaultSettings, replicas },
       strong: true,
     })
     this.#known = [this.topology]
@@ -160,8 +159,7 @@ class World {
   }
 
   settle(): void {
-    const { rows, settings } = this.topology
-    const looksMax = 100 + (50 * rows.length) / settings.movesMax
+    const looksMax = 200
     for (let looks = 0; this.look(); looks++) if (looks > looksMax) throw new Error('there is no end of changes')
     expect(decodeTopology(encodeTopology(this.topology))).toEqual(this.topology)
   }
@@ -199,7 +197,6 @@ const worlds: fc.Arbitrary<WorldOptions> = fc.record({
   seed: fc.nat(),
   members: fc.integer({ min: 1, max: 8 }),
   partitions: fc.constantFrom(4, 16, 32),
-  movesMax: fc.constantFrom(1, 4, 16),
 })
 
 /** By how much the numbers of partitions differ that living members lead. */
@@ -229,7 +226,7 @@ test('a partition of which a majority is alive gets a living leader, and the cha
 })
 
 test('members lead equally many partitions, also after one has died, and after it has returned', () => {
-  const world = new World({ seed: 1, members: 5, partitions: 256, movesMax: 16 })
+  const world = new World({ seed: 1, members: 5, partitions: 256 })
   expect(unevenness(world)).toBeLessThanOrEqual(2)
   world.settle()
   world.end(2)
@@ -242,7 +239,7 @@ test('members lead equally many partitions, also after one has died, and after i
 })
 
 test('a member whose disk refuses writes leads nothing while others can, and leads again later', () => {
-  const world = new World({ seed: 1, members: 3, partitions: 16, movesMax: 4 })
+  const world = new World({ seed: 1, members: 3, partitions: 16 })
   world.settle()
   const ledBy = (member: number) => world.last.filter(({ leader }) => leader === member).length
   world.refusing.add(1)
@@ -257,7 +254,7 @@ test('a member whose disk refuses writes leads nothing while others can, and lea
 })
 
 test('one change replaces a dead leader everywhere. The first living member proposes it, later also the second', () => {
-  const world = new World({ seed: 1, members: 4, partitions: 16, movesMax: 1 })
+  const world = new World({ seed: 1, members: 4, partitions: 16 })
   world.settle()
   world.end(1)
   const propose = (member: number, ms: number) =>
@@ -270,7 +267,7 @@ test('one change replaces a dead leader everywhere. The first living member prop
 })
 
 test('of two owners, one goes on alone when the other is dead', () => {
-  const world = new World({ seed: 1, members: 2, partitions: 4, movesMax: 4, replicas: 2 })
+  const world = new World({ seed: 1, members: 2, partitions: 4, replicas: 2 })
   world.settle()
   world.end(1)
   world.settle()
@@ -286,7 +283,7 @@ test('of two owners, one goes on alone when the other is dead', () => {
 })
 
 test('the second of two nodes only learns, and does not vote. With a third one, all three do', () => {
-  const world = new World({ seed: 1, members: 1, partitions: 4, movesMax: 4 })
+  const world = new World({ seed: 1, members: 1, partitions: 4 })
   const after = (change: TopologyChange) => {
     world.change(change)
     world.settle()

@@ -34,14 +34,16 @@ export interface RowView extends Alive {
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
  *   the other. A leader whose disk refuses writes proposes another one itself.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
- *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions.
+ *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. With
+ *   `onlyUrgent`, these last two are left out.
  */
-export function nextRows(given: Topology, view: RowView): RowStep[] {
+export function nextRows(given: Topology, view: RowView, onlyUrgent = false): RowStep[] {
   const topology = { ...given, target: wantedOwners(given) }
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
   const steps = [...restore(topology, view, rank * turnMs), ...settle(topology, view)]
+  if (onlyUrgent) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
   steps.push(...changeOwners(topology, view).filter(({ partition }) => !restored.has(partition)))
   if (steps.length === 0) steps.push(...even(topology, view))
@@ -169,7 +171,7 @@ function changeOwners(topology: Topology, view: RowView): RowStep[] {
       steps.push({ partition, term, leader: successor })
     }
   }
-  return steps.slice(0, topology.settings.movesMax)
+  return steps
 }
 
 interface OwnerChange {
@@ -178,17 +180,14 @@ interface OwnerChange {
   readonly remove?: MemberNumber
 }
 
-/**
- * The next change of owners in each partition on the way to the `target`. Those that have an owner too many come
- * first: they are in the middle of a change.
- */
+/** The next change of owners in each partition on the way to the `target`. */
 function ownerChanges(topology: Topology, alive: Alive): OwnerChange[] {
   const changes: OwnerChange[] = []
   for (const [partition, row] of lastRows(topology).entries()) {
     const change = ownerChange(row, topology.target[partition]!, alive)
     if (change !== undefined && works(alive, row)) changes.push({ partition, ...change })
   }
-  return changes.sort((a, b) => Number(a.remove === undefined) - Number(b.remove === undefined))
+  return changes
 }
 
 function ownerChange(
@@ -211,7 +210,7 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 // Balance
 
 /**
- * Waits until all leaders have taken office, so that only `movesMax` partitions change their leader at the same time. All
+ * Waits until all leaders have taken office, so that it is known how many each one leads. All
  * members plan the same changes, and each proposes those of the partitions that it leads.
  */
 function even(topology: Topology, view: RowView): RowStep[] {
@@ -224,7 +223,7 @@ function even(topology: Topology, view: RowView): RowStep[] {
     return works(view, row) && !hasLearners ? row.owners.filter((owner) => living.includes(owner)) : []
   })
   const leaders = last.map(({ leader }) => leader)
-  return evenLeaders(leaders, candidates, topology.settings.movesMax)
+  return evenLeaders(leaders, candidates)
     .filter(({ partition, to }) => leaders[partition] === view.self && view.isLevel(partition, to))
     .map(({ partition, to }) => ({ partition, term: last[partition]!.term, leader: to }))
 }

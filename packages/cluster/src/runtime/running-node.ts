@@ -450,11 +450,12 @@ export class RunningNode {
 
   /** A node that is alone becomes a cluster of one node, which has a topology. It stays alone if its disk refuses that. */
   async beginCluster(): Promise<void> {
-    if (this.#isAlone) this.#leaveAlone()
+    // Clients wait while the node changes, but need not wait for its modules.
+    await import('../node/coordinated-node.js')
+    if (this.#isAlone && !this.#isClosed) this.#leaveAlone()
     await this.#leavingAlone
   }
 
-  /** Another node wants to join: nobody else sends anything to a node that is alone. */
   #leaveAlone(): void {
     this.#isAlone = false
     const count = this.#opened.length
@@ -609,7 +610,8 @@ export class RunningNode {
   #receive(from: NodeId, frame: Uint8Array): void {
     if (this.#isClosed || this.givenUp?.refuses(from, frame, this.topology) === true) return
     this.#submittedAt = undefined
-    if (this.#isAlone) this.#leaveAlone()
+    // Another node wants to join: nobody else sends anything to a node that is alone.
+    if (this.#isAlone) void this.beginCluster()
     if (this.#node !== undefined) this.#node.receive(from, frame, this.now)
     else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, frame])
     this.#wake()
