@@ -16,8 +16,8 @@ const runAt = 24
 const randomAt = 28
 
 /** Versions of the protocol between nodes that this program speaks. Raise the lowest one release after the highest. */
-const lowestVersion = 2
-export const highestVersion = 2
+const lowestVersion = 3
+export const highestVersion = 3
 
 /** What the called node says in the end. */
 export const verdicts = [
