@@ -78,7 +78,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     throw error
   })
 
-  const removed = new Promise<void>((resolve) => partitions?.removal.signal.addEventListener('abort', () => resolve()))
+  const removed = new Promise<void>((resolve) => partitions?.departure.once('removed', resolve))
   const loopDelay = watchLoopDelay()
   const cluster = new ClusterView({
     store,
@@ -226,6 +226,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       refusesWrites: writesRefused() !== undefined,
       residentMemoryBytes: process.memoryUsage.rss(),
     })
+    // Redis clients go to other nodes while their last commands can still be answered.
+    partitions?.departure.once('soon', () => void resp.close(config.drainMs))
     phase = 'running'
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, directory, durability: config.durability })
 

@@ -74,7 +74,9 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   await a.ok(`node replace 3 ${e.url} --wait`)
   expect(await a.ok(`node replace 3 ${e.url}`)).toContain('This needs no new copies.')
 
-  const ended = Promise.all([b, d, e].map(({ node }) => node.removed.then(node.close)))
+  const ended = Promise.all(
+    [b, d, e].map(({ node, redis }) => Promise.all([redis.untilClosed(), node.removed]).then(node.close)),
+  )
   expect(await b.ok('node remove 2 4 5 --wait')).toContain('Afterwards only one node has the records.')
   await ended
   await endCounting()

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { endStoredTransactions, RunningNode } from '@caskade/cluster'
+import { endStoredTransactions, RunningNode, type Topology } from '@caskade/cluster'
 import { type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import { type Logger, limitRepeats } from '../log.js'
@@ -100,9 +100,13 @@ async function openPartitions(
     tell: partitions.answer,
     stateOptions: { durability: config.durability, syncIntervalMs: config.syncIntervalMs, mmap: config.mmap },
     sink: {
-      adopted: (topology) => partitions.adopt(topology),
+      adopted(topology) {
+        partitions.adopt(topology)
+        // The first topology comes before the node is open.
+        if (isAboutToLeave(topology, partitions.node?.member)) partitions.departure.emit('soon')
+      },
       event: (name, details) => peerLog(warnings.includes(name) ? 'warn' : 'info', details, name),
-      removed: () => partitions.removal.abort(),
+      removed: () => partitions.departure.emit('removed'),
       failed(error) {
         log.fatal({ event: 'cluster-failed', err: error }, 'this node can take no more writes, and ends')
         throw error
@@ -111,3 +115,7 @@ async function openPartitions(
   })
   return partitions
 }
+
+const isAboutToLeave = ({ members, rows }: Topology, self: number | undefined) =>
+  members.some(({ number, state }) => number === self && state === 'leaving') &&
+  rows.every((each) => each.at(-1)!.leader !== self)

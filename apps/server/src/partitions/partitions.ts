@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events'
 import {
   type Asker,
   type ListedPage,
@@ -88,8 +89,8 @@ export class Partitions {
   fetchesAllKeys = false
   /** Those of a command wait until its writes are committed. */
   readonly effects = new Effects()
-  /** Aborted when the cluster has removed this node. */
-  readonly removal = new AbortController()
+  /** `soon`: this node is being removed, and leads nothing any more. */
+  readonly departure = new EventEmitter<{ soon: []; removed: [] }>()
   /** `undefined`: all keys are in the default bucket. */
   buckets: BucketTable | undefined
   readonly multiMaster: MultiMaster = new MultiMaster(this)
