@@ -124,14 +124,16 @@ export function promote(topology: Topology): Topology {
 
 /**
  * Fills up the voters to the wanted number and replaces those that leave. Others stay, also those set by an
- * administrator.
+ * administrator. `isUrgent`: those that leave will never vote again.
  */
-export function renewVoters(topology: Topology): Topology {
-  const copy = pairOf(topology)?.copy
-  const eligible = candidates(topology).filter(({ number }) => number !== copy)
-  const voters = chooseVoters(eligible, topology.voters)
-  // No member is up if all of them are being replaced. Then the old voters stay.
-  return voters.length === 0 ? topology : { ...topology, voters }
+export function renewVoters(topology: Topology, isUrgent = false): Topology {
+  const all = candidates(topology)
+  const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
+  const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, topology.voters)
+  // Of three voters one may end. So one that is replaced goes on voting until its successor can.
+  const awaitsSuccessor = voters.length < 3 && topology.voters.length === 3 && topology.target[0]!.length >= 3
+  // No member is up if all of them are being replaced. Then the old voters stay too.
+  return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
 }
 
 /** Leaving members that own nothing and do not vote become `removed`. */

@@ -60,7 +60,7 @@ export function changeTopology(topology: Topology, change: TopologyChange, id: C
     const changed = apply(topology, change)
     if (changed === topology) return { status: 'unchanged' }
     const promoted = promote(changed)
-    const next = dismiss(change.type === 'setVoters' ? promoted : renewVoters(promoted))
+    const next = dismiss(change.type === 'setVoters' ? promoted : renewVoters(promoted, change.type === 'giveUp'))
     return {
       status: 'changed',
       topology: {

@@ -37,6 +37,9 @@ export class Following {
     if (!this.#follow(owner, term, from)) return
     const { journal } = owner
     if (!this.#compare(owner, before, beforeTerm, entries)) return
+    // An earlier leader has left a snapshot unfinished, and this one sends all entries instead.
+    const { receipt } = owner
+    if (before === 0 && receipt !== undefined && receipt.leader !== from && !receipt.complete) this.erase(owner)
     // What was applied was committed, so the leader has it too.
     if (owner.partial || (before >= owner.commit && journal.termAt(before) !== beforeTerm)) {
       this.#parts.send(owner, from, { kind: 'lacks', partition, term, before, applied: owner.commit })

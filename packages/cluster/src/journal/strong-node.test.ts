@@ -708,3 +708,16 @@ test('a snapshot is not given up while the pass over the store has not filled a 
   history.work(500, [1, 2])
   expect(history.member(2).node.status(1)).toMatchObject({ applied: 301, partial: false })
 })
+
+test('an owner with half a snapshot takes the entries of the next leader', () => {
+  const history = new StrongHistory({ owners: [1, 2] })
+  for (let i = 0; i < 20; i++) history.write(1)
+  history.work(20, [1, 2])
+  history.partition.learners = [3]
+  for (const member of history.members) history.tell(member)
+  history.work(30, [1, 2, 3], ({ kind }) => kind === 'taken')
+  expect(history.member(3).node.status(1)).toMatchObject({ partial: true })
+  history.appoint(2, [1, 2, 3])
+  history.work(500, [2, 3])
+  expect(history.member(3).node.status(1)).toMatchObject({ applied: 22, partial: false })
+})

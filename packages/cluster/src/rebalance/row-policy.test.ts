@@ -296,3 +296,20 @@ test('the second of two nodes only learns, and does not vote. With a third one, 
   expect(after({ type: 'drain', member: 1 })).toEqual({ voters: [2], owners: [2], learners: [3] })
   expect(after({ type: 'refill', member: 1 })).toEqual(three)
 })
+
+test('on the way to two nodes, no owner goes before the learners have their copies', () => {
+  const world = new World({ seed: 1, members: 5, partitions: 32 })
+  world.settle()
+  for (const member of [3, 4, 5]) world.change({ type: 'leave', member })
+  const learners = learnersOf(world.topology, world.view(1))
+  const steps = [1, 2, 3, 4, 5].flatMap((member) => nextRows(world.topology, world.view(member)))
+  expect(steps.filter(({ partition }) => learners[partition]!.length > 0)).toEqual([])
+})
+
+test('one of three nodes that is replaced votes until its successor can', () => {
+  const world = new World({ seed: 1, members: 3, partitions: 4 })
+  world.change({ type: 'replace', member: 3, node: node(4), life: hex(0) })
+  expect(world.topology.voters).toEqual([1, 2, 3])
+  world.settle()
+  expect(world.topology.voters).toEqual([1, 2, 4])
+})

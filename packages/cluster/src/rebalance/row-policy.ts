@@ -45,7 +45,9 @@ export function nextRows(given: Topology, view: RowView, onlyUrgent = false): Ro
   const steps = [...restore(topology, view, rank * turnMs), ...settle(topology, view)]
   if (onlyUrgent) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
-  steps.push(...changeOwners(topology, view).filter(({ partition }) => !restored.has(partition)))
+  steps.push(
+    ...changeOwners(topology, view, learnersOf(given, view)).filter(({ partition }) => !restored.has(partition)),
+  )
   if (steps.length === 0) steps.push(...even(topology, view))
   return steps
 }
@@ -147,7 +149,7 @@ function settle(topology: Topology, { self, isSettled }: RowView): RowStep[] {
   return steps
 }
 
-function changeOwners(topology: Topology, view: RowView): RowStep[] {
+function changeOwners(topology: Topology, view: RowView, learners: readonly MemberNumber[][]): RowStep[] {
   const { self, isLevel } = view
   const changes = ownerChanges(topology, view)
   if (changes.length === 0) return []
@@ -157,6 +159,13 @@ function changeOwners(topology: Topology, view: RowView): RowStep[] {
   for (const { partition, add, remove } of changes) {
     const { term, leader, owners, settled } = last[partition]!
     if (leader !== self || !settled) continue
+    // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
+    if (
+      remove !== undefined &&
+      isAlive(view, remove) &&
+      !learners[partition]!.every((each) => isLevel(partition, each))
+    )
+      continue
     if (add !== undefined) {
       // With a dead owner more, the partition would need all others.
       const dead = owners.find((owner) => !isAlive(view, owner) && !topology.target[partition]!.includes(owner))
