@@ -7,12 +7,12 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
     'Nodes of the cluster that are alive, this one included.',
     ({ members }) => members.filter(({ deadForMs }) => deadForMs === undefined).length,
   ],
+  ['nodes', 'Nodes of the cluster, dead ones included.', ({ members }) => members.length],
   [
     'etcd_unusable',
     '1 while this node cannot use the etcd that keeps the topology.',
     ({ etcdProblem }) => Number(etcdProblem !== undefined),
   ],
-  ['nodes', 'Nodes of the cluster, dead ones included.', ({ members }) => members.length],
   [
     'partitions_led',
     'Partitions that this node leads.',
