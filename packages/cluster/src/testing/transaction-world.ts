@@ -13,6 +13,7 @@ import type { StrongPartitions } from '../commands/strong-partitions.js'
 import { ChangeRefusal } from '../coordination/change-outcome.js'
 import { createTopology } from '../coordination/create-topology.js'
 import { stepRows } from '../coordination/row-changes.js'
+import { hiddenKind } from '../journal/locks.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import { WriteCursor } from '../journal/write-list.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
@@ -317,6 +318,9 @@ export class TransactionWorld implements ListCluster {
     const openRecords = () => this.members.flatMap(({ store }) => store.openRecords())
     this.#runUntil(() => clients.isDone && openRecords().length === 0)
     if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
+    // An outcome locks nothing, and is removed 1.5 s after its transaction has ended.
+    if (openRecords().length > 0 && openRecords().every((key) => key.charCodeAt(2) === hiddenKind.outcome))
+      this.run(2000)
     if (openRecords().length > 0) throw new Violation(`after ${lockedMaxMs} ms there still are ${openRecords()}`)
     let isChecked = false
     clients.check(() => {
