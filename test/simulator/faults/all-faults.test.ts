@@ -9,7 +9,7 @@ import { Trace } from '../trace.js'
 import { modelDisk, World } from '../world.js'
 import { faultKinds } from './all-faults.js'
 import { crashOnAcknowledgement, crashOnAdoption } from './targeted.js'
-import { abortedMove, join, leave, replicas, voters } from './topology.js'
+import { abortedMove, drain, join, leave, replicas, voters } from './topology.js'
 
 const nodes = 5
 
@@ -57,7 +57,7 @@ function arrivals(world: World): number[] {
 }
 
 /** These need a topology, or a milestone to wait for. */
-const others = new Set([join, leave, voters, replicas, abortedMove, crashOnAcknowledgement, crashOnAdoption])
+const others = new Set([join, drain, leave, voters, replicas, abortedMove, crashOnAcknowledgement, crashOnAdoption])
 
 describe.each([...faultKinds.values()].filter((fault) => !others.has(fault)))('$name', (fault) => {
   const draw = (seed: number) =>
@@ -155,4 +155,13 @@ test('topology faults change the topology without violations', { timeout: 60_000
   expect(counts['event.joined']).toBe(1)
   // One epoch each for the join, the voters, the leave, the start of moves and their abort.
   expect(counts.epochs).toBeGreaterThanOrEqual(6)
+})
+
+test('a node is drained and gets its share again without violations', async () => {
+  const details = drain.draw(randomStream(1, 'test'), { nodes: 2, victim: 1, second: undefined, intensity: 1 })
+  const faults = [{ kind: drain.name, atMs: 1000, durationMs: 2000, details }]
+  const plan = { ...drawPlan({ seed: 1, nodes: 2, faults: [] }), faults }
+  const { counts, violations } = await simulationRun(plan, { cluster: caskadeCluster })
+  expect(violations).toEqual([])
+  expect(counts.topologyChanges).toBe(2)
 })
