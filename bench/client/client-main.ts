@@ -1,14 +1,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { Agent, request } from 'node:http'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import { open } from 'caskade'
 import { Cluster, Redis } from 'ioredis'
 import { startCaskadeCluster } from '../cluster/caskade-cluster.js'
-import { freePort, MeasuredServer } from '../redis/measured-server.js'
+import { caskadePath, freePort, MeasuredServer } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 
@@ -48,10 +47,9 @@ const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
 process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
 
 async function startNode() {
-  const manifest = createRequire(import.meta.url).resolve('@caskade/server/package.json')
   const [port, httpPort] = [await freePort(), await freePort()]
   const flags = [`--data-dir=${directory}`, `--resp-port=${port}`, `--http-port=${httpPort}`, '--peer-port=0']
-  const command = ['--single-threaded-gc', join(dirname(manifest), 'dist/bin/caskade.js'), 'server', ...flags]
+  const command = ['--single-threaded-gc', caskadePath, 'server', ...flags]
   const server = await MeasuredServer.start(port, process.execPath, command)
   return {
     port,

@@ -1,15 +1,14 @@
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs, promisify } from 'node:util'
 import { commit, machine } from '../machine.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 import { type BenchmarkResult, parseBenchmarkCsv } from './benchmark-csv.js'
-import { freePort, MeasuredServer } from './measured-server.js'
+import { caskadePath, freePort, MeasuredServer } from './measured-server.js'
 
 const usage = `npm run -s bench:redis -- [options]
 
@@ -64,10 +63,6 @@ const scriptTests = [{ name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__r
 const requestsPerSecond = (depth: number) => (depth === 1 ? 70_000 : depth < 32 ? 500_000 : 800_000)
 
 const run = promisify(execFile)
-const caskade = join(
-  dirname(createRequire(import.meta.url).resolve('@caskade/server/package.json')),
-  'dist/bin/caskade.js',
-)
 
 const subjects = {
   redis: async (directory: string) => {
@@ -80,7 +75,7 @@ const subjects = {
     const ports = ['--resp-port', String(resp), '--http-port', String(http)]
     return MeasuredServer.start(resp, process.execPath, [
       '--single-threaded-gc',
-      caskade,
+      caskadePath,
       'server',
       '--data-dir',
       directory,
