@@ -97,6 +97,8 @@ class SimulationRun {
     for (const node of world.nodes) world.at(boot.next() * 50, () => node.start())
     const nemesis = new Nemesis(world, plan.faults)
     await world.run(warmUpMs)
+    // So far there were only pings, to the nodes that started later and had refused a connection.
+    world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
     const strong = plan.strong === undefined ? undefined : new StrongLoad(world, partitions)
     this.#strong = strong
