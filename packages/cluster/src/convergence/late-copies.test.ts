@@ -139,3 +139,20 @@ test('an owner added by a larger n may lack records that were never deleted, and
   of.run(5)
   expect(of.stored(3, 'key')).toBeDefined()
 })
+
+test('a late copy of a deleted value does not become a sibling of a new value', () => {
+  const of = cluster({ nodes: 4, config: { hintBytesMax: 0 } })
+  const key = { bucket: 's', key: text('key') }
+  of.away(1)
+  const context = contextOf(of.put(2, 'key', 'deleted', key))
+  of.away()
+  of.ask(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 100 })
+  of.run(2)
+  const late = taken(of, 4, 1)
+  of.answer(of.ask(1, { type: 'delete', ...key, context }))
+  of.run(5000)
+  expect(of.stored(1, 'key', 1)).toBeUndefined()
+  of.put(1, 'key', 'new', key)
+  expect(late()).toBe(1)
+  expect(valuesOf(of.get(4, 'key', { ...key, level: 'all' }))).toEqual(['new'])
+})

@@ -1,4 +1,7 @@
+import { covers } from '../causality/version-vector.js'
+import { isVisible } from './read-record.js'
 import {
+  decodeRecord,
   expiresFlag,
   flagsAt,
   readExpiresAt,
@@ -23,6 +26,14 @@ export function isCollectable(record: Uint8Array, throughMs: number): boolean {
     if (!(flags & expiresFlag) || readExpiresAt(record, at) > throughMs) return false
   }
   return true
+}
+
+/** Whether `copy` has a value that `own` has not seen, and that has not expired by `throughMs`. */
+export function hasUnknownValue(copy: Uint8Array, own: Uint8Array, throughMs: number): boolean {
+  const { history } = decodeRecord(own)
+  return decodeRecord(copy).siblings.some(
+    (each) => isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
+  )
 }
 
 /** Whether every sibling is stamped up to `throughMs`. */

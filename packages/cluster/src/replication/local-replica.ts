@@ -3,7 +3,7 @@ import type { HybridClock } from '../causality/hybrid-clock.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../port/resolution.js'
 import type { Bucket } from '../port/topology.js'
-import { isCollectable, isStampedBy } from '../record/collectable.js'
+import { hasUnknownValue, isCollectable, isStampedBy } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type Mint, mintRecord } from '../record/mint-record.js'
@@ -97,10 +97,14 @@ export class LocalReplica {
 
   /**
    * As `absorb`, for a record that was in an owner's store before, and may have been delayed for any time. If every owner
-   * has had it and the key is absent now, it was deleted and collected. Storing the copy would bring it back.
+   * has had it and this one does not know it now, it was deleted and collected. Storing the copy would bring it back, also
+   * beside a value that was written since.
    */
   absorbCopy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
-    const isObsolete = this.isRepaired(partition, record, bucket) && this.read(partition, key) === replyStatus.absent
+    const isObsolete =
+      this.isRepaired(partition, record, bucket) &&
+      this.read(partition, key) !== replyStatus.damaged &&
+      (this.record === undefined || hasUnknownValue(record, this.record, this.stamps.repairedMs[partition]!))
     return isObsolete ? replyStatus.ok : this.absorb(partition, key, record, bucket)
   }
 
