@@ -1,26 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { count, describe, majority, met, reachable, reached } from './quorum.js'
+import { count, majority, met, reachable, reached } from './quorum.js'
 
-test('describe draws who has answered', () => {
-  const names = ['a', 'b', 'c', 'd']
-  expect([
-    describe(names, [0b0111], 0b0001, 2),
-    describe(names, [0b0111], 0b0101, 2),
-    // d is not in the set, so it does not count.
-    describe(names, [0b0111], 0b1001, 2),
-    // During a move, a quorum of the old set is not enough.
-    describe(names, [0b0111, 0b1110], 0b0011, 2),
-    describe(names, [0b0111, 0b1110], 0b0110, 2),
-    describe(names, [0b0111, 0b1110], 0b1011, 2),
-  ]).toEqual([
-    '[a b c], 2 of each: a · · · → waits',
-    '[a b c], 2 of each: a · c · → reached',
-    '[a b c], 2 of each: a · · d → waits',
-    '[a b c] + [b c d], 2 of each: a b · · → waits',
-    '[a b c] + [b c d], 2 of each: · b c · → reached',
-    '[a b c] + [b c d], 2 of each: a b · d → reached',
-  ])
+test('a quorum needs enough members of each set', () => {
+  expect([0b0001, 0b0101, 0b1001].map((answers) => reached([0b0111], answers, 2))).toEqual([false, true, false])
+  expect([0b0011, 0b0110, 0b1011].map((answers) => reached([0b0111, 0b1110], answers, 2))).toEqual([false, true, true])
 })
 
 const mask = fc.integer({ min: 0, max: 2 ** 30 - 1 })

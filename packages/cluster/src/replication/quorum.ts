@@ -43,11 +43,3 @@ export function met(sets: readonly number[], holders: number, r: number): boolea
   }
   return true
 }
-
-/** For traces and tests: `[a b c] + [b c d], 2 of each: a b · · → waits`. */
-export function describe(names: readonly string[], sets: readonly number[], answers: number, need: number): string {
-  const of = (mask: number) => names.filter((_, i) => (mask >>> i) & 1).join(' ')
-  const drawn = names.map((name, i) => ((answers >>> i) & 1 ? name : '·')).join(' ')
-  const verdict = reached(sets, answers, need) ? 'reached' : 'waits'
-  return `${sets.map((set) => `[${of(set)}]`).join(' + ')}, ${need} of each: ${drawn} → ${verdict}`
-}
