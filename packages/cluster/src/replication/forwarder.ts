@@ -82,7 +82,7 @@ export class Forwarder {
     const { routes, self } = this.#parts
     const { partition, key, write, deadlineMs } = request
     const bucket = routes.bucketNumbered(request.bucket.number) ?? request.bucket
-    const route = routes.route(partition, bucket.n)
+    const route = routes.writeRoute(partition, bucket)
     if (route.since !== request.since) request.tried = 0
     request.since = route.since
     const place = now.monotonicMs < deadlineMs ? this.#bestMinter(request, route) : -1

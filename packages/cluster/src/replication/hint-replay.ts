@@ -79,7 +79,7 @@ export class HintReplay {
       this.#hints.remove(hint)
       return
     }
-    const route = routes.route(partition, bucket.n)
+    const route = routes.writeRoute(partition, bucket)
     const to = receiverOf(hint, route)
     this.#bytesLeft -= fixedBytesMax + key.length + record.length
     if (to === self && local.absorbCopy(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
@@ -103,6 +103,6 @@ export class HintReplay {
  * not, it goes to the first owner when the move has ended.
  */
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
-  if (route.writeSets.every((set) => set & bitOf(route, target))) return target
+  if (route.stayingSets.every((set) => set & bitOf(route, target))) return target
   return route.writeSets.length === 1 ? route.members[0] : undefined
 }

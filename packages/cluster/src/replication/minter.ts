@@ -65,7 +65,7 @@ export class Minter {
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
     if (status === replyStatus.ok) {
       const bucket = routes.bucketNumbered(bucketOfKey(message.key))!
-      const route = routes.route(message.partition, bucket.n)
+      const route = routes.writeRoute(message.partition, bucket)
       status = this.start(from, message.id, bucket, route, message.key, write, now.monotonicMs + leftMs, now)
     }
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
@@ -226,7 +226,7 @@ export class Minter {
     const w = request.write.w || request.bucket.w
     if (request.phase !== 'answered') {
       if (now.monotonicMs >= request.deadlineMs || !reachable(route.writeSets, request.failed, w)) this.#end(request)
-      else if (!reached(route.writeSets, acks, w)) return
+      else if (!reached(route.writeSets, acks, w) || !reached(route.stayingSets, acks, 1)) return
       else if (request.later !== undefined && request.phase === 'first') this.#mintAgain(request, now)
       else this.#acknowledge(request, now)
     }
@@ -278,7 +278,7 @@ export class Minter {
     for (const request of [...this.table.open.values()]) {
       const { partition, key, record } = request
       const bucket = routes.bucketNumbered(request.bucket.number) ?? request.bucket
-      const route = routes.route(partition, bucket.n)
+      const route = routes.writeRoute(partition, bucket)
       if (route.since === request.since || request.phase === 'answered') continue
       Object.assign(request, { bucket, route, since: route.since })
       const isOwner = route.members.includes(self)

@@ -21,6 +21,8 @@ export interface Route {
    */
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
+  /** `writeSets` without those that will drop their records because the bucket's n is being lowered. */
+  readonly stayingSets: readonly number[]
   /**
    * The places in `members` of those that may mint: the read set, which has the whole partition. The usual minter is
    * first. It is the leader of the strong partition if possible, because clients send their requests there.
@@ -45,6 +47,8 @@ export class RoutingTable {
   readonly #bucketNumbers: (Bucket | undefined)[] = []
   /** By n, then by partition. Created on demand. */
   readonly #routes: (Route | undefined)[][] = []
+  /** The same by the number of a bucket that is being altered. */
+  readonly #alteredRoutes: (Route | undefined)[][] = []
 
   constructor(topology: Topology) {
     this.topology = topology
@@ -85,21 +89,21 @@ export class RoutingTable {
   }
 
   route(partition: number, n: number): Route {
-    let routes = this.#routes[n]
-    if (routes === undefined) {
-      routes = []
-      this.#routes[n] = routes
-    }
-    let route = routes[partition]
-    if (route === undefined) {
-      route = routeOf(this.topology, partition, n)
-      routes[partition] = route
-    }
-    return route
+    this.#routes[n] ??= []
+    this.#routes[n][partition] ??= routeOf(this.topology, partition, n)
+    return this.#routes[n][partition]
+  }
+
+  /** As `route`, with the `minters` and `stayingSets` of this bucket. */
+  writeRoute(partition: number, { number, n, change }: Bucket): Route {
+    if (change === undefined) return this.route(partition, n)
+    this.#alteredRoutes[number] ??= []
+    this.#alteredRoutes[number][partition] ??= routeOf(this.topology, partition, n, change)
+    return this.#alteredRoutes[number][partition]
   }
 }
 
-function routeOf(topology: Topology, partition: number, n: number): Route {
+function routeOf(topology: Topology, partition: number, n: number, change?: Bucket['change']): Route {
   const now = (topology.claim[partition] ?? []).slice(0, n)
   const move = topology.moves.find((each) => each.partition === partition)
   const next = move?.to.slice(0, n)
@@ -110,7 +114,6 @@ function routeOf(topology: Topology, partition: number, n: number): Route {
   const writeSets = next === undefined ? [mask(now)] : [mask(now), mask(next)]
   const readers = move?.phase === 'readNew' ? next! : now
   const leader = topology.rows[partition]?.at(-1)?.leader
-  const ownersMin = Math.min(n, ...topology.buckets.map((each) => (each.n === n ? (each.change?.ownersMin ?? n) : n)))
   return {
     partition,
     since: topology.changedAt?.[partition] ?? 1,
@@ -119,8 +122,9 @@ function routeOf(topology: Topology, partition: number, n: number): Route {
     everyone: 2 ** members.length - 1,
     readSets: [mask(readers)],
     writeSets,
+    stayingSets: change ? [now, next ?? now].map((owners) => mask(owners.slice(0, change.n))) : writeSets,
     minters: readers
-      .slice(0, ownersMin)
+      .slice(0, change?.ownersMin)
       .toSorted((a, b) => Number(b === leader) - Number(a === leader))
       .map((each) => members.indexOf(each)),
     fallbacks: fallbacksOf(topology, partition, members),
