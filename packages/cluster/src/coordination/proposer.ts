@@ -194,10 +194,12 @@ export class Proposer implements Register {
       this.#end(this.#base, now)
       return
     }
+    // An accepted value must be completed. If its voters were dead already, it would block all later ones.
+    const nextVoters = value?.epoch === this.#base.epoch + 1 ? [value.voters] : []
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
       base: this.#base,
-      sets: this.#sets([this.#base.voters]),
+      sets: this.#sets([this.#base.voters, ...nextVoters]),
       promised: new Set(),
       newest: undefined,
       newestAt: noBallot,

@@ -216,3 +216,13 @@ test.each([
     expect(proposed).toEqual([3, 3, 3])
   }
 })
+
+test('a change that would make a lost node the only voter fails, and does not block later changes', () => {
+  const world = new CoordinationWorld(1, 3, noFaults)
+  world.wipe(1)
+  world.change(2, { type: 'setVoters', voters: [1] }, 500)
+  world.run(600)
+  world.change(3, { type: 'createBucket', name: 'b', options }, 1000)
+  world.run(1100)
+  expect(world.changes.map(({ result }) => result)).toMatchObject([{ code: 'CASKADE_UNAVAILABLE' }, { status: 'ok' }])
+})
