@@ -156,3 +156,21 @@ test('a late copy of a deleted value does not become a sibling of a new value', 
   expect(late()).toBe(1)
   expect(valuesOf(of.get(4, 'key', { ...key, level: 'all' }))).toEqual(['new'])
 })
+
+test('a read that merges a deleted value with a new one does not write it back', () => {
+  const of = cluster({ nodes: 4, config: { resendIntervalMs: 20_000 } })
+  const key = { bucket: 's', key: text('key') }
+  of.away(1)
+  const context = contextOf(of.put(2, 'key', 'deleted', key))
+  of.away()
+  of.ask(4, { type: 'get', ...key, level: 'all', deadlineMs: of.nowMs + 10_000 })
+  const late = taken(of, 4, 1)
+  of.run(5)
+  of.answer(of.ask(1, { type: 'delete', ...key, context }))
+  of.run(5000)
+  expect(of.stored(1, 'key', 1)).toBeUndefined()
+  of.put(1, 'key', 'new', key)
+  expect(late()).toBe(1)
+  of.run(5)
+  expect(valuesOf(of.get(4, 'key', { ...key, level: 'all' }))).toEqual(['new'])
+})

@@ -76,12 +76,13 @@ export class RepairRounds {
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
-    storeErrorOf(() => local.stamps.fence(slowestMs - config.tombstoneGraceMs))
+    // Without this write, a power cut could undo what was pulled after others have relied on the report.
+    const reachesDisk = storeErrorOf(() => local.stamps.fence(slowestMs - config.tombstoneGraceMs)) === undefined
     const { fencedMs } = local.stamps
     clock.raise(fencedMs + 1)
     const pulledMs = new Map<number, number>()
     for (const [partition, { since, ms }] of this.#pulled)
-      if (since === routes.sinceOf(partition)) pulledMs.set(partition, ms)
+      if (reachesDisk && since === routes.sinceOf(partition)) pulledMs.set(partition, ms)
     const report = { epoch: routes.epoch, wallMs, fencedMs, blocked: new Set(this.#round.blocked()), pulledMs }
     for (const member of this.#reports.keys())
       if (!others.some(({ number }) => number === member)) this.#reports.delete(member)

@@ -1,4 +1,4 @@
-import { covers } from '../causality/version-vector.js'
+import { covers, emptyVector } from '../causality/version-vector.js'
 import { isVisible } from './read-record.js'
 import {
   decodeRecord,
@@ -28,11 +28,11 @@ export function isCollectable(record: Uint8Array, throughMs: number): boolean {
   return true
 }
 
-/** Whether `copy` has a value that `own` has not seen, and that has not expired by `throughMs`. */
-export function hasUnknownValue(copy: Uint8Array, own: Uint8Array, throughMs: number): boolean {
-  const { history } = decodeRecord(own)
+/** Whether `copy` has a value that `own` has not seen, stamped up to `throughMs` and not expired by then. */
+export function hasUnknownValue(copy: Uint8Array, own: Uint8Array | undefined, throughMs: number): boolean {
+  const history = own === undefined ? emptyVector : decodeRecord(own).history
   return decodeRecord(copy).siblings.some(
-    (each) => isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
+    (each) => each.stampMs <= throughMs && isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
   )
 }
 

@@ -9,6 +9,7 @@ import { mergeRecords } from '../record/merge-records.js'
 import { type Mint, mintRecord } from '../record/mint-record.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
+import { siblingCountOf } from '../record/record-format.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { recordBytesMax } from '../wire/frame-format.js'
 import type { Write } from '../wire/replication-messages.js'
@@ -78,9 +79,15 @@ export class LocalReplica {
    *
    * If the own record is damaged, the result is `damaged` and the store stays unchanged.
    * If the record contains only a deletion that was collected here, the result is `ok` and nothing is stored.
+   * If one of its siblings was deleted and collected here, it is refused. Repair brings the others from their minters.
    */
   absorb(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
-    return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.fill(partition, key, record, bucket)
+    if (this.stamps.incomplete.has(partition)) return replyStatus.damaged
+    const hasDeletedSibling =
+      siblingCountOf(record) > 1 &&
+      this.#read(partition, key) !== replyStatus.damaged &&
+      hasUnknownValue(record, this.record, this.stamps.repairedMsFor(partition, bucket))
+    return hasDeletedSibling ? replyStatus.overloaded : this.fill(partition, key, record, bucket)
   }
 
   /** As `absorb`, also during a refill. */

@@ -26,10 +26,11 @@ export class RepairStamps {
       this.incomplete.add(Number(name.slice(incompletePrefix.length)))
   }
 
+  /** Writes the fence even if it has not risen: metadata takes all earlier writes to the disk, at any durability. */
   fence(throughMs: number): void {
-    if (throughMs <= this.fencedMs) return
-    this.#store.putMeta(fenceName, bytesOf(throughMs))
-    this.fencedMs = throughMs
+    const fencedMs = Math.max(this.fencedMs, throughMs)
+    this.#store.putMeta(fenceName, bytesOf(fencedMs))
+    this.fencedMs = fencedMs
   }
 
   repaired(partition: number, throughMs: number): void {
