@@ -12,7 +12,7 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
     while (start < end) target[at++] = source[start++]!
     return at
   }
-  target.set(source.subarray(start, end), at)
+  target.set(end - start === source.length ? source : source.subarray(start, end), at)
   return at + end - start
 }
 
