@@ -33,9 +33,10 @@ export class Trace {
     this.#high = Math.imul(this.#high ^ (this.#low >>> 15), 0xc2b2_ae35) ^ (this.#low << 7)
   }
 
-  bytes(bytes: Uint8Array): void {
-    this.number(bytes.length)
-    this.number(crc32(bytes))
+  /** A frame has its checksum among its first eight bytes. */
+  frame(frame: Uint8Array): void {
+    this.number(frame.length)
+    for (let i = 0; i < 8; i++) this.number(frame[i] ?? 0)
   }
 
   text(text: string): void {

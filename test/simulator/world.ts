@@ -249,7 +249,7 @@ export class World {
     const target = this.#byId.get(to)
     const { trace } = this
     trace.number(from.index)
-    trace.bytes(frame)
+    trace.frame(frame)
     this.requestMessages += requestMessagesIn(frame)
     this.onFrame?.(frame)
     if (target === undefined) return

@@ -237,7 +237,7 @@ export class ModelReplicaStore implements ReplicaStore {
 }
 
 /** One character for each byte, so that the strings sort like the bytes. */
-const nameOf = (key: Uint8Array) => Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
+const nameOf = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key)
 
 /** `slice` of a Buffer would return a view. */
 const copyOf = (bytes: Uint8Array) => new Uint8Array(bytes)

@@ -105,7 +105,7 @@ export class Outbox {
     for (let i = 0; i < this.#busy.length; i++) {
       const { unsynced, marks } = this.#busy[i]!
       const end = unsynced.length
-      if (end > (marks[marks.length - 1] ?? 0)) marks.push(ticket, end)
+      if (end > (marks.at(-1) ?? 0)) marks.push(ticket, end)
     }
   }
 
@@ -130,7 +130,8 @@ export class Outbox {
       if (queue.unsynced.length > 0) this.#busy[kept++] = queue
       else queue.listed = false
     }
-    this.#busy.length = kept
+    // Unlike a new length, this keeps the memory for the next turn.
+    while (this.#busy.length > kept) this.#busy.pop()
   }
 
   #release(queue: PeerQueue, durableTicket: number): void {
