@@ -94,6 +94,8 @@ export interface StrongStore {
   partitionOf(key: Uint8Array, start: number, end: number): number
   /** Keys that begin with it belong to the partition. Those of hidden records do. */
   hiddenPrefix(partition: number): Uint8Array
+  /** False: the partition has no hidden records, or only ones that expire. So there is no need to search for its locks. */
+  mayHaveLocks(partition: number): boolean
   /** Does all writes, or none if it throws. Doing them again, in order, changes nothing. */
   apply(partition: number, number: number, entry: Entry): void
   /** Does writes of a snapshot, which have their own versions. */

@@ -141,7 +141,7 @@ export function locksOf(owner: Owner, { store, now }: Pick<StrongParts, 'store' 
   if (owner.locks !== undefined) return owner.locks
   const prefix = store.hiddenPrefix(owner.partition)
   const locks = new Locks(prefix)
-  for (const record of store.records.borrowRange({ prefix })) {
+  for (const record of store.mayHaveLocks(owner.partition) ? store.records.borrowRange({ prefix }) : []) {
     const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag } = record
     if (tag !== valueTag.hidden) continue
     const name = keyText(keyBytes, keyStart, keyEnd)

@@ -4,6 +4,7 @@ import type { StrongStore } from '../journal/journal-storage.js'
 import { hiddenKey, hiddenKind } from '../journal/locks.js'
 import { WriteCursor } from '../journal/write-list.js'
 import { partitionOfSlot } from '../placement/partition.js'
+import { storeErrorOf } from '../store/store-error.js'
 
 /** The keys of hidden records begin with it. */
 export const hiddenKeys = Buffer.from('\0caskade\0{')
@@ -37,11 +38,12 @@ const partitionOf = (key: Uint8Array, start: number, end: number, partitions: nu
 /** By partition: its hash tag brings a record there. */
 function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
   const found: Uint8Array[] = []
+  const tried = Buffer.concat([hiddenKeys, Buffer.alloc(16)])
   let hashTag = 0
   return (partition) => {
     for (; found[partition] === undefined; hashTag++) {
-      const prefix = Buffer.concat([hiddenKeys, Buffer.from(`${hashTag}}`)])
-      found[partitionOf(prefix, 0, prefix.length, partitions)] ??= prefix
+      const end = hiddenKeys.length + tried.write(`${hashTag}}`, hiddenKeys.length, 'latin1')
+      found[partitionOf(tried, hiddenKeys.length - 1, end, partitions)] ??= Buffer.from(tried.subarray(0, end))
     }
     return found[partition]
   }
@@ -67,6 +69,8 @@ export class EngineStrongStore implements StrongStore {
   onRecord: RecordListener | undefined
   readonly #options: EngineStrongStoreOptions
   readonly #cursor = new WriteCursor()
+  /** By partition. A search in each partition would hold up a node that begins to lead hundreds of them. */
+  readonly #mayHaveLocks: boolean[]
   readonly hiddenPrefix: StrongStore['hiddenPrefix']
 
   constructor(store: Store, options: EngineStrongStoreOptions) {
@@ -74,6 +78,17 @@ export class EngineStrongStore implements StrongStore {
     this.sequence = store.stats().sequence
     this.#options = options
     this.hiddenPrefix = hiddenPrefixes(options.partitions)
+    this.#mayHaveLocks = new Array(options.partitions).fill(false)
+    if (storeErrorOf(() => this.#findLocks()) !== undefined) this.#mayHaveLocks.fill(true)
+  }
+
+  #findLocks(): void {
+    for (const { keyBytes, keyStart, keyEnd, expiresAt } of this.records.borrowRange({ prefix: hiddenKeys }))
+      if (expiresAt === 0) this.#mayHaveLocks[this.partitionOf(keyBytes, keyStart, keyEnd)] = true
+  }
+
+  mayHaveLocks(partition: number): boolean {
+    return this.#mayHaveLocks[partition]!
   }
 
   partitionOf(key: Uint8Array, start: number, end: number): number {
@@ -104,6 +119,7 @@ export class EngineStrongStore implements StrongStore {
     { bytes, isDelete, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp }: WriteCursor,
     time: number,
   ) {
+    if (tag === valueTag.hidden && expiresAt === 0) this.#mayHaveLocks[this.partitionOf(bytes, keyStart, keyEnd)] = true
     this.sequence = isDelete
       ? this.records.deleteFrom(bytes, keyStart, keyEnd)
       : this.records.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp || time)

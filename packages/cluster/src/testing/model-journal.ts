@@ -212,6 +212,10 @@ export class ModelStrongStore implements StrongStore {
     return key[start]!
   }
 
+  mayHaveLocks(): boolean {
+    return true
+  }
+
   hiddenPrefix(partition: number): Uint8Array {
     return Buffer.of(partition, 0)
   }
