@@ -1,5 +1,5 @@
 import { claimPartitions } from '../placement/claim-policy.js'
-import type { MemberNumber, NodeId } from '../port/identity.js'
+import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
 import { allOwners } from '../port/row.js'
 import type { Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
@@ -105,7 +105,9 @@ export function retarget(topology: Topology): Topology {
   const target = claimPartitions(placed, partitions, settings.replicas, topology.target)
   if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
   // There are no records of multi-master buckets, so the claim needs no moves.
-  const changedAt = target.map((owners, i) => (same(owners, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1))
+  const changedAt = target.map((owners, i) =>
+    sameMembers(owners, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
+  )
   return { ...topology, target, claim: target, changedAt }
 }
 
@@ -160,6 +162,3 @@ function forgetOldest(members: readonly Member[]): readonly Member[] {
   let excess = members.filter(({ state }) => state === 'removed').length - topologyLimits.removed
   return excess <= 0 ? members : members.filter(({ state }) => state !== 'removed' || excess-- <= 0)
 }
-
-export const same = (a: readonly number[], b: readonly number[]): boolean =>
-  a.length === b.length && a.every((each, i) => each === b[i])

@@ -1,7 +1,7 @@
+import { sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
 import { endAlterations, isAltering } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
-import { same } from './member-changes.js'
 
 /**
  * The steps of a move. Each takes one epoch:
@@ -45,7 +45,7 @@ export function movesWanted({ claim, target, moves }: Topology): number[] {
   const moving = new Set(moves.map(({ partition }) => partition))
   const wanted: number[] = []
   for (const [partition, owners] of target.entries())
-    if (!moving.has(partition) && !same(owners, claim[partition]!)) wanted.push(partition)
+    if (!moving.has(partition) && !sameMembers(owners, claim[partition]!)) wanted.push(partition)
   return wanted
 }
 
@@ -54,7 +54,7 @@ function begin({ claim, target, moves }: Topology, partition: number): Move {
   if (to === undefined) throw new ChangeRefusal('CASKADE_BAD_REQUEST', `there is no partition ${partition}`)
   if (moves.some((each) => each.partition === partition))
     throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} is moving already`)
-  if (same(to, claim[partition]!))
+  if (sameMembers(to, claim[partition]!))
     throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} already has the owners it should have`)
   return { partition, to, phase: 'readOld' }
 }

@@ -1,10 +1,9 @@
 import { evenLeaders } from '../placement/leader-policy.js'
 import type { Claim } from '../port/claim.js'
-import type { MemberNumber } from '../port/identity.js'
+import { type MemberNumber, sameMembers } from '../port/identity.js'
 import { mayOwnNext, type Row, type Rows } from '../port/row.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
-import { same } from './member-changes.js'
 
 interface OfRow {
   readonly partition: number
@@ -59,7 +58,7 @@ function appoint(rows: Rows, { partition, term, leader, owners }: Appoint): Rows
       `partition ${partition} cannot have the owners [${next}] and the leader ${leader} after term ${term}`,
     )
   const row: Row = { term: term + 1, leader, owners: next, settled: false }
-  return [...rows.filter((each) => each.settled || !same(each.owners, next)), row]
+  return [...rows.filter((each) => each.settled || !sameMembers(each.owners, next)), row]
 }
 
 /** The first rows. Each member leads about as many partitions as any other. */

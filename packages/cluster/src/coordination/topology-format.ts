@@ -1,14 +1,13 @@
 import { crc32 } from 'node:zlib'
 import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../causality/actor.js'
-import type { MemberNumber } from '../port/identity.js'
+import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Resolution } from '../port/resolution.js'
 import type { Row, Rows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import { same } from './member-changes.js'
 import { ascending } from './row-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -62,7 +61,7 @@ function write(writer: ByteWriter, topology: Topology): void {
   for (const member of topology.members) writeMember(writer, member)
   writer.u16(topology.partitions)
   for (const owners of topology.claim) writeNumbers(writer, owners)
-  const differing = [...topology.target.entries()].filter(([i, owners]) => !same(owners, topology.claim[i]!))
+  const differing = [...topology.target.entries()].filter(([i, owners]) => !sameMembers(owners, topology.claim[i]!))
   writer.u16(differing.length)
   for (const [partition, owners] of differing) {
     writer.u16(partition)
@@ -257,7 +256,7 @@ function writeRows(writer: ByteWriter, rows: Rows, usual: readonly MemberNumber[
   for (const { term, leader, owners, settled } of rows) {
     writer.u53(term)
     writer.u8(settled ? 1 : 0)
-    writeNumbers(writer, same(owners, usual) ? [] : owners)
+    writeNumbers(writer, sameMembers(owners, usual) ? [] : owners)
     writer.u8(owners.indexOf(leader))
   }
 }
@@ -287,7 +286,7 @@ function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): voi
 
 function readNumbers(reader: ByteReader, most: number, known: ReadonlySet<MemberNumber> | undefined): MemberNumber[] {
   const numbers = list(reader, reader.u8(), most, () => reader.u32())
-  if (new Set(numbers).size !== numbers.length || numbers.some((each) => known?.has(each) === false))
+  if (numbers.some((each, i) => numbers.indexOf(each) < i || known?.has(each) === false))
     throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown member, or one twice`)
   return numbers
 }

@@ -1,6 +1,6 @@
-import type { MemberNumber } from '../port/identity.js'
+import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Now } from '../port/now.js'
-import type { Rows } from '../port/row.js'
+import { type Rows, sameRows } from '../port/row.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { CommandView, type RecordView } from './command-view.js'
 import { Following } from './following.js'
@@ -180,6 +180,8 @@ export class StrongNode {
     this.#parts.now = now
     const { self } = this.#parts
     const owner = this.#ownerOf(partition)
+    // Most topologies change few partitions.
+    if (sameRows(owner.rows, rows) && sameMembers(owner.learners, learners)) return
     this.#touch(owner)
     const row = rows.at(-1)!
     if (row.term < (owner.row?.term ?? 0)) return

@@ -21,3 +21,7 @@ export interface NodeIdentity {
   /** Starts with 1. A node that lost its data gets the next incarnation and a new member number. */
   readonly incarnation: number
 }
+
+/** In the same order. */
+export const sameMembers = (a: readonly MemberNumber[], b: readonly MemberNumber[]): boolean =>
+  a === b || (a.length === b.length && a.every((each, i) => each === b[i]))

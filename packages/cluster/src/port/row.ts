@@ -15,6 +15,10 @@ export interface Row {
 /** The rows of a partition from the last settled one on, by term. */
 export type Rows = readonly Row[]
 
+/** Of one partition. */
+export const sameRows = (a: Rows, b: Rows): boolean =>
+  a.length === b.length && a.every(({ term, settled }, i) => term === b[i]!.term && settled === b[i]!.settled)
+
 export const majorityOf = (owners: readonly MemberNumber[]): number => (owners.length >> 1) + 1
 
 /** The members that any row of any partition names. */

@@ -1,7 +1,7 @@
 import { isAltering } from '../coordination/bucket-changes.js'
 import { movesWanted } from '../coordination/move-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
-import type { MemberNumber } from '../port/identity.js'
+import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
 import { isDeparting } from '../port/topology.js'
 
@@ -28,7 +28,7 @@ export interface MoveView {
  */
 export function nextMoveStep(topology: Topology, view: MoveView): TopologyChange | undefined {
   const { moves, target, settings } = topology
-  const aborted = moves.filter(({ partition, to }) => !sameOwners(to, target[partition]!))
+  const aborted = moves.filter(({ partition, to }) => !sameMembers(to, target[partition]!))
   if (aborted.length > 0) return step('abort', aborted)
   const finished = moves.filter((move) => move.phase === 'readNew' && isReady(topology, move, view))
   if (finished.length > 0) return step('finish', finished)
@@ -61,9 +61,6 @@ export const hasMoves = (topology: Topology) => topology.moves.length > 0 || mov
 export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive']): Set<MemberNumber> {
   return new Set(members.filter((member) => isDeparting(member) && !isAlive(member.number)).map(({ number }) => number))
 }
-
-const sameOwners = (a: readonly number[], b: readonly number[]) =>
-  a.length === b.length && a.every((each, i) => each === b[i])
 
 /**
  * The member that proposes the steps: the first that is considered alive, one that is up if possible. Two drivers at the

@@ -1,7 +1,6 @@
-import { same } from '../coordination/member-changes.js'
 import { ascending } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
-import type { MemberNumber } from '../port/identity.js'
+import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import { hasMoves } from './move-policy.js'
 
@@ -30,5 +29,7 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
 /** Whether every partition has the owners that it should have, and needs no earlier ones any more. */
 export function hasWantedOwners(topology: Topology): boolean {
   const wanted = wantedOwners(topology).map(ascending)
-  return !hasMoves(topology) && topology.rows.every((rows, i) => rows.every(({ owners }) => same(owners, wanted[i]!)))
+  return (
+    !hasMoves(topology) && topology.rows.every((rows, i) => rows.every(({ owners }) => sameMembers(owners, wanted[i]!)))
+  )
 }

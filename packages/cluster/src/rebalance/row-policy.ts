@@ -1,6 +1,6 @@
 import type { RowStep } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
-import { countLeaders, evenLeaders } from '../placement/leader-policy.js'
+import { evenLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
 import type { Topology } from '../port/topology.js'
@@ -37,20 +37,46 @@ export interface RowView extends Alive {
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. With
  *   `onlyUrgent`, these last two are left out.
  */
-export function nextRows(given: Topology, view: RowView, onlyUrgent = false): RowStep[] {
-  const topology = { ...given, target: wantedOwners(given) }
+export function nextRows(topology: Topology, view: RowView, onlyUrgent = false): RowStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
-  const steps = [...restore(topology, view, rank * turnMs), ...settle(topology, view)]
+  const layout = layoutOf(topology)
+  const steps = [...restore(layout, view, rank * turnMs), ...settle(layout, view)]
   if (onlyUrgent) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
-  steps.push(
-    ...changeOwners(topology, view, learnersOf(given, view)).filter(({ partition }) => !restored.has(partition)),
-  )
-  if (steps.length === 0) steps.push(...even(topology, view))
+  steps.push(...changeOwners(layout, view).filter(({ partition }) => !restored.has(partition)))
+  if (steps.length === 0) steps.push(...even(layout, view))
   return steps
 }
+
+/** What follows from a topology alone. It is computed once, because `nextRows` runs twenty times a second after a change. */
+interface Layout {
+  readonly topology: Topology
+  /** By partition: its last row, and who should own it. */
+  readonly last: readonly Row[]
+  readonly wanted: Topology['target']
+  /** By member that a last row names: the partitions that it leads. */
+  readonly led: ReadonlyMap<MemberNumber, readonly number[]>
+}
+
+const layouts = new WeakMap<Topology, Layout>()
+
+function layoutOf(topology: Topology): Layout {
+  const known = layouts.get(topology)
+  if (known !== undefined) return known
+  const last = topology.rows.map((each) => each.at(-1)!)
+  const led = new Map<MemberNumber, number[]>()
+  last.forEach(({ leader, owners }, partition) => {
+    for (const member of [leader, ...owners]) if (!led.has(member)) led.set(member, [])
+    led.get(leader)!.push(partition)
+  })
+  const layout = { topology, last, wanted: wantedOwners(topology), led }
+  layouts.set(topology, layout)
+  return layout
+}
+
+const countsOf = ({ led }: Layout) => new Map([...led].map(([member, { length }]) => [member, length]))
 
 /**
  * For each partition, the members that get its entries without being owners. For `StrongNode.adopt`, after each change of
@@ -58,10 +84,12 @@ export function nextRows(given: Topology, view: RowView, onlyUrgent = false): Ro
  *
  * All of them learn at the same time, so that one pass over a leader's store serves them all.
  */
-export function learnersOf({ rows, target }: Topology, alive: Alive): MemberNumber[][] {
-  return rows.map((each, partition) =>
-    target[partition]!.filter((member) => !each.at(-1)!.owners.includes(member) && isAlive(alive, member)),
-  )
+export const learnersOf = (topology: Topology, alive: Alive): MemberNumber[][] =>
+  topology.rows.map((_, partition) => learnersIn(topology, partition, alive))
+
+function learnersIn({ rows, target }: Topology, partition: number, alive: Alive): MemberNumber[] {
+  const { owners } = rows[partition]!.at(-1)!
+  return target[partition]!.filter((member) => !owners.includes(member) && isAlive(alive, member))
 }
 
 /** Whether a member that wants to lead nothing still has partitions for which a successor can take office. */
@@ -77,32 +105,32 @@ export function isHandingOver({ rows, voters }: Topology, view: RowView): boolea
 export const isAlive = ({ deadForMs }: Alive, member: MemberNumber) => deadForMs(member) === undefined
 
 const hasMajority = (alive: Alive, owners: readonly MemberNumber[]) =>
-  owners.filter((owner) => isAlive(alive, owner)).length >= majorityOf(owners)
+  owners.reduce((living, owner) => living + Number(isAlive(alive, owner)), 0) >= majorityOf(owners)
 
 /** The leader is alive, and so is a majority of the owners. */
 export const works = (alive: Alive, { leader, owners }: Row) => isAlive(alive, leader) && hasMajority(alive, owners)
 
-const lastRows = ({ rows }: Topology): Row[] => rows.map((each) => each.at(-1)!)
-
 // Partitions that cannot work
 
-function restore(topology: Topology, view: RowView, patienceMs: number): RowStep[] {
+function restore(layout: Layout, view: RowView, patienceMs: number): RowStep[] {
+  const { topology, last, wanted, led } = layout
   const { self, deadForMs } = view
-  const last = lastRows(topology)
-  const counts = countLeaders(last.map(({ leader }) => leader))
+  const counts = countsOf(layout)
+  const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
+  const areAllAlive = [...led.keys()].every((owner) => isAlive(view, owner))
   const steps: RowStep[] = []
-  for (const [partition, row] of last.entries()) {
+  for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
+    const row = last[partition]!
     const { term, leader, owners } = row
     const better = leader === self ? view.better(partition, term) : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
-    const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
     const givesWay = leader === self && !mayLead(self) && owners.some(mayLead)
-    if (better === undefined && !hasRestarted && !givesWay && works(view, row)) continue
+    if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, row))) continue
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue
     const willing = next.filter(mayLead)
     const choice = willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner))
-    const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(topology, partition, choice, counts))
+    const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
     counts.set(successor, (counts.get(successor) ?? 0) + 1)
     const deadMs = Math.min(...owners.map((owner) => deadForMs(owner) ?? Number.POSITIVE_INFINITY))
     if (better !== undefined || hasRestarted || givesWay || deadMs >= patienceMs)
@@ -129,12 +157,11 @@ function workingOwners(rows: Rows, alive: Alive, needed?: MemberNumber): readonl
 
 /** Members that remain owners are preferred. */
 function leastLoaded(
-  { target }: Topology,
-  partition: number,
+  wanted: readonly MemberNumber[],
   members: readonly MemberNumber[],
   counts: ReadonlyMap<MemberNumber, number>,
 ): MemberNumber {
-  const staying = members.filter((member) => target[partition]!.includes(member))
+  const staying = members.filter((member) => wanted.includes(member))
   return (staying.length > 0 ? staying : members).reduce((best, each) =>
     (counts.get(each) ?? 0) < (counts.get(best) ?? 0) ? each : best,
   )
@@ -142,40 +169,40 @@ function leastLoaded(
 
 // Partitions that this member leads
 
-function settle(topology: Topology, { self, isSettled }: RowView): RowStep[] {
-  const steps: RowStep[] = []
-  for (const [partition, { term, leader, settled }] of lastRows(topology).entries())
-    if (leader === self && !settled && isSettled(partition, term)) steps.push({ partition, term, settled: true })
-  return steps
+function settle({ last, led }: Layout, { self, isSettled }: RowView): RowStep[] {
+  return (led.get(self) ?? [])
+    .filter((partition) => !last[partition]!.settled && isSettled(partition, last[partition]!.term))
+    .map((partition) => ({ partition, term: last[partition]!.term, settled: true }))
 }
 
-function changeOwners(topology: Topology, view: RowView, learners: readonly MemberNumber[][]): RowStep[] {
+function changeOwners(layout: Layout, view: RowView): RowStep[] {
+  const { topology, last, wanted, led } = layout
   const { self, isLevel } = view
-  const changes = ownerChanges(topology, view)
-  if (changes.length === 0) return []
-  const last = lastRows(topology)
-  const counts = countLeaders(last.map(({ leader }) => leader))
+  const counts = countsOf(layout)
   const steps: RowStep[] = []
-  for (const { partition, add, remove } of changes) {
-    const { term, leader, owners, settled } = last[partition]!
-    if (leader !== self || !settled) continue
+  for (const partition of led.get(self) ?? []) {
+    const row = last[partition]!
+    const change = ownerChange(row, wanted[partition]!, view)
+    if (change === undefined || !row.settled || !works(view, row)) continue
+    const { add, remove } = change
+    const { term, leader, owners } = row
     // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
     if (
       remove !== undefined &&
       isAlive(view, remove) &&
-      !learners[partition]!.every((each) => isLevel(partition, each))
+      !learnersIn(topology, partition, view).every((each) => isLevel(partition, each))
     )
       continue
     if (add !== undefined) {
       // With a dead owner more, the partition would need all others.
-      const dead = owners.find((owner) => !isAlive(view, owner) && !topology.target[partition]!.includes(owner))
+      const dead = owners.find((owner) => !isAlive(view, owner) && !wanted[partition]!.includes(owner))
       const next = dead === undefined ? [...owners, add] : without(owners, dead)
       if (isLevel(partition, add)) steps.push({ partition, term, leader, owners: next })
     } else if (remove !== self) steps.push({ partition, term, leader, owners: without(owners, remove!) })
     else {
       const successors = owners.filter((each) => each !== self && isAlive(view, each) && isLevel(partition, each))
       if (successors.length === 0) continue
-      const successor = leastLoaded(topology, partition, successors, counts)
+      const successor = leastLoaded(wanted[partition]!, successors, counts)
       counts.set(successor, (counts.get(successor) ?? 0) + 1)
       steps.push({ partition, term, leader: successor })
     }
@@ -183,27 +210,12 @@ function changeOwners(topology: Topology, view: RowView, learners: readonly Memb
   return steps
 }
 
-interface OwnerChange {
-  readonly partition: number
-  readonly add?: MemberNumber
-  readonly remove?: MemberNumber
-}
-
-/** The next change of owners in each partition on the way to the `target`. */
-function ownerChanges(topology: Topology, alive: Alive): OwnerChange[] {
-  const changes: OwnerChange[] = []
-  for (const [partition, row] of lastRows(topology).entries()) {
-    const change = ownerChange(row, topology.target[partition]!, alive)
-    if (change !== undefined && works(alive, row)) changes.push({ partition, ...change })
-  }
-  return changes
-}
-
+/** The next change of owners in a partition on the way to the `target`. */
 function ownerChange(
   { leader, owners }: Row,
   target: readonly MemberNumber[],
   alive: Alive,
-): Omit<OwnerChange, 'partition'> | undefined {
+): { readonly add?: MemberNumber; readonly remove?: MemberNumber } | undefined {
   if (owners.length <= target.length) {
     const add = target.find((member) => !owners.includes(member) && isAlive(alive, member))
     return add === undefined ? undefined : { add }
@@ -222,11 +234,12 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
  * Waits until all leaders have taken office, so that it is known how many each one leads. All
  * members plan the same changes, and each proposes those of the partitions that it leads.
  */
-function even(topology: Topology, view: RowView): RowStep[] {
-  const last = lastRows(topology)
+function even({ last, wanted, led }: Layout, view: RowView): RowStep[] {
+  const own = led.get(view.self)?.length ?? 0
+  if (![...led].some(([member, { length }]) => length < own - 1 && isAlive(view, member))) return []
   if (last.some((row) => !row.settled && hasMajority(view, row.owners))) return []
   const candidates = last.map((row, partition) => {
-    const living = topology.target[partition]!.filter((member) => isAlive(view, member))
+    const living = wanted[partition]!.filter((member) => isAlive(view, member))
     // Another leader would have to begin the snapshots for learners again.
     const hasLearners = living.some((member) => !row.owners.includes(member))
     return works(view, row) && !hasLearners ? row.owners.filter((owner) => living.includes(owner)) : []
