@@ -87,6 +87,8 @@ const earlyMs = 50
 const earlyFramesMax = 16
 /** So often `tick` is put off while more input arrives. More would save nothing. */
 const delaysMax = 4
+/** And for so long. Input that takes longer is no reason to let its answers wait. */
+const delayMsMax = 2
 /** How often a node that opens looks whether it is a member. */
 const joinedMs = 20
 
@@ -624,15 +626,15 @@ export class RunningNode {
     this.#hasMore = true
     if (this.#isTurnDue || this.#isClosed) return
     this.#isTurnDue = true
-    this.#endSoon(delaysMax)
+    this.#endSoon(delaysMax, performance.now() + delayMsMax)
   }
 
   /** Ends the turn with that of the event loop, or up to so many later, as long as each brings more input. */
-  #endSoon(delays: number): void {
+  #endSoon(delays: number, untilMs: number): void {
     this.#hasMore = false
     setImmediate(() => {
       this.#submittedAt = undefined
-      if (this.#hasMore && delays > 0) this.#endSoon(delays - 1)
+      if (this.#hasMore && delays > 0 && performance.now() < untilMs) this.#endSoon(delays - 1, untilMs)
       else this.#turn()
     })
   }
