@@ -141,6 +141,7 @@ export class Leading {
       bytes: 0,
       takenAtMs: 0,
       answerMs: 0,
+      heardAtMs: Number.NEGATIVE_INFINITY,
       sending: new Set(),
       queued: new Set(),
     }
@@ -150,7 +151,9 @@ export class Leading {
 
   /** The answer to a heartbeat has taken so long. Repeating entries sooner would make a slow node slower. */
   noteRoundTrip(member: MemberNumber, ms: number): void {
-    this.#flowTo(member).answerMs = Math.min(2 * ms, silencePatience * this.#parts.config.retryMs)
+    const flow = this.#flowTo(member)
+    flow.answerMs = 2 * ms
+    flow.heardAtMs = this.#parts.now.monotonicMs
   }
 
   #progressOf({ journal }: Owner, { progress }: Office, member: MemberNumber): Progress {
@@ -236,8 +239,13 @@ export class Leading {
 
   /** From then on, what was sent last counts as lost. */
   #lostAtMs({ journal }: Owner, { has, sentAtMs, flow }: Progress): number {
+    if (sentAtMs === Number.NEGATIVE_INFINITY) return sentAtMs
+    const { retryMs, leaseMs } = this.#parts.config
+    // While it answers no heartbeats, each pause is twice as long as the one before.
+    const silentMs = sentAtMs - flow.heardAtMs - leaseMs / 4
+    const slowMs = Math.min(Math.max(flow.answerMs, silentMs), silencePatience * retryMs)
     // If it has all entries, it only has to hear that they are committed. The next entry will probably say so.
-    return sentAtMs + Math.max((has === journal.last ? commitPatience : 1) * this.#parts.config.retryMs, flow.answerMs)
+    return sentAtMs + Math.max((has === journal.last ? commitPatience : 1) * retryMs, slowMs)
   }
 
   /** When `replicate` should be called again if no message comes. */

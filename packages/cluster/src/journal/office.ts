@@ -10,6 +10,8 @@ export interface Flow {
   takenAtMs: number
   /** An answer of the node may take so long at present. */
   answerMs: number
+  /** When the node last answered a heartbeat. */
+  heardAtMs: number
   /** Of entries. */
   bytes: number
   /** Snapshots of which a piece is under way. */
