@@ -14,8 +14,9 @@ import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-overview.js'
 import type { Copying } from '../rebalance/move-progress.js'
+import { PlannedPace } from '../rebalance/planned-pace.js'
 import type { Propose } from '../rebalance/rebalance.js'
-import { isHandingOver, learnersOf, nextRows, type RowView } from '../rebalance/row-policy.js'
+import { canWait, isHandingOver, learnersOf, nextRows, type RowView } from '../rebalance/row-policy.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
@@ -93,6 +94,7 @@ export class StrongPartitions implements ColdReceiver {
   /** Members whose process has ended, and that have had no connection since. */
   readonly #absent = new Set<MemberNumber>()
   readonly #silence: SilenceWatch
+  readonly #pace = new PlannedPace()
   #looksAtMs = 0
   #plansAtMs = 0
   #changedAtMs = 0
@@ -253,13 +255,16 @@ export class StrongPartitions implements ColdReceiver {
     if (this.#isProposing) return
     const onlyUrgent = now.monotonicMs < this.#plansAtMs
     if (!onlyUrgent) this.#plansAtMs = now.monotonicMs + planMsPerPartition * this.#topology.rows.length
-    const own = nextRows(this.#topology, this.#view(now), onlyUrgent)
+    const view = this.#view(now)
+    const isDue = (step: RowStep) => !onlyUrgent || !canWait(this.#topology, view, step)
+    const plannedMax = onlyUrgent ? 0 : this.#pace.next(this.#node)
+    const own = nextRows(this.#topology, view, plannedMax).filter(isDue)
     if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)
-    else if (!onlyUrgent) this.#wishesSinceMs = Number.POSITIVE_INFINITY
+    else if (plannedMax > 0) this.#wishesSinceMs = Number.POSITIVE_INFINITY
     const isAsked = this.#wishes.size > 0
     for (const step of own) this.#wishes.set(step.partition, step)
-    if (this.#wishes.size === 0) return
     const steps = [...this.#wishes.values()]
+    if (!steps.some(isDue)) return
     this.#wishes.clear()
     this.#changed(now)
     const proposer = isAsked ? this.#options.self : this.#proposer(now)

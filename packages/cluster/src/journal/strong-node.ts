@@ -79,6 +79,9 @@ interface Queue {
 export class StrongNode {
   /** The process is about to end, so this node should not lead. */
   isStopping = false
+  /** Since the start: commands that have run here, and heartbeats whose answers took longer than `retryMs`. */
+  commands = 0
+  slowAnswers = 0
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
@@ -210,6 +213,7 @@ export class StrongNode {
    */
   end(id: number, deadlineMs: number): void {
     const { running } = this.#leading
+    this.commands++
     let hasWritten: boolean
     try {
       hasWritten = this.#leading.end(id, deadlineMs)
@@ -398,12 +402,17 @@ export class StrongNode {
     } else if (message.kind === 'beaten') {
       if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
       else this.#refusedAtMs.delete(from)
-      if (message.boot === this.#parts.boot) this.#leading.noteRoundTrip(from, leases.heldClockMs(now) - message.sentMs)
+      if (message.boot === this.#parts.boot) this.#noteRoundTrip(from, leases.heldClockMs(now) - message.sentMs)
       if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from))
     } else {
       const isNew = this.#leading.noteBoot(from, message.boot)
       this.#each((owner) => this.#leading.onHello(owner, from, isNew))
     }
+  }
+
+  #noteRoundTrip(member: MemberNumber, ms: number): void {
+    if (ms > this.#parts.config.retryMs) this.slowAnswers++
+    this.#leading.noteRoundTrip(member, ms)
   }
 
   #receiveOfPartition(from: MemberNumber, message: Exclude<PartitionMessage, Append | Appended>): void {
@@ -428,10 +437,9 @@ export class StrongNode {
       this.#attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes, now.monotonicMs))
     const { syncedTicket } = storage
     if (syncedTicket > this.#syncedTicket || now.monotonicMs - this.#lookedAtMs >= config.retryMs / 4) {
-      const isForAll = syncedTicket > this.#syncedTicket
       this.#syncedTicket = syncedTicket
       this.#lookedAtMs = now.monotonicMs
-      for (const owner of this.#open) if (isForAll || now.monotonicMs >= owner.quietUntilMs) this.#touch(owner)
+      for (const owner of this.#open) if (now.monotonicMs >= owner.quietUntilMs) this.#touch(owner)
     }
     const touched = this.#touched
     this.#touched = []
@@ -492,9 +500,10 @@ export class StrongNode {
     if (isUnsettled && row.term === office.term && owner.commit >= office.first)
       this.#parts.sink.settled(owner.partition, office.term)
     const isPending = owner.commit < owner.journal.last || owner.waits.length > 0 || office.reads.length > 0
-    if (isPending || isUnsettled) return true
-    if (!isLevel) owner.quietUntilMs = this.#leading.repeatsAtMs(owner, office)
-    return !isLevel
+    if (isPending || (isUnsettled && row.term > office.term)) return true
+    if (isLevel && !isUnsettled) return false
+    owner.quietUntilMs = this.#leading.repeatsAtMs(owner, office)
+    return true
   }
 
   /** What the storage refuses has changed nothing. Returns whether it has worked. */

@@ -34,20 +34,31 @@ export interface RowView extends Alive {
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
  *   the other. A leader whose disk refuses writes proposes another one itself.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
- *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. With
- *   `onlyUrgent`, these last two are left out.
+ *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
+ *   two kinds there are at most `plannedMax`.
  */
-export function nextRows(topology: Topology, view: RowView, onlyUrgent = false): RowStep[] {
+export function nextRows(topology: Topology, view: RowView, plannedMax = Number.POSITIVE_INFINITY): RowStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
   const layout = layoutOf(topology)
   const steps = [...restore(layout, view, rank * turnMs), ...settle(layout, view)]
-  if (onlyUrgent) return steps
+  if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
-  steps.push(...changeOwners(layout, view).filter(({ partition }) => !restored.has(partition)))
-  if (steps.length === 0) steps.push(...even(layout, view))
-  return steps
+  const planned = changeOwners(layout, view).filter(({ partition }) => !restored.has(partition))
+  return [...steps, ...(steps.length + planned.length === 0 ? even(layout, view) : planned).slice(0, plannedMax)]
+}
+
+/**
+ * Whether a step only changes the owners of a partition that works, or ends such a change. No client waits for it, so it
+ * may share a topology with later steps.
+ */
+export function canWait({ rows }: Topology, alive: Alive, step: RowStep): boolean {
+  const known = rows[step.partition]
+  if (known === undefined) return false
+  const [before, next] = 'settled' in step ? [known[0]!, known.at(-1)!] : [known.at(-1)!, step]
+  const { leader, owners = before.owners } = next
+  return works(alive, before) && leader === before.leader && owners.length !== before.owners.length
 }
 
 /** What follows from a topology alone. It is computed once, because `nextRows` runs twenty times a second after a change. */
