@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -126,21 +127,17 @@ async function crashEverywhere(
 }
 
 /** The changes that are still kept go on to the newest write without a gap. */
-function expectChangesWithoutGap(store: Store, label: string): void {
+function expectChangesWithoutGap(store: Store): void {
   const newest = store.stats().sequence
   let since = 0
   try {
     store.changes(0)
   } catch (error) {
-    expect(error, label).toBeInstanceOf(TooOldError)
-    since = (error as TooOldError).oldest
+    if (!(error instanceof TooOldError)) throw error
+    since = error.oldest
   }
-  for (const { sequence } of store.changes(since)) {
-    since++
-    // Calling `expect` for each would take longer than the rest of the check.
-    if (sequence !== since) expect(sequence, label).toBe(since)
-  }
-  expect(since, label).toBe(newest)
+  for (const { sequence } of store.changes(since)) assert.equal(sequence, ++since)
+  assert.equal(since, newest)
 }
 
 /** The same for disks with the same files. */
@@ -167,18 +164,18 @@ async function recoverAndCheck(
     if (steps === undefined) {
       const store = await backend.open(disk, { ...small, durability })
       steps = stepsTo.get(storeState(store))
-      expect(steps, `${label}: no number of steps leads to this content`).toBeDefined()
-      expectChangesWithoutGap(store, label)
+      assert(steps, 'no number of steps leads to this content')
+      expectChangesWithoutGap(store)
       const report = await store.verify()
-      expect(report.errors, label).toEqual([])
+      assert.deepEqual(report.errors, [])
       await store.close()
-      expect(disk.openFiles, `${label}: files left open`).toBe(0)
-      recovered.set(hash, steps!)
+      assert.equal(disk.openFiles, 0, 'files left open')
+      recovered.set(hash, steps)
     }
-    expect(
-      steps!.some((count) => count >= stepsMin && count <= stepsMax),
-      `${label}: the store has the content of ${steps} steps, not of ${stepsMin} to ${stepsMax}`,
-    ).toBe(true)
+    assert(
+      steps.some((count) => count >= stepsMin && count <= stepsMax),
+      `the store has the content of ${steps} steps, not of ${stepsMin} to ${stepsMax}`,
+    )
   } catch (error) {
     throw new Error(`${label}: ${(error as Error).message}`, { cause: error })
   }

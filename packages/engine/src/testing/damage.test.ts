@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
 import { viewOf } from '../bytes/bytes.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
@@ -20,11 +21,11 @@ type Outcome = 'refused' | 'read error' | 'clean' | 'older'
 async function readAll({ open }: Backend, disk: PowerCutStorage, intact: Intact): Promise<Outcome> {
   const events: StoreEvent[] = []
   const named = (error: unknown) => {
-    expect(error, String((error as Error).stack)).toBeInstanceOf(CaskadeError)
+    if (!(error instanceof CaskadeError)) throw error
     if (error instanceof CorruptionError) {
-      expect(error.file).toMatch(/^\/store\//)
-      expect(error.offset).toBeGreaterThanOrEqual(0)
-    } else expect((error as CaskadeError).code).toMatch(/CASKADE_(IO|NEWER_FORMAT|READ_ONLY)/)
+      assert.match(error.file, /^\/store\//)
+      assert(error.offset >= 0, 'the error has no offset')
+    } else assert.match(error.code, /CASKADE_(IO|NEWER_FORMAT|READ_ONLY)/)
   }
   let store: Store
   try {
@@ -46,13 +47,13 @@ async function readAll({ open }: Backend, disk: PowerCutStorage, intact: Intact)
       continue
     }
     if (found === value) continue
-    expect(found === undefined || intact.history.get(key)!.has(found), `${key} is ${found}`).toBe(true)
+    assert(found === undefined || intact.history.get(key)!.has(found), `${key} is ${found}`)
     outcome = 'older'
   }
   if (outcome === 'older') expect(events.map(({ name }) => name)).toContain('tail-cut')
   try {
     for (const { key, value } of store.scan())
-      expect(intact.history.get(Buffer.from(key).toString())?.has(Buffer.from(value).toString())).toBe(true)
+      assert.equal(intact.history.get(Buffer.from(key).toString())?.has(Buffer.from(value).toString()), true)
   } catch (error) {
     named(error)
   }

@@ -29,8 +29,8 @@ async function coded(action: () => unknown): Promise<CaskadeError | undefined> {
     await action()
     return undefined
   } catch (error) {
-    expect(error, String((error as Error).stack)).toBeInstanceOf(CaskadeError)
-    return error as CaskadeError
+    if (error instanceof CaskadeError) return error
+    throw error
   }
 }
 
@@ -67,7 +67,7 @@ async function runFaulty({ open }: Backend, storage: FaultStorage): Promise<Outc
       const readError = await coded(() => {
         // A read throws or is right. It never returns “not found” because of an error.
         const found = storeState(store!)
-        expect([...distinct.keys()]).toContain(found)
+        if (!distinct.has(found)) expect([...distinct.keys()]).toContain(found)
         models = [distinct.get(found)!]
       })
       if (readError !== undefined) outcome.errors.push(readError)

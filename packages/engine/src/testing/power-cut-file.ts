@@ -58,6 +58,7 @@ export class PowerCutFile {
     const durable = this.#durable
     // The new length may be on disk without the new pages, which are zeros then.
     let length = random.chance(p) ? content.length : durable.length
+    if (!this.isBlank && Buffer.compare(content, durable) === 0) return this.processClone()
     const pages = Math.ceil(Math.max(content.length, durable.length) / pageBytes)
     const kept: number[] = []
     for (let page = 0; page < pages; page++) {

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import type { RecordLog } from '../record-log.js'
@@ -81,7 +82,10 @@ async function expectNoHole(
   const found = contentOf(log)
   const first = found.length === 0 ? 0 : appended.findIndex(([, text]) => text === found[0]![1])
   const last = first + found.length
-  expect(found.map(([, text]) => text)).toEqual(appended.slice(first, last).map(([, text]) => text))
+  assert.deepEqual(
+    found.map(([, text]) => text),
+    appended.slice(first, last).map(([, text]) => text),
+  )
   if (found.length > 0) expect(commits).toContain(last)
   const needed = appended.slice(0, committed).findIndex(([place]) => place >= dropped && place < kept)
   if (needed >= 0) {
@@ -148,13 +152,13 @@ describe.each([true, false])('mapped %s', (mapped) => {
         await opened.close()
         expect(disk.openFiles).toBe(0)
         const reopened = await openInlineRecordLog(disk)
-        expect(contentOf(reopened)).toEqual([...shown, [place, 'next']])
+        assert.deepEqual(contentOf(reopened), [...shown, [place, 'next']])
         expect(reopened.lostUnsynced).toBe(false)
         await reopened.close()
         for (const second of again) {
           const log = await openInlineRecordLog(second.disk)
           if (second.isPowerCut) await expectNoHole(log, second)
-          else expect(contentOf(log), second.label).toEqual(shown)
+          else assert.deepEqual(contentOf(log), shown, second.label)
           // No record has been committed since the loss.
           if (lostUnsynced) expect(log.lostUnsynced, second.label).toBe(true)
           await log.close()
@@ -212,12 +216,12 @@ describe.each([true, false])('mapped %s', (mapped) => {
           for (const [place, text] of expected) {
             try {
               const { bytes, start, end } = log.read(place)
-              expect(Buffer.from(bytes.subarray(start, end)).toString(), label).toBe(text)
+              assert.equal(Buffer.from(bytes.subarray(start, end)).toString(), text, label)
             } catch (error) {
               if (!(error instanceof CorruptionError)) throw error
             }
           }
-          expect(contentOf(log), label).toEqual(expected)
+          assert.deepEqual(contentOf(log), expected, label)
         } catch (error) {
           expect(error, label).toBeInstanceOf(CorruptionError)
           found++

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
 import { repairBitcask } from '../bitcask/repair/repair-run.js'
 import { stampOf, versionMax, versionMin } from '../bytes/hybrid-time.js'
@@ -28,10 +29,10 @@ async function contentAfter({ open }: Backend, disk: PowerCutStorage, intact: In
   const found = new Map(
     [...store.scan()].map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]),
   )
-  for (const [key, value] of found) expect(intact.history.get(key)?.has(value), `${key} is ${value}`).toBe(true)
+  for (const [key, value] of found) assert(intact.history.get(key)?.has(value), `${key} is ${value}`)
   for (const key of intact.model.keys()) {
     const value = store.getSync(bytes(key))
-    expect(value && Buffer.from(value).toString()).toBe(found.get(key))
+    assert.equal(value && Buffer.from(value).toString(), found.get(key))
   }
   expect((await store.verify()).errors).toEqual([])
   store.putSync(bytes('key 0'), bytes('written after repair'))

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -86,7 +87,7 @@ describe.skipIf(!canMount()).each(cases.slice(0, rounds(4, 2)))('%s on a small v
   function expectValue(store: Store, model: ReadonlyMap<number, number>, at: number): void {
     const seed = model.get(at)
     const found = store.getSync(key(at))
-    expect(found && Buffer.compare(found, valueFrom(seed!)) === 0).toBe(seed === undefined ? undefined : true)
+    assert.equal(found && Buffer.compare(found, valueFrom(seed!)) === 0, seed === undefined ? undefined : true)
   }
 
   test('opens after a kill when another program has taken the last free block', async () => {
