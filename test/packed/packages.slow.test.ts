@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -25,17 +25,8 @@ afterAll(() => temporary[Symbol.dispose]())
 const env = { ...process.env, NODE_PATH: '' }
 
 beforeAll(async () => {
-  for (const name of [...libraries, ...serverParts])
-    await run(process.execPath, [
-      join(root, 'scripts/pnpm.mjs'),
-      ...[
-        '--dir',
-        join(root, existsSync(join(root, 'apps', name)) ? 'apps' : 'packages', name),
-        'pack',
-        '--pack-destination',
-        tarballs,
-      ],
-    ])
+  const filters = [...libraries, ...serverParts].map((name) => `--filter=./*/${name}`)
+  await run(process.execPath, [join(root, 'scripts/pnpm.mjs'), ...filters, 'pack', '--pack-destination', tarballs])
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{}')
   const files = readdirSync(tarballs).map((name) => join(tarballs, name))
