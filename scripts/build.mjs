@@ -7,7 +7,9 @@ import { install, packageDirectories, prune } from './prepare.mjs'
 /** Returns turbo's exit status. */
 export function build() {
   for (const directory of packageDirectories()) prune(join(root, directory))
-  return status(...pnpmCommand(['exec', 'turbo', 'run', 'build', '--output-logs=errors-only']))
+  // The compiler is a Go program. With more memory it spends much less time on collecting garbage.
+  const variables = { GOGC: '800', GOMEMLIMIT: '1GiB' }
+  return status(...pnpmCommand(['exec', 'turbo', 'run', 'build', '--output-logs=errors-only']), { variables })
 }
 
 if (isMain(import.meta.url)) {

@@ -21,9 +21,14 @@ export const env = {
 }
 
 /** Runs a command in the root and returns its exit status. `stdout: 'stderr'` keeps standard output for the command to come. */
-export function status(command, args, { stdout = 'inherit' } = {}) {
+export function status(command, args, { stdout = 'inherit', variables } = {}) {
   const stdio = ['inherit', stdout === 'stderr' ? 2 : 'inherit', 'inherit']
-  const result = spawnSync(command, args, { cwd: root, stdio, env, shell: process.platform === 'win32' })
+  const result = spawnSync(command, args, {
+    cwd: root,
+    stdio,
+    env: { ...env, ...variables },
+    shell: process.platform === 'win32',
+  })
   if (result.error) throw result.error
   return result.status ?? 1
 }
