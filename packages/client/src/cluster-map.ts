@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type CaskadeError, slotCount } from '@caskade/engine'
-import { keepingAlive } from './connection.js'
+import { type Connection, keepingAlive, silenceMs } from './connection.js'
 import { closed, hasCode, unavailable } from './errors.js'
 import { type CallOptions, type ClientOptions, defaultTimeoutMs } from './options.js'
 import { Pool } from './pool.js'
@@ -51,7 +52,8 @@ export class ClusterMap {
     }
     signal?.addEventListener('abort', end)
     try {
-      await keepingAlive(Promise.any(connections.map((connection) => connection.ask('PING')))).finally(end)
+      await keepingAlive(this.#greet(connections)).finally(end)
+      signal?.throwIfAborted()
     } catch (failure) {
       signal?.throwIfAborted()
       const errors: CaskadeError[] = (failure as AggregateError).errors
@@ -61,6 +63,13 @@ export class ClusterMap {
         unavailable(`no node of Caskade answers: ${reasons}`, failure)
       )
     }
+  }
+
+  /** If the first to answer is alone, the others get some time to tell of a cluster. */
+  async #greet(connections: readonly Connection[]): Promise<void> {
+    const answers = connections.map((connection) => connection.ask('PING'))
+    await Promise.any(answers)
+    if (this.hello.epoch === 0) await Promise.race([Promise.allSettled(answers), sleep(silenceMs, 0, { ref: false })])
   }
 
   partitionOf(slot: number): number {
@@ -112,7 +121,14 @@ export class ClusterMap {
   #heard(pool: Pool, reply: Reply): void {
     const hello: Hello = JSON.parse(String(reply))
     const isSame = this.hello?.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
-    if (!isSame && !this.#mayBeginAnew(pool)) throw unavailable('this node is not of the same cluster as the others')
+    if (!isSame && !this.#mayBeginAnew(pool, hello)) {
+      const error = unavailable(`${pool.address} is not of the same cluster as the other nodes`)
+      pool.state = 'down'
+      pool.close(error)
+      throw error
+    }
+    // The nodes that were used so far have to show that they belong to the new cluster.
+    if (!isSame) for (const other of this.#pools.values()) if (other.state === 'up') other.state = 'down'
     pool.state = 'up'
     if (hello.owners !== undefined && (!isSame || hello.epoch > this.hello.epoch))
       this.#adopt(pool, hello, hello.owners)
@@ -120,10 +136,15 @@ export class ClusterMap {
 
   /**
    * A node that was alone may have begun a cluster, and one may have been set up again. But an advertised address may also
-   * lead to the wrong machine, and a member that has lost its data may run alone.
+   * lead to the wrong machine, and a member that has lost its data may run alone. So among several seeds, a cluster
+   * counts before a node that is alone.
    */
-  #mayBeginAnew(pool: Pool): boolean {
-    return this.#seeds.includes(pool) && this.#leaders.every((leader) => leader === pool || !isUsable(leader))
+  #mayBeginAnew(pool: Pool, { epoch }: Hello): boolean {
+    if (!this.#seeds.includes(pool)) return false
+    if (this.hello === undefined) return true
+    const wasAlone = this.hello.epoch === 0
+    if (this.#seeds.length > 1 && wasAlone !== (epoch === 0)) return wasAlone
+    return this.#leaders.every((leader) => leader === pool || !isUsable(leader))
   }
 
   #adopt(from: Pool, hello: Hello, owners: NonNullable<Hello['owners']>): void {

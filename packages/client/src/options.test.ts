@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { Client } from './client.js'
+import { ClusterMap } from './cluster-map.js'
 import { checkCallOptions, checkClientOptions, parseUrl } from './options.js'
 
 test('a URL has seeds, and perhaps a password', () => {
@@ -13,6 +15,11 @@ test.each([':secret@', ':secret@a,', ':secret@a:70000', ':secret@a/1', ':secret@
   'caskade://%s is refused without showing the password',
   (rest) => expect(() => parseUrl(`caskade://${rest}`)).toThrow(/^(?!.*secret).*URL/),
 )
+
+test('a request may not go on until the nodes have forgotten its token', async () => {
+  await using client = new Client(new ClusterMap(['127.0.0.1:1'], {}), {})
+  await expect(client.get('key', { timeoutMs: 1e6, signal: AbortSignal.abort() })).rejects.toThrow('timeoutMs')
+})
 
 test('wrong options are refused by name', () => {
   for (const wrong of [{ timeoutMs: 0 }, { timeoutMs: 1e6 }, { timeout: 1 }, { signal: {} }, { consistency: 'weak' }])

@@ -39,9 +39,11 @@ export const defaultTimeoutMs = 10_000
 const timeoutMaxMs = 300_000
 const defaultPort = 7379
 
+export const checkTimeout = (timeoutMs: number | undefined): void => checkNumber('timeoutMs', timeoutMs, timeoutMaxMs)
+
 export function checkCallOptions({ timeoutMs, signal, consistency, session: _, ...unknown }: CallOptions): void {
   refuseAny(unknown)
-  checkNumber('timeoutMs', timeoutMs, timeoutMaxMs)
+  checkTimeout(timeoutMs)
   if (signal !== undefined && typeof signal?.aborted !== 'boolean') throw new TypeError('signal is an AbortSignal')
   if (typeof consistency === 'number') checkNumber('consistency', consistency, 255)
   else if (consistency !== undefined && !levels.includes(consistency))
