@@ -153,3 +153,17 @@ test('wrong arguments get an error that says what is right', async () => {
   expect(() => cluster.advance(-1)).toThrow('from 0')
   expect(() => cluster.advance(1e13)).toThrow('beyond the year 2088')
 })
+
+test('close leaves no node that was being added', async () => {
+  const cluster = await createTestCluster()
+  const added = cluster.add().catch((error: Error) => error.message)
+  await cluster.close()
+  expect(cluster.nodes).toHaveLength(1)
+  expect(await added).toMatch(/closed/)
+})
+
+test('nodes that are added together have their member numbers', async () => {
+  await using cluster = await createTestCluster({ partitions: 1 })
+  const added = await Promise.all([cluster.add(), cluster.add(), cluster.add()])
+  expect(added.map(({ server }) => server.partitions!.node.member)).toEqual(added.map(({ number }) => number))
+})

@@ -27,6 +27,8 @@ export class TestCluster implements AsyncDisposable {
   readonly #partitions: number
   readonly #configOf: (node: number) => TestNodeConfig
   #aheadMs = 0
+  /** Nodes join one after the other, so that their numbers are those of the members. */
+  #added: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
   static async start(options: TestClusterOptions): Promise<TestCluster> {
@@ -106,7 +108,13 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Starts another node, as with `--join`. Resolves when it is a member; `ready` waits until it has its copies. */
-  async add(): Promise<TestClusterNode> {
+  add(): Promise<TestClusterNode> {
+    const node = this.#added.then(() => this.#add())
+    this.#added = node.catch(() => {})
+    return node
+  }
+
+  async #add(): Promise<TestClusterNode> {
     await this.ready()
     const members = this.#largestGroup().filter(({ peerPort }) => peerPort !== 0)
     const node = this.#newNode({ join: members.map(({ host, peerPort }) => `${host}:${peerPort}`) })
@@ -174,7 +182,9 @@ export class TestCluster implements AsyncDisposable {
 
   /** Ends all nodes and removes their data. Can be called again. */
   close(): Promise<void> {
-    this.#closed ??= Promise.all(this.#nodes.map((node) => node.halt())).then(() => removeDirectory(this.directory))
+    this.#closed ??= this.#added
+      .then(() => Promise.all(this.#nodes.map((node) => node.halt())))
+      .then(() => removeDirectory(this.directory))
     return this.#closed
   }
 
