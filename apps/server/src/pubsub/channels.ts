@@ -6,6 +6,9 @@ import type { Subscriber, SubscriptionKind } from './subscriber.js'
 export const latin1 = (bytes: Uint8Array, start = 0, end: number = bytes.length): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 
+/** For comparing one channel with the patterns of one subscriber. */
+const stepsMax = 4_000_000
+
 /** Who has subscribed to what at this node. Names are latin1. */
 export class Channels {
   readonly subscribers: Record<SubscriptionKind, Map<string, Set<Subscriber>>> = {
@@ -53,12 +56,29 @@ export class Channels {
     let count = direct?.size ?? 0
     if (direct !== undefined) visit?.(direct)
     if (isSharded) return count
+    let steps = 0
+    let stepsOf: Map<Subscriber, number> | undefined
     for (const [pattern, glob] of this.#globs) {
-      if (!glob.matches(channel)) continue
-      const subscribers = this.subscribers.pattern.get(pattern)!
+      const isMatch = glob.matches(channel, 0, channel.length, stepsMax)
+      steps += glob.steps
+      // Usual messages do not get so far, and need no count for each subscriber.
+      if (steps > stepsMax) {
+        stepsOf ??= new Map()
+        this.#countSteps(pattern, glob.steps, stepsOf)
+      }
+      const subscribers = isMatch ? this.subscribers.pattern.get(pattern) : undefined
+      if (subscribers === undefined) continue
       count += subscribers.size
       visit?.(subscribers, pattern)
     }
     return count
+  }
+
+  #countSteps(pattern: string, steps: number, stepsOf: Map<Subscriber, number>): void {
+    for (const subscriber of this.subscribers.pattern.get(pattern)!) {
+      const sum = (stepsOf.get(subscriber) ?? 0) + steps
+      stepsOf.set(subscriber, sum)
+      if (sum > stepsMax) subscriber.close('the patterns of a subscriber take too long')
+    }
   }
 }

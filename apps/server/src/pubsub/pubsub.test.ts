@@ -103,3 +103,17 @@ test('messages for a node that does not answer take bounded memory, and are not 
   await expect.poll(() => confirm.mock.calls, patiently).toEqual(Array(70).fill([undefined]))
   expect([relay.isFull, ask.mock.calls.length]).toEqual([false, 64])
 })
+
+test.each([
+  ['one long pattern', [`*${'a'.repeat(1000)}b*`]],
+  ['many short patterns', Array.from({ length: 200 }, (_, i) => `*a${i}*`)],
+])('a subscriber is closed if comparing a channel with %s takes too long', async (_, patterns) => {
+  const { connect, publisher, subscriber } = await start()
+  const hostile = await connect()
+  for (const pattern of patterns) await hostile.last(`PSUBSCRIBE ${pattern}`)
+  await subscriber.last('PSUBSCRIBE *aa')
+  expect(await publisher.last('PUBLISH aaa x')).toBe(':1')
+  expect(await publisher.last('PUBSUB NUMPAT')).toBe(`:${patterns.length + 1}`)
+  expect(await publisher.last(`PUBLISH ${'a'.repeat(60_000)} x`)).toBe(':1')
+  expect(await publisher.last('PUBSUB NUMPAT')).toBe(':1')
+})

@@ -59,15 +59,20 @@ export class Subscriber {
     this.take()
   }
 
+  close(reason: string): void {
+    const { node, link, id } = this.session
+    node.onEvent('warn', `connection closed: ${reason}`, { client: id })
+    link.kill()
+  }
+
   /** `message` is an array of RESP2. The connection is closed if too much waits for it already. */
   receive(message: Uint8Array): void {
-    const { node, link, protocol, id } = this.session
+    const { node, link, protocol } = this.session
     const inbox = this.#inbox
     const { length } = inbox
     if (length >= node.limits.subscriberBytesMax) {
       node.counters.slowReadersCut++
-      node.onEvent('warn', 'connection closed: a subscriber reads its messages too slowly', { client: id })
-      link.kill()
+      this.close('a subscriber reads its messages too slowly')
       return
     }
     inbox.bytes(message)

@@ -15,6 +15,8 @@ export interface GlobError {
  * (Redis's recursive matcher could take exponential time, CVE-2022-36021, and overflow the stack, CVE-2024-31228.)
  */
 export class Glob {
+  /** Of the latest call of `matches`. */
+  steps = 0
   readonly #elements: Uint16Array
   readonly #classes: Uint8Array[]
 
@@ -57,16 +59,20 @@ export class Glob {
     return new Glob(elements.slice(0, count), classes)
   }
 
-  matches(text: Uint8Array, start = 0, end: number = text.length): boolean {
+  /** Gives up with `false` after more than `stepsMax` steps. */
+  matches(text: Uint8Array, start = 0, end: number = text.length, stepsMax = Number.POSITIVE_INFINITY): boolean {
     const elements = this.#elements
     let at = start
     let next = 0
     let retryElement = -1
     let retryAt = start
+    this.steps = 0
     while (at < end) {
+      if (++this.steps > stepsMax) return false
       const element = next < elements.length ? elements[next]! : -1
       if (element === anyRun) {
         retryElement = ++next
+        if (next === elements.length) return true
         retryAt = at
       } else if (element >= 0 && this.#accepts(element, text[at]!)) {
         at++
