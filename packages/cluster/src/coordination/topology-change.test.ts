@@ -335,3 +335,18 @@ describe('rows of strong partitions', () => {
     expect(refusal(left, back)).toBe('unchanged')
   })
 })
+
+test('members that are given up stop voting at once, also if their successors cannot vote yet', () => {
+  const join = (topology: Topology, n: number) => changed(topology, { type: 'join', node: node(n), life: hex(n) })
+  const growing = [4, 5].reduce(join, cluster(3))
+  expect(changed(growing, { type: 'leave', member: 3 }).voters).toEqual([1, 2, 3])
+  expect(changed(growing, { type: 'giveUp', members: [2, 3], copies: [] }).voters).toEqual([1])
+})
+
+test('after a give-up the copy of two nodes votes, if the other node cannot', () => {
+  const three = createTopology({ nodes: [1, 2, 3].map(node), partitions: 1, strong: true })
+  const members = three.members.with(0, { ...three.members[0]!, state: 'joining' })
+  const rows = [[{ term: 1, leader: 2, owners: [2], settled: true }]]
+  const before = { ...three, members, rows, voters: [3] }
+  expect(changed(before, { type: 'giveUp', members: [3], copies: [] }).voters).toEqual([2])
+})
