@@ -24,6 +24,6 @@ test('owners replace damaged tables from each other', { timeout: 600_000 }, asyn
   for (const seed of [39, 51]) {
     const { violations, counts } = await runPlan(planOf(seed, rotting), rotting)
     expect(violations).toEqual([])
-    expect(counts['event.partition-refilled'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)
+    expect(counts['event.partition-refetched'], `no repair with seed ${seed}: choose another`).toBeGreaterThan(0)
   }
 })

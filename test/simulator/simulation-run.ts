@@ -255,7 +255,7 @@ class SimulationRun {
     const { topology, nodes, endedProcesses, events } = this.#world
     // The naive cluster has other records and messages.
     if (topology === undefined) return []
-    const losses = (events['partition-dropped'] ?? 0) + (events['partition-refilled'] ?? 0)
+    const losses = (events['partition-dropped'] ?? 0) + (events['partition-refetched'] ?? 0)
     return [
       ...messagesPerOperation(this.#plan, history, this.#requestMessages),
       ...failoverTime(this.#plan, history),

@@ -165,7 +165,7 @@ export class BucketListing {
   #answer({ epoch, prefix, after, limit }: Question): Answer | undefined {
     const bucket = this.#partitions.buckets?.multiMasterOf(keyOf(prefix))
     if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
-    if (this.#partitions.node.repairState?.isRefilling) return undefined
+    if (this.#partitions.node.repairState?.isRefetching) return undefined
     try {
       const from = after === undefined ? undefined : keyOf(after)
       const { keys, last } = this.recordsHere(bucket).page(keyOf(prefix), from, limit, this.#partitions.clock())

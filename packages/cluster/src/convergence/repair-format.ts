@@ -42,7 +42,7 @@ export interface RepairReport {
   readonly epoch: number
   readonly wallMs: number
   readonly fencedMs: number
-  /** Partitions for which the sender has hints or records that it does not own, or which it refills. */
+  /** Partitions for which the sender has hints or records that it does not own, or which it refetches. */
   readonly blocked: ReadonlySet<number>
   /** By partition: the sender has everything that is stamped up to this time. */
   readonly pulledMs: ReadonlyMap<number, number>

@@ -9,7 +9,7 @@ import { PartitionDrop } from './partition-drop.js'
 import { PartitionTrees } from './partition-trees.js'
 import { answerPull } from './pull-source.js'
 import { Pulls } from './pulls.js'
-import { Refill } from './refill.js'
+import { Refetch } from './refetch.js'
 import { decodePull, decodeRepairReport, encodePulled } from './repair-format.js'
 import { RepairRounds } from './repair-rounds.js'
 import { TombstoneCollection } from './tombstone-collection.js'
@@ -21,7 +21,7 @@ export class Repair implements ColdReceiver {
   readonly trees: PartitionTrees
   readonly pulls: Pulls
   readonly collection: TombstoneCollection
-  readonly #refill: Refill
+  readonly #refetch: Refetch
   readonly #rounds: RepairRounds
   readonly #drop: PartitionDrop
   readonly #parts: SharedParts
@@ -34,7 +34,7 @@ export class Repair implements ColdReceiver {
     this.trees = new PartitionTrees(parts.store, parts.routes)
     this.pulls = new Pulls(parts, this.trees, send)
     this.collection = new TombstoneCollection(parts, this.trees)
-    this.#refill = new Refill(parts, this.trees, this.pulls, epoch)
+    this.#refetch = new Refetch(parts, this.trees, this.pulls, epoch)
     this.#drop = new PartitionDrop(parts, this.trees, epoch)
     this.#rounds = new RepairRounds(parts, {
       pulls: this.pulls,
@@ -49,14 +49,14 @@ export class Repair implements ColdReceiver {
   get wakeAtMs(): number {
     // One page per turn until all scans have ended.
     if (this.trees.isBuilding || this.collection.cursors.size > 0) return 0
-    return Math.min(this.#drop.wakeAtMs, this.#refill.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
+    return Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
   }
 
   onTimer(now: Now): void {
     if (this.trees.isBuilding) this.trees.build()
     else if (this.collection.cursors.size > 0) this.collection.step()
     this.#drop.onTimer(now)
-    this.#refill.onTimer(now)
+    this.#refetch.onTimer(now)
     this.#rounds.onTimer(now)
     this.pulls.onTimer(now)
   }

@@ -127,8 +127,8 @@ export class ClusterNode {
     this.#intake = new RequestIntake(this.#parts, this.gets, this.forwarder)
   }
 
-  get repairState(): { isRefilling: boolean; isCollectionStopped: boolean } {
-    return { isRefilling: this.local.stamps.incomplete.size > 0, isCollectionStopped: this.absences.sinceMs.size > 0 }
+  get repairState(): { isRefetching: boolean; isCollectionStopped: boolean } {
+    return { isRefetching: this.local.stamps.incomplete.size > 0, isCollectionStopped: this.absences.sinceMs.size > 0 }
   }
 
   get topology(): Topology {

@@ -46,7 +46,7 @@ export class LocalReplica {
     this.#mint = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
   }
 
-  /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refill. */
+  /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refetch. */
   read(partition: number, key: Uint8Array): ReplyStatus {
     return this.stamps.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
   }
@@ -90,7 +90,7 @@ export class LocalReplica {
     return hasDeletedSibling ? replyStatus.overloaded : this.fill(partition, key, record, bucket)
   }
 
-  /** As `absorb`, also during a refill. */
+  /** As `absorb`, also during a refetch. */
   fill(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)
     const before = this.record

@@ -12,7 +12,7 @@ export class RepairStamps {
   fencedMs: number
   /** By partition: all owners have everything stamped up to this time. */
   readonly repairedMs: Float64Array
-  /** Partitions of which this node has lost records, and which it has not refilled yet. */
+  /** Partitions of which this node has lost records, and which it has not refetched yet. */
   readonly incomplete = new Set<number>()
   readonly #store: ReplicaStore
 

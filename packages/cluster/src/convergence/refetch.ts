@@ -11,9 +11,9 @@ const lookEveryMs = 200
 /**
  * An owner that cannot read a part of a partition becomes its own successor: it discards the damage, and pulls from all
  * other owners as the new owner of a move does. Until then it answers no client's request for the partition, also after
- * a restart. It keeps what it can read, and others may pull that, so two damaged owners refill each other.
+ * a restart. It keeps what it can read, and others may pull that, so two damaged owners refetch from each other.
  */
-export class Refill {
+export class Refetch {
   readonly #parts: SharedParts
   readonly #trees: PartitionTrees
   readonly #pulls: Pulls
@@ -72,7 +72,7 @@ export class Refill {
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       this.#pulling.delete(partition)
       if (isComplete && storeErrorOf(() => local.stamps.markComplete(partition)) === undefined)
-        sink.event('partition-refilled', { partition })
+        sink.event('partition-refetched', { partition })
     })
   }
 }

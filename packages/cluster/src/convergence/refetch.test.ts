@@ -6,8 +6,8 @@ const cluster = (options: SmallClusterOptions = {}) =>
   new SmallCluster({ ...options, config: { repairIntervalMs: 500, hintBytesMax: 0, ...options.config } })
 
 const damage = (of: SmallCluster, member: number, key: string) => of.stores[member]!.rot(0, storedKey(0, text(key)))
-const refills = (of: SmallCluster, member: number) =>
-  of.events.filter((each) => each.startsWith(`${member} partition-refilled`)).length
+const refetches = (of: SmallCluster, member: number) =>
+  of.events.filter((each) => each.startsWith(`${member} partition-refetched`)).length
 const isReadable = (of: SmallCluster, member: number, key: string) => {
   try {
     return of.stored(member, key) !== undefined
@@ -16,7 +16,7 @@ const isReadable = (of: SmallCluster, member: number, key: string) => {
   }
 }
 
-test('damaged records of one owner are refilled from the others without a read', () => {
+test('damaged records of one owner are refetched from the others without a read', () => {
   const of = cluster()
   for (let i = 0; i < 300; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   damage(of, 2, 'key7')
@@ -26,7 +26,7 @@ test('damaged records of one owner are refilled from the others without a read',
   const before = of.nodes[2]!.epoch.actor
   of.run(3000)
   for (const key of ['key7', 'key250']) expect(of.stored(2, key)).toEqual(of.stored(1, key))
-  expect(refills(of, 2)).toBe(1)
+  expect(refetches(of, 2)).toBe(1)
   expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(before)
   expect(of.nodes[2]!.repair.trees.of(0)).toBeDefined()
 })
@@ -42,7 +42,7 @@ test('damage after the tree was built is found by a write of the key', () => {
   damage(of, 2, 'key1')
   expect(of.put(1, 'key1', 'new').status).toBe('ok')
   of.run(3000)
-  expect(refills(of, 2)).toBe(1)
+  expect(refetches(of, 2)).toBe(1)
   expect(trees.of(0)).toBeDefined()
   whole(of, ['key1', 'key2'])
   expect(valuesOf(of.get(2, 'key1', { level: 'one' }))).toEqual(['new'])
@@ -95,7 +95,7 @@ const whole = (of: SmallCluster, keys: readonly string[]) => {
     for (const member of [1, 2, 3]) expect(of.stored(member, key), `${key} at ${member}`).toEqual(of.stored(1, key))
 }
 
-test('two damaged owners refill each other with the records that they can read', () => {
+test('two damaged owners refetch from each other the records that they can read', () => {
   const of = cluster()
   const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
   for (const key of keys) of.put(1, key, `value of ${key}`, { level: 'all' })
@@ -110,11 +110,11 @@ test('two damaged owners refill each other with the records that they can read',
   of.start(2)
   of.run(6000)
   whole(of, [...keys, 'only1', 'only2'])
-  for (const member of [1, 2]) expect(refills(of, member)).toBe(1)
+  for (const member of [1, 2]) expect(refetches(of, member)).toBe(1)
   for (const key of ['only1', 'only2']) expect(valuesOf(of.get(3, key, { level: 'all' }))).toEqual(['new'])
 })
 
-test('a key that is written during a refill is merged, not replaced', () => {
+test('a key that is written during a refetch is merged, not replaced', () => {
   const of = cluster()
   of.put(1, 'key', 'old', { level: 'all' })
   damage(of, 2, 'key')
@@ -129,7 +129,7 @@ test('a key that is written during a refill is merged, not replaced', () => {
   whole(of, ['key'])
 })
 
-test('after a power cut at any step of a refill, the next start completes it', () => {
+test('after a power cut at any step of a refetch, the next start completes it', () => {
   for (let survives = 0; ; survives++) {
     const of = cluster()
     const keys = Array.from({ length: 6 }, (_, i) => `key${i}`)
@@ -139,8 +139,8 @@ test('after a power cut at any step of a refill, the next start completes it', (
     of.stores[2]!.slow = true
     const { actor } = of.start(2).epoch
     const before = of.stores[2]!.ticket
-    for (let i = 0; i < 3000 && refills(of, 2) === 0; i++) of.run(1)
-    expect(refills(of, 2)).toBe(1)
+    for (let i = 0; i < 3000 && refetches(of, 2) === 0; i++) of.run(1)
+    expect(refetches(of, 2)).toBe(1)
     const steps = of.stores[2]!.ticket - before
     of.stores[2]!.crash(before + survives)
     const replaced = damaged.filter((key) => isReadable(of, 2, key))
