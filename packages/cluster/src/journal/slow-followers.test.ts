@@ -18,3 +18,20 @@ test('an entry is not sent again and again to followers that answer slowly', () 
   loseAll(300)
   expect(sent).toBe(2)
 })
+
+test('an entry is sent less and less often to a follower that answers nothing', () => {
+  const history = new StrongHistory()
+  history.work(200, [1, 2, 3])
+  history.write(1)
+  const sentIn = (ms: number) => {
+    let sent = 0
+    history.work(ms, [1, 2, 3], ({ kind }, to) => {
+      if (kind === 'append' && to === 2) sent++
+      return true
+    })
+    return sent
+  }
+  expect(sentIn(400)).toBeGreaterThan(3)
+  // Once in twenty times `retryMs`.
+  expect(sentIn(800)).toBe(2)
+})

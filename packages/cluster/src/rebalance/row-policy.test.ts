@@ -9,7 +9,7 @@ import { wantedOwners } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { majorityOf, type Row } from '../port/row.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
-import { learnersOf, nextRows, type RowView } from './row-policy.js'
+import { canWait, learnersOf, nextRows, type RowView } from './row-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const node = (n: number) => ({ id: hex(n), host: `host${n}`, zone: '', address: '' })
@@ -312,4 +312,24 @@ test('one of three nodes that is replaced votes until its successor can', () => 
   expect(world.topology.voters).toEqual([1, 2, 3])
   world.settle()
   expect(world.topology.voters).toEqual([1, 2, 4])
+})
+
+test('only changes of owners in a partition that works can wait for other steps', () => {
+  const row: Row = { term: 1, leader: 1, owners: [1, 2, 3], settled: true }
+  const { topology } = new World({ seed: 1, members: 4, partitions: 1 })
+  const waits = (rows: Row[], step: { settled: true } | { leader: number; owners?: number[] }, dead: number[] = []) =>
+    canWait(
+      { ...topology, rows: [rows] },
+      { deadForMs: (member) => (dead.includes(member) ? 0 : undefined) },
+      { partition: 0, term: rows.length, ...step },
+    )
+  const next = { ...row, term: 2, settled: false }
+  const four = [1, 2, 3, 4]
+  expect(waits([row], { leader: 1, owners: four })).toBe(true)
+  expect(waits([row, { ...next, owners: four }], { settled: true })).toBe(true)
+  expect(waits([row], { leader: 2 })).toBe(false)
+  expect(waits([row, { ...next, leader: 2 }], { settled: true })).toBe(false)
+  // The leader has restarted.
+  expect(waits([row], { leader: 1, owners: [1, 2, 3] })).toBe(false)
+  expect(waits([{ ...row, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
 })
