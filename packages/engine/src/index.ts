@@ -1,6 +1,6 @@
 export { checkKey, checkScan, expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor } from './bytes/bytes.js'
-export { copyBytes, ownedCopy } from './bytes/copy-bytes.js'
+export { copyBytes, copyWide, ownedCopy, wideBytes } from './bytes/copy-bytes.js'
 export {
   hybridTimeOf,
   versionMax,

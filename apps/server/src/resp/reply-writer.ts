@@ -1,10 +1,16 @@
 // The global is a getter, and a fifth of the copy of a small value.
 import { Buffer } from 'node:buffer'
+import { copyWide, wideBytes } from '@caskade/engine'
 
 const { copy } = Buffer.prototype
 
 /** Initial size. After a large reply the buffer becomes this small again. */
 const bufferBytes = 128 * 1024
+
+/** Longer values are copied faster by Node. */
+const wideBytesMax = 256
+
+const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {
@@ -25,6 +31,10 @@ export class ReplyWriter {
   /** Of the latest error reply, such as `ERR`. */
   errorCode = ''
   readonly #bytesMax: number
+  #view = viewOf(this.bytes)
+  /** Where the last value came from. The values of a pipeline often come from the same memtable. */
+  #source: Uint8Array | undefined
+  #sourceView: DataView | undefined
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -32,12 +42,15 @@ export class ReplyWriter {
 
   release(): void {
     this.bytes = Buffer.allocUnsafeSlow(bufferBytes)
-    this.length = 0
+    this.#view = viewOf(this.bytes)
+    this.clear()
   }
 
   /** Call it when the bytes are sent. */
   clear(): void {
     this.length = 0
+    this.#source = undefined
+    this.#sourceView = undefined
     if (this.bytes.length > 8 * bufferBytes) this.release()
   }
 
@@ -57,6 +70,7 @@ export class ReplyWriter {
     const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(this.#bytesMax, 2 * this.bytes.length)))
     this.bytes.copy(larger, 0, 0, this.length)
     this.bytes = larger
+    this.#view = viewOf(larger)
   }
 
   #latin1(text: string): void {
@@ -126,8 +140,14 @@ export class ReplyWriter {
     this.#header(36, size)
     this.#reserve(size + 2)
     const { bytes, length } = this
-    // The fastest copy for more than 16 bytes.
-    copy.call(source, bytes, length, start, end)
+    if (source === this.#source && size <= wideBytesMax && length + size + wideBytes <= bytes.length) {
+      this.#sourceView ??= viewOf(source)
+      copyWide(this.#sourceView, source.length, start, end, this.#view, length)
+    } else {
+      copy.call(source, bytes, length, start, end)
+      this.#source = source
+      this.#sourceView = undefined
+    }
     bytes[length + size] = 13
     bytes[length + size + 1] = 10
     this.length = length + size + 2

@@ -18,6 +18,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
   #ranges: RangeTombstones
   /** The hashes of the keys that are being prefetched. */
   readonly #hashes = new Uint32Array(64)
+  readonly #offsets = new Uint32Array(this.#hashes.length)
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
 
@@ -168,18 +169,11 @@ export class MemtableLog extends SegmentLog<Memtable> {
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
     const hashes = this.#hashes
     const most = Math.min(count, hashes.length)
-    for (let i = 0; i < most; i++) {
-      const hash = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
-      hashes[i] = hash
-      this.active.prefetchCell(hash)
-    }
-    for (let i = 0; i < most; i++) this.#prefetchRecord(hashes[i]!)
-  }
-
-  #prefetchRecord(hash: number): void {
-    if (this.active.prefetch(hash)) return
+    for (let i = 0; i < most; i++) hashes[i] = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
+    let missing = this.active.prefetch(hashes, most, this.#offsets)
     const { sealed } = this
-    for (let i = sealed.length - 1; i >= 0; i--) if (sealed[i]!.prefetch(hash)) return
+    for (let i = sealed.length - 1; i >= 0 && missing > 0; i--)
+      missing = sealed[i]!.prefetch(hashes, missing, this.#offsets)
   }
 
   override drop(memtables: readonly Memtable[]): void {

@@ -136,19 +136,31 @@ export class Memtable extends SegmentWriter {
     return true
   }
 
-  /** Brings the index cell where a lookup begins into the processor's cache. */
-  prefetchCell(hash: number): void {
-    this.#prefetched ^= this.#index.cellAt(hash)
-  }
-
-  /** Brings the record that a lookup would find into the processor's cache. Returns whether there is one. */
-  prefetch(hash: number): boolean {
-    const cell = this.#index.probe(hash)
-    if (cell < 0) return false
-    const offset = this.#index.offsetAt(cell)
+  /**
+   * Brings what lookups of the first `count` hashes would read into the processor's cache. Moves those that it does not
+   * have to the front, and returns their number. `offsets` is overwritten.
+   *
+   * The loops that miss the cache do nothing else, so that the processor waits for many misses at the same time.
+   */
+  prefetch(hashes: Uint32Array, count: number, offsets: Uint32Array): number {
+    const { bytes } = this
+    const index = this.#index
+    let read = 0
+    for (let i = 0; i < count; i++) read ^= index.cellAt(hashes[i]!)
+    let found = 0
+    for (let i = 0; i < count; i++) {
+      const cell = index.probe(hashes[i]!)
+      if (cell < 0) hashes[i - found] = hashes[i]!
+      else offsets[found++] = index.offsetAt(cell)
+    }
+    const last = this.end - 1
+    for (let i = 0; i < found; i++) {
+      const offset = offsets[i]!
+      read ^= bytes[offset]! ^ bytes[Math.min(offset + 64, last)]! ^ bytes[Math.min(offset + 128, last)]!
+    }
     // The result is stored, or else the compiler would remove the reads.
-    this.#prefetched ^= this.bytes[offset]! ^ this.bytes[offset + 64]!
-    return true
+    this.#prefetched ^= read
+    return count - found
   }
 
   #cellOf(hash: number, source: Uint8Array, start: number, end: number): number {
