@@ -18,5 +18,7 @@ export interface RecordCursor extends RecordFields {
   /** To the first record whose key is >= `source[start, end)`. */
   seek(source: Uint8Array, start: number, end: number): void
   next(): void
+  /** As `next`, past all older versions of the key. Memtables have it, because they keep every version. */
+  nextKey?(): void
   previous(): void
 }

@@ -257,3 +257,15 @@ test('checking the frames of some records finds damage in these frames, and igno
   memtable.bytes[offsets[0]! - 7]! ^= 0x40
   expect(() => check(2, 3)).toThrow(CorruptionError)
 })
+
+test('a cursor gets to the next key past any number of older versions', () => {
+  const { memtable } = create()
+  const counts = Array.from({ length: 40 }, (_, i) => i + 1)
+  let sequence = 0
+  for (const count of counts) for (let i = 1; i <= count; i++) put(memtable, Uint8Array.of(count), `${i}`, ++sequence)
+  const cursor = memtable.cursors()[0]!
+  const newest: number[] = []
+  for (cursor.first(); cursor.valid; cursor.nextKey())
+    newest.push(Number(text(cursor.valueBytes, cursor.valueStart, cursor.valueEnd)))
+  expect(newest).toEqual(counts)
+})

@@ -33,14 +33,27 @@ export class RunCursor extends FoundRecord implements RecordCursor {
     this.#moveTo(this.#position + 1)
   }
 
+  /** With steps that double, then halve: n versions cost 2 log n comparisons. */
+  nextKey(): void {
+    let last = this.#position
+    let step = 1
+    for (; this.#hasKeyAt(last + step); step *= 2) last += step
+    for (step >>= 1; step > 0; step >>= 1) if (this.#hasKeyAt(last + step)) last += step
+    this.#moveTo(last + 1)
+  }
+
   previous(): void {
     this.#moveTo(this.#position - 1)
   }
 
   repeatsKey(): boolean {
+    return this.#position > 0 && this.#hasKeyAt(this.#position - 1)
+  }
+
+  #hasKeyAt(position: number): boolean {
     const { keyBytes, keyStart, keyEnd } = this
     return (
-      this.#position > 0 && recordKeyEquals(this.#segment, this.#run[this.#position - 1]!, keyBytes, keyStart, keyEnd)
+      position < this.#run.length && recordKeyEquals(this.#segment, this.#run[position]!, keyBytes, keyStart, keyEnd)
     )
   }
 

@@ -47,9 +47,11 @@ export class MergeCursor {
     for (let i = (this.#heap.length >>> 1) - 1; i >= 0; i--) this.#siftDown(i)
   }
 
-  next(): void {
+  /** `skipsVersions`, forward only: older versions of the current key may be left out. */
+  next(skipsVersions = false): void {
     const top = this.#heap[0]!
-    if (this.#sign === 1) top.next()
+    if (skipsVersions && top.nextKey !== undefined) top.nextKey()
+    else if (this.#sign === 1) top.next()
     else top.previous()
     if (!top.valid) {
       const last = this.#heap.pop()!

@@ -129,7 +129,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
         this.#isTaken = true
         return entry
       }
-      merge.next()
+      merge.next(this.#passed && !isNewest)
       if (isNewest) this.#skip()
     }
   }
