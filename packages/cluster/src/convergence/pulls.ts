@@ -11,8 +11,13 @@ import type { PartitionTrees } from './partition-trees.js'
 import { type PullPass, pullPass } from './pull-pass.js'
 import { decodePulled, encodePull, type PullQuestion } from './repair-format.js'
 
-/** The most passes that run at the same time. Urgent passes may take as many again. */
+/** The most passes that run at the same time, if none is urgent. */
 const passesMax = 4
+/**
+ * With urgent ones there are as many as bring about `fillBytes` in a round trip, within these bounds. A new node needs
+ * thousands of passes, even if the buckets are almost empty.
+ */
+const [fillsMin, fillsMax, fillBytes] = [8, 64, 256 << 10]
 /** After an idle time, at most the bytes allowed for this time may be pulled at once. */
 const burstMs = 100
 /** A request without an answer is sent again after this time. */
@@ -59,6 +64,8 @@ export class Pulls {
   readonly #queued: Record<Purpose, Pass[]> = { fill: [], repair: [] }
   readonly #running = new Set<Pass>()
   #asks: number
+  /** The length of the longest recent answers. */
+  #answerBytes = fillBytes / fillsMin
   /** The bytes received so far allow the next request at this time. */
   #allowedAtMs = Number.NEGATIVE_INFINITY
 
@@ -94,7 +101,8 @@ export class Pulls {
   onTimer({ monotonicMs: nowMs }: Now): void {
     if (nowMs < this.wakeAtMs) return
     const { fill, repair } = this.#queued
-    while (fill.length > 0 && this.#running.size < 2 * passesMax) this.#running.add(fill.shift()!)
+    const fills = Math.min(Math.max(fillBytes / this.#answerBytes, fillsMin), fillsMax)
+    while (fill.length > 0 && this.#running.size < fills) this.#running.add(fill.shift()!)
     while (repair.length > 0 && this.#running.size < passesMax) this.#running.add(repair.shift()!)
     this.wakeAtMs = Number.POSITIVE_INFINITY
     for (const pass of this.#running) {
@@ -109,6 +117,7 @@ export class Pulls {
     const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond
     this.#allowedAtMs = Math.max(this.#allowedAtMs, now.monotonicMs - burstMs) + costMs
     this.bytes += body.length
+    this.#answerBytes = Math.max(body.length, 0.95 * this.#answerBytes)
     const pass = [...this.#running].find(({ ask, member }) => ask === answer.ask && member === from)
     if (pass === undefined) return
     pass.ask = undefined
