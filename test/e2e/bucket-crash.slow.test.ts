@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { lastingPorts, ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
@@ -39,18 +39,23 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
   expect((await ask(0, 'buckets/set:', { kind: 'multi-master', rule: 'siblings' })).status).toBe(200)
   // Each write adds a number to the set that it has read.
   const acknowledged: number[] = []
+  const lastAnswers: unknown[] = []
   let next = 0
   async function add(node: number) {
     const number = next++
     const path = `kv/set:${number % keyCount}`
     const { body } = await ask(node, path)
-    const { status } = await ask(node, path, { value: [...numbersIn(body), number] }, body.context)
-    if (status === 200) acknowledged.push(number)
+    const written = await ask(node, path, { value: [...numbersIn(body), number] }, body.context)
+    lastAnswers[number % keyCount] = { node, ...written }
+    if (written.status === 200) acknowledged.push(number)
   }
   const writers = Array.from({ length: 9 }, async (_, i) => {
     while (isLoaded) await Promise.allSettled([add(i % 3), new Promise((resolve) => setTimeout(resolve, 50))])
   })
   const moreWrites = () => expect.poll(() => acknowledged.length, patiently).toBeGreaterThan(acknowledged.length + 40)
+  onTestFailed(() =>
+    console.log(lastAnswers, ...servers.map(({ exit, output }) => `exit ${exit}: ${output.slice(-2000)}`)),
+  )
 
   await Promise.all([start(1), start(2)])
   for (let key = 0; key < keyCount; key++)
