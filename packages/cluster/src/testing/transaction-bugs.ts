@@ -33,10 +33,7 @@ export const transactionBugs: Record<string, StrongBug> = {
   'keys that were read without locks are not looked at again': transactions("attempt.failure = 'busy'", ''),
   'the outcome is not written down': steps('view.putHidden(hiddenKind.outcome, id, parts)', ''),
   'nobody ends what a dead node has left': transactions('this.#endForOthers(open)', ''),
-  'a new leader does not know the locks': locks(
-    'for (const record of store.records.borrowRange({ prefix }))',
-    'for (const record of [])',
-  ),
+  'a new leader does not know the locks': locks('store.mayHaveLocks(owner.partition)', 'false'),
   'an owner does not note the locks of other leaders': data('owner.locks?.note(', 'undefined?.note('),
   'the reply to a token is not kept': steps('view.putHidden(hiddenKind.token', '(() => {})(hiddenKind.token'),
   'a client does not see its own transaction at another owner': node(
