@@ -256,7 +256,7 @@ export class StrongPartitions implements ColdReceiver {
     const onlyUrgent = now.monotonicMs < this.#plansAtMs
     if (!onlyUrgent) this.#plansAtMs = now.monotonicMs + planMsPerPartition * this.#topology.rows.length
     const view = this.#view(now)
-    const isDue = (step: RowStep) => !onlyUrgent || !canWait(this.#topology, view, step)
+    const isDue = (step: RowStep) => !(onlyUrgent && this.#pace.hasClients && canWait(this.#topology, view, step))
     const plannedMax = onlyUrgent ? 0 : this.#pace.next(this.#node)
     const own = nextRows(this.#topology, view, plannedMax).filter(isDue)
     if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)

@@ -149,11 +149,17 @@ export class Leading {
     return flow
   }
 
-  /** The answer to a heartbeat has taken so long. Repeating entries sooner would make a slow node slower. */
-  noteRoundTrip(member: MemberNumber, ms: number): void {
+  /**
+   * The answer to a heartbeat has taken so long. Repeating entries sooner would make a slow node slower. Returns whether
+   * the node was silent before.
+   */
+  noteRoundTrip(member: MemberNumber, ms: number): boolean {
+    const { now, config } = this.#parts
     const flow = this.#flowTo(member)
+    const wasSilent = now.monotonicMs - flow.heardAtMs > config.leaseMs
     flow.answerMs = 2 * ms
-    flow.heardAtMs = this.#parts.now.monotonicMs
+    flow.heardAtMs = now.monotonicMs
+    return wasSilent
   }
 
   #progressOf({ journal }: Owner, { progress }: Office, member: MemberNumber): Progress {

@@ -412,7 +412,7 @@ export class StrongNode {
 
   #noteRoundTrip(member: MemberNumber, ms: number): void {
     if (ms > this.#parts.config.retryMs) this.slowAnswers++
-    this.#leading.noteRoundTrip(member, ms)
+    if (this.#leading.noteRoundTrip(member, ms)) for (const owner of this.#open) this.#touch(owner)
   }
 
   #receiveOfPartition(from: MemberNumber, message: Exclude<PartitionMessage, Append | Appended>): void {

@@ -9,18 +9,20 @@ const pausesMax = 5
  * because of the changes before it.
  */
 export class PlannedPace {
+  /** Commands have run here between the last two plans. */
+  hasClients = false
   #commands = 0
   #slowAnswers = 0
   #pauses = 0
 
   /** Call it for each plan, with the counts since the start: of commands that have run here, and of late heartbeats. */
   next({ commands, slowAnswers }: { readonly commands: number; readonly slowAnswers: number }): number {
-    const hasClients = commands > this.#commands
+    this.hasClients = commands > this.#commands
     const isSlow = slowAnswers > this.#slowAnswers
     this.#commands = commands
     this.#slowAnswers = slowAnswers
-    if (hasClients && isSlow && this.#pauses++ < pausesMax) return 0
+    if (this.hasClients && isSlow && this.#pauses++ < pausesMax) return 0
     this.#pauses = 0
-    return hasClients ? stepsMax : Number.POSITIVE_INFINITY
+    return this.hasClients ? stepsMax : Number.POSITIVE_INFINITY
   }
 }
