@@ -31,7 +31,10 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
   async function ask<Body = Found>(node: number, path: string, body?: object, context = '') {
     const headers = { 'content-type': 'application/json', 'caskade-context': context }
     const url = `http://127.0.0.1:${servers[node]!.httpPort}/api/v1/${path}`
-    const response = await fetch(url, body && { method: 'PUT', headers, body: JSON.stringify(body) })
+    const response = await fetch(url, {
+      signal: AbortSignal.timeout(20_000),
+      ...(body && { method: 'PUT', headers, body: JSON.stringify(body) }),
+    })
     return { status: response.status, body: (await response.json()) as Body }
   }
 
@@ -46,11 +49,15 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
     const path = `kv/set:${number % keyCount}`
     const { body } = await ask(node, path)
     const written = await ask(node, path, { value: [...numbersIn(body), number] }, body.context)
-    lastAnswers[number % keyCount] = { node, ...written }
+    lastAnswers[node] = written
     if (written.status === 200) acknowledged.push(number)
   }
   const writers = Array.from({ length: 9 }, async (_, i) => {
-    while (isLoaded) await Promise.allSettled([add(i % 3), new Promise((resolve) => setTimeout(resolve, 50))])
+    while (isLoaded)
+      await Promise.all([
+        add(i % 3).catch((error) => (lastAnswers[i % 3] = error)),
+        new Promise((resolve) => setTimeout(resolve, 50)),
+      ])
   })
   const moreWrites = () => expect.poll(() => acknowledged.length, patiently).toBeGreaterThan(acknowledged.length + 40)
   onTestFailed(() =>
