@@ -59,6 +59,8 @@ export class Office {
   /** Those up to `end` are, once the storage has synced up to `ticket`. */
   syncing = { ticket: 0, end: 0 }
   askedAtMs = Number.NEGATIVE_INFINITY
+  /** How often in succession it has asked, and got too few promises. */
+  asks = 0
   /** How long it waits for the journal of another owner. Doubled after each vain attempt. */
   patienceMs: number
   readonly promises = new Map<MemberNumber, Promised>()

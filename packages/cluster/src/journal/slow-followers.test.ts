@@ -35,3 +35,16 @@ test('an entry is sent less and less often to a follower that answers nothing', 
   // Once in twenty times `retryMs`.
   expect(sentIn(800)).toBe(2)
 })
+
+test('a new leader without a majority asks less and less often, and takes office when the others are back', () => {
+  const history = new StrongHistory()
+  history.appoint(2)
+  let asks = 0
+  history.work(2000, [2, 3], ({ kind }) => {
+    if (kind === 'ask') asks++
+    return true
+  })
+  expect(asks).toBeLessThan(20)
+  history.work(450, [2, 3])
+  expect(history.member(2).node.status(1)?.leads).toBe(true)
+})

@@ -6,6 +6,12 @@ import type { OwnerData } from './owner-data.js'
 import type { Ask, Fetch, Fetched, Promised } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
+/**
+ * The pause between two requests for promises grows to so many times `retryMs`. Otherwise a node without a majority would
+ * send twenty messages a second to each owner of each partition.
+ */
+const askPatienceMax = 10
+
 /** How the leader of a new row takes office, and how the other owners help it. */
 export class TakingOffice {
   readonly #parts: StrongParts
@@ -107,7 +113,9 @@ export class TakingOffice {
   goOn(owner: Owner, office: Office): void {
     const { term, source, askedAtMs, patienceMs } = office
     const { now, config } = this.#parts
-    if (now.monotonicMs - askedAtMs < (source === undefined ? config.retryMs : patienceMs)) return
+    const pauseMs = config.retryMs * Math.min(Math.max(office.asks - 2, 1), askPatienceMax)
+    if (now.monotonicMs - askedAtMs < (source === undefined ? pauseMs : patienceMs)) return
+    office.asks++
     office.askedAtMs = now.monotonicMs
     if (source !== undefined) {
       office.patienceMs *= 2
@@ -138,6 +146,7 @@ export class TakingOffice {
     const { self, sink } = this.#parts
     const isCertain = hasEverything(owner, office)
     if (!isCertain && !this.#hasAskedAll(owner, office)) return
+    office.asks = 0
     // Of equal ones the first: it is this node's own.
     const [from] = [...promises]
       .filter(([, { damaged }]) => !(damaged && isCertain))
