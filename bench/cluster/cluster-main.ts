@@ -33,7 +33,7 @@ of a client. With three nodes, Redis Cluster and etcd are measured too, if their
   --split               also measures what the nodes use their processor time for
   --profiles PATH       with --split, writes PATH-BENCH-n1.cpuprofile and so on
   --json                one JSON object per line instead of the table
-  --save                writes bench/results/cluster.json, or cluster-N.json if there are not three nodes
+  --save                writes bench/results/cluster.json; another number of nodes, or a single kind, is added to the name
 `
 
 const { values } = parseArgs({
@@ -270,10 +270,13 @@ if (!values.json)
     if (rows.length > 0) console.log(`${textTable([columns, ...cells])}\n`)
   }
 if (values.save) {
-  const path = saveResults(nodes === 3 ? 'cluster' : `cluster-${nodes}`, {
-    command: `npm run -s bench:cluster -- ${process.argv.slice(2).join(' ')}`,
-    settings,
-    lines,
-  })
+  const path = saveResults(
+    ['cluster', ...(nodes === 3 ? [] : [nodes]), ...(values.kinds.includes(',') ? [] : [values.kinds])].join('-'),
+    {
+      command: `npm run -s bench:cluster -- ${process.argv.slice(2).join(' ')}`,
+      settings,
+      lines,
+    },
+  )
   console.error(`saved ${path}`)
 }
