@@ -11,7 +11,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import type { Topology } from '../port/topology.js'
+import { presentMembers, type Topology } from '../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-overview.js'
 import type { Copying } from '../rebalance/move-progress.js'
 import { PlannedPace } from '../rebalance/planned-pace.js'
@@ -172,9 +172,7 @@ export class StrongPartitions implements ColdReceiver {
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
     this.#ids.clear()
-    const present = topology.members.filter(({ state }) => state !== 'removed')
-    const newest = new Map(present.map(({ id, number }) => [id, number]))
-    for (const [id, number] of newest) this.#ids.set(number, id)
+    for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
     this.#changed(now)
     this.#noteDead(now)

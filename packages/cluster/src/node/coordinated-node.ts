@@ -15,7 +15,7 @@ import type { NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import type { ClientAddresses, Topology } from '../port/topology.js'
+import { type ClientAddresses, presentMembers, type Topology } from '../port/topology.js'
 import type { MergeFunction } from '../replication/answer.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
@@ -441,9 +441,7 @@ export class CoordinatedNode {
   }
 
   #follow(topology: Topology, now: Now): void {
-    const present = topology.members.filter(({ state }) => state !== 'removed')
-    // A node that lost its data is in the list more than once. The newest member number wins.
-    const newest = new Map(present.map((member) => [member.id, member]))
+    const newest = presentMembers(topology)
     this.#membership!.follow([...newest.values()], now)
     this.#strong?.adopt(topology, now)
     if (newest.get(this.#identity.id)?.number !== this.#identity.member) this.#halt('removed')

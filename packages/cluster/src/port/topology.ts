@@ -138,3 +138,15 @@ export interface Settings {
 }
 
 export const defaultSettings: Settings = { replicas: 3, movesMax: 256 }
+
+/**
+ * The member that each node is now. A node that has lost its data is in the list more than once. Its earlier members never
+ * answer again, also after the newest one was removed.
+ */
+export function presentMembers({ members }: Topology): Map<NodeId, Member> {
+  const present = new Map<NodeId, Member>()
+  for (const member of members)
+    if (member.state === 'removed') present.delete(member.id)
+    else present.set(member.id, member)
+  return present
+}

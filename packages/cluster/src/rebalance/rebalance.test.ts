@@ -313,3 +313,14 @@ test.each([
   run(4000)
   expect(of.topology.epoch).toBe(1)
 })
+
+test('a move does not wait for an only owner that has lost its disk, also after its node was removed', () => {
+  const { of, steps, run, moveTo } = cluster({ buckets: [{ ...defaultBucket, n: 1, r: 1, w: 1 }] })
+  const [lost, ...others] = of.topology.members
+  const successor = { ...lost!, number: 5, incarnation: 2, state: 'removed' } as const
+  of.topology = { ...of.topology, nextMember: 6, members: [{ ...lost!, state: 'leaving' }, ...others, successor] }
+  of.verdicts.set(1, 'dead')
+  moveTo([2, 3, 4])
+  run(4000, [2, 3, 4])
+  expect(steps).toEqual(['start', 'advance', 'finish'])
+})

@@ -1,5 +1,5 @@
 import type { MemberNumber, NodeId } from '../port/identity.js'
-import type { Bucket, Member, Topology } from '../port/topology.js'
+import { type Bucket, type Member, presentMembers, type Topology } from '../port/topology.js'
 import { membersMax } from './quorum.js'
 
 /**
@@ -42,7 +42,7 @@ export function bitOf({ members }: Route, member: MemberNumber): number {
 export class RoutingTable {
   readonly topology: Topology
   readonly #members = new Map<MemberNumber, Member>()
-  readonly #byId = new Map<NodeId, Member>()
+  readonly #byId: ReadonlyMap<NodeId, Member>
   readonly #buckets = new Map<string, Bucket>()
   readonly #bucketNumbers: (Bucket | undefined)[] = []
   /** By n, then by partition. Created on demand. */
@@ -52,10 +52,8 @@ export class RoutingTable {
 
   constructor(topology: Topology) {
     this.topology = topology
-    for (const member of topology.members) {
-      this.#members.set(member.number, member)
-      if (member.state !== 'removed') this.#byId.set(member.id, member)
-    }
+    this.#byId = presentMembers(topology)
+    for (const member of topology.members) this.#members.set(member.number, member)
     for (const bucket of topology.buckets) {
       this.#buckets.set(bucket.name, bucket)
       this.#bucketNumbers[bucket.number] = bucket
