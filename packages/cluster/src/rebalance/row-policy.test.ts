@@ -333,3 +333,22 @@ test('only changes of owners in a partition that works can wait for other steps'
   expect(waits([row], { leader: 1, owners: [1, 2, 3] })).toBe(false)
   expect(waits([{ ...row, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
 })
+
+test('planned steps are limited, and urgent ones are not', () => {
+  const { topology } = new World({ seed: 1, members: 3, partitions: 16 })
+  const rows = topology.rows.map(() => [{ term: 1, leader: 1, owners: [1, 2, 3], settled: true }])
+  const steps = (isStopping: boolean, plannedMax: number) => {
+    const view: RowView = {
+      self: 1,
+      deadForMs: () => undefined,
+      isSettled: () => true,
+      better: () => undefined,
+      hasRestarted: () => false,
+      isLevel: () => true,
+      refuses: (member) => isStopping && member === 1,
+    }
+    return nextRows({ ...topology, rows }, view, plannedMax).length
+  }
+  expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
+  expect(steps(true, 3)).toBe(16)
+})

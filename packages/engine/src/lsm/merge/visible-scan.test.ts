@@ -31,6 +31,11 @@ class ArrayCursor extends FoundRecord implements RecordCursor {
     this.valueBytes = this.#memory
   }
 
+  nextKey(): void {
+    const key = this.#versions[this.#at]!.key.join()
+    this.#moveTo(this.#versions.findLastIndex((each) => each.key.join() === key) + 1)
+  }
+
   #moveTo(at: number): void {
     this.#at = at
     const version = this.#versions[at]
@@ -127,4 +132,21 @@ test('returns the newest visible version of each key, in both directions, and re
     ),
     { numRuns: 500 },
   )
+})
+
+test('a scan of a snapshot does not jump over the version that it sees', () => {
+  const versions = [1, 2, 3, 4, 5].map((sequence) => ({ key: [1], sequence, kind: kindPut, expiresAt: 0 }))
+  const scan = new VisibleScan(new MergeCursor([new ArrayCursor(versions)], 'forward'), {
+    range: scanRange({}),
+    reverse: false,
+    limit: 10,
+    take: ({ sequence }) => ({ sequence }),
+    sequenceMax: 3,
+    now: 0,
+    release: () => {},
+    empty: [],
+    onEmpty: () => {},
+    emptyKeysMin: 10,
+  })
+  expect([scan.next().value, scan.next().value]).toEqual([{ sequence: 3 }, undefined])
 })
