@@ -1,6 +1,6 @@
 // The global is a getter, and a fifth of the copy of a small value.
 import { Buffer } from 'node:buffer'
-import { copyWide, wideBytes } from '@caskade/engine'
+import { copyWide, viewOf, wideBytes } from '@caskade/engine'
 
 const { copy } = Buffer.prototype
 
@@ -9,8 +9,6 @@ const bufferBytes = 128 * 1024
 
 /** Longer values are copied faster by Node. */
 const wideBytesMax = 256
-
-const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {

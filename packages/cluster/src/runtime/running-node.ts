@@ -87,7 +87,7 @@ const earlyMs = 50
 const earlyFramesMax = 16
 /** So often `tick` is put off while more input arrives. More would save nothing. */
 const delaysMax = 4
-/** And for so long. Input that takes longer is no reason to let its answers wait. */
+/** `tick` is put off for at most so long, because all answers wait for it. */
 const delayMsMax = 2
 /** How often a node that opens looks whether it is a member. */
 const joinedMs = 20
