@@ -1,4 +1,4 @@
-import type { Asker, CommandOutcome, Transaction } from '@caskade/cluster'
+import type { Asker, CommandOutcome, RunCommand, Transaction } from '@caskade/cluster'
 import {
   type ChangeResult,
   type ClientRequest,
@@ -228,10 +228,15 @@ export class SimulatedNode {
     writes: boolean,
     timeoutMs: number,
     answered: CommandAnswered,
+    read?: { readonly key: Uint8Array; readonly run: RunCommand },
   ): boolean {
-    return this.#submit(timeoutMs, answered, (strong, asker, id, deadlineMs) =>
-      strong.submit(new Command(asker, id, partition, command, writes, deadlineMs), this.#now()),
-    )
+    return this.#submit(timeoutMs, answered, (strong, asker, id, deadlineMs) => {
+      // As the server does for a command that reads one key.
+      const store = read && strong.readNow(partition, read.key, 0, read.key.length, this.#now())
+      if (store === undefined)
+        strong.submit(new Command(asker, id, partition, command, writes, deadlineMs), this.#now())
+      else asker.answered(id, 'ok', read!.run(store, command, partition), strong.status(partition)!.appliedTime)
+    })
   }
 
   /** The same over several partitions. */

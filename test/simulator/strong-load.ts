@@ -227,7 +227,8 @@ export class StrongLoad {
       ended(outcome === 'ok')
     }
     this.#running++
-    for (const node of nodes) if (node.command(partition, bytes, command.kind !== 'get', timeoutMs, answer)) return
+    const read = command.kind === 'get' ? { key: Buffer.from(key, 'latin1'), run: runCommand } : undefined
+    for (const node of nodes) if (node.command(partition, bytes, read === undefined, timeoutMs, answer, read)) return
     this.#running--
     ended(false)
   }

@@ -20,6 +20,7 @@ export { claimPartitions } from './placement/claim-policy.js'
 export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
 export type { Level } from './port/client-request.js'
+export type { Now } from './port/now.js'
 export type { ErrorResult, KeyResult, ValueResult } from './port/result.js'
 export {
   type Bucket,
@@ -43,6 +44,7 @@ export {
   type RunningNodeOptions,
   type RunningNodeSink,
 } from './runtime/running-node.js'
+export { descriptorOf, receiveBytes, receiveInto, sendNow } from './runtime/socket-io.js'
 export { endStoredTransactions } from './runtime/stored-transactions.js'
 export { ByteReader } from './wire/byte-reader.js'
 export { ByteWriter } from './wire/byte-writer.js'

@@ -1,6 +1,6 @@
 export { checkKey, checkScan, expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor, viewOf } from './bytes/bytes.js'
-export { copyBytes, copyWide, ownedCopy, wideBytes } from './bytes/copy-bytes.js'
+export { copyBytes, copyWide, ownedCopy, ownedMemory, wideBytes } from './bytes/copy-bytes.js'
 export {
   hybridTimeOf,
   versionMax,

@@ -1,10 +1,9 @@
-import type { Asker, CommandStore } from '@caskade/cluster'
-import { ownedCopy } from '@caskade/engine'
+import type { Asker, CommandStore, Now } from '@caskade/cluster'
 import { firstBucket } from '../buckets/command-policy.js'
 import { encodeRedisCommand } from '../partitions/passed-command-format.js'
 import { type Command, keyIndexes } from '../resp/command.js'
 import type { CommandArguments } from '../resp/command-arguments.js'
-import { runOnKeys } from '../resp/command-run.js'
+import { readAtLeader, runOnKeys } from '../resp/command-run.js'
 import { lockedKeys } from '../resp/key-partitions.js'
 import type { PartitionReplies } from '../resp/partition-replies.js'
 import { ReplyWriter } from '../resp/reply-writer.js'
@@ -21,6 +20,7 @@ export function submitRecordCommand(
   command: Command,
   args: CommandArguments,
   replies: PartitionReplies,
+  now: Now,
 ): boolean {
   const { node, protocol, database } = session
   const partitions = node.partitions!
@@ -50,19 +50,25 @@ export function submitRecordCommand(
     return true
   }
   if (writes) session.writeStates[partition] = writeState.answered
-  const since = command.isWrite || indexes.length > 1 ? undefined : versionNeeded(args, tailAt)
+  const readsOneKey = !command.isWrite && indexes.length === 1
+  const since = readsOneKey ? versionNeeded(args, tailAt) : undefined
   const here = since === undefined ? undefined : partitions.readHere(partition, since)
-  if (here === undefined) partitions.submit(asker, place, partition, bytes, writes)
-  else {
+  if (here !== undefined) {
     const { clock, now, valueBytesMax, counters, scripts } = node
     // The command only reads.
     const store = here.records as CommandStore
     runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts }, database, args, out)
-    const reply = ownedCopy(out.bytes, 0, out.length)
-    out.clear()
-    asker.answered(place, 'ok', reply, here.version)
-  }
+    asker.answered(place, 'ok', takeReply(), here.version)
+  } else if (readsOneKey && asker === replies && readAtLeader(session, command, args, partition, out, now))
+    asker.answered(place, 'ok', takeReply(), 0)
+  else partitions.submit(asker, place, partition, bytes, writes)
   return true
+}
+
+function takeReply(): Uint8Array {
+  const reply = out.cut(0)
+  out.clear()
+  return reply
 }
 
 /** Up to which version a copy must have the partition to answer. `undefined`: only the leader may. */

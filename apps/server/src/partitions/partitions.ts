@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events'
 import {
   type Asker,
   type ListedPage,
+  type Now,
   type PageRange,
   type PartitionStore,
   partitionOfSlot,
@@ -129,6 +130,10 @@ export class Partitions {
   /** False while this node is alone: then its store has all records, and commands use it directly. */
   get areShared(): boolean {
     return !this.node.isAlone
+  }
+
+  get now(): Now {
+    return this.node.now
   }
 
   of(key: Uint8Array, start: number, end: number): number {

@@ -1,4 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
+import type { Now, PartitionStore } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { BackupError } from '../backups.js'
 import { latin1Of, refusedByBucket } from '../buckets/command-policy.js'
@@ -213,6 +213,18 @@ function runInView(
   else node.notifications.observe(context.store, run, { command, args })
 }
 
+/** A function of its own, so that reads allocate nothing for its closure. */
+function runAtomically(
+  node: RespNode,
+  command: Command,
+  context: CommandContext,
+  database: number,
+  args: CommandArguments,
+  out: ReplyWriter,
+): void {
+  context.store.atomic(() => runInDatabase(node, command, context, database, args, out))
+}
+
 /** Runs the command in a partition and counts it. If it fails, it has written nothing. */
 export function runOnKeys(
   node: RespNode,
@@ -221,12 +233,12 @@ export function runOnKeys(
   database: number,
   args: CommandArguments,
   out: ReplyWriter,
+  started = node.monotonic(),
 ): void {
-  const started = node.monotonic()
   const start = out.length
   const { errors } = out
   try {
-    if (command.isWrite) context.store.atomic(() => runInDatabase(node, command, context, database, args, out))
+    if (command.isWrite) runAtomically(node, command, context, database, args, out)
     else runInDatabase(node, command, context, database, args, out)
   } catch (error) {
     out.length = start
@@ -235,6 +247,33 @@ export function runOnKeys(
   }
   if (out.errors !== errors) countFailure(node, command, out)
   account(node, noClient, command, args, started)
+}
+
+/**
+ * Runs a command that only reads its first key, if this node leads the partition and may answer at once. False: it must be
+ * submitted. `now` must be read after the command has arrived.
+ */
+export function readAtLeader(
+  { node, database }: Session,
+  command: Command,
+  args: CommandArguments,
+  partition: number,
+  out: ReplyWriter,
+  now: Now,
+): boolean {
+  // Other databases store their keys with a prefix, and notifications wait for the leader's answer.
+  if (database !== 0 || node.notifications.isOn) return false
+  const { firstKey } = command
+  const store = node.partitions!.node.strong?.readNow(
+    partition,
+    args.bytes,
+    args.start(firstKey),
+    args.end(firstKey),
+    now,
+  )
+  if (store === undefined) return false
+  runOnKeys(node, command, node.leaderContext.enter(store, partition), database, args, out, node.mark)
+  return true
 }
 
 /** Runs the command and counts it. Errors it throws become its reply. */

@@ -22,6 +22,33 @@ const categoryOrder = ['keyspace', 'read', 'write', 'string', 'bitmap', 'pubsub'
   .concat(['connection', 'transaction', 'scripting'])
   .map((name) => `@${name}`)
 
+/** Each command begins as this. So V8 sees one kind of object, and finds a field as fast whichever commands are used. */
+class AllFields {
+  name: unknown
+  arity: unknown
+  flags: unknown
+  keys: unknown
+  keyFlags: unknown
+  categories: unknown
+  tips: unknown
+  since: unknown
+  complexity: unknown
+  summary: unknown
+  differs: unknown
+  secretFrom: unknown
+  confirms: unknown
+  publishes: unknown
+  submit: unknown
+  runOnKeys: unknown
+  script: unknown
+  runInCluster: unknown
+  run: unknown
+  runSliced: unknown
+  usesStore: unknown
+  neverQueued: unknown
+  subcommands: unknown
+}
+
 /** All commands of this server. */
 export class CommandTable extends CommandIndex {
   /** Commands and subcommands; the index is their `number`. */
@@ -57,8 +84,7 @@ export class CommandTable extends CommandIndex {
         ...(has('admin') ? ['@admin', '@dangerous'] : []),
         has('fast') ? '@fast' : '@slow',
       ])
-      const command: Command & { children: CommandIndex | undefined } = {
-        ...spec,
+      const command: Command & { children: CommandIndex | undefined } = Object.assign(new AllFields(), spec, {
         number,
         fullName: parent + spec.name,
         group,
@@ -71,7 +97,7 @@ export class CommandTable extends CommandIndex {
         lastKey,
         keyStep,
         children: undefined,
-      }
+      })
       numbered.push(command)
       if (spec.subcommands !== undefined) {
         const below = spec.subcommands.map((sub) => place(sub, `${spec.name}|`, group, spec.categories ?? category))

@@ -1,4 +1,4 @@
-import type { CommandStore } from '@caskade/cluster'
+import type { CommandStore, Now, PartitionStore } from '@caskade/cluster'
 import type { Scripts } from '../scripts/scripts.js'
 import type { CommandArguments } from './command-arguments.js'
 import { readInteger } from './integer-text.js'
@@ -32,6 +32,33 @@ export interface CommandContext {
   readonly partitionCount?: number | undefined
 }
 
+/** The context of commands at the leader of a partition. One serves them all, one after another. */
+export class LeaderContext implements CommandContext {
+  store!: PartitionStore
+  readonly clock = (): number => this.store.nowMs
+  now = 0
+  readonly valueBytesMax: number
+  readonly counters: CommandContext['counters']
+  readonly scripts: Scripts
+  partition = 0
+  readonly partitionCount: number | undefined
+
+  constructor(node: Pick<CommandContext, 'valueBytesMax' | 'counters' | 'scripts' | 'partitionCount'>) {
+    this.valueBytesMax = node.valueBytesMax
+    this.counters = node.counters
+    this.scripts = node.scripts
+    this.partitionCount = node.partitionCount
+  }
+
+  /** For the next command. */
+  enter(store: PartitionStore, partition: number): this {
+    this.store = store
+    this.partition = partition
+    this.now = store.nowMs
+    return this
+  }
+}
+
 interface CommandDescription {
   /** Lower case. */
   name: string
@@ -57,7 +84,7 @@ interface CommandDescription {
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
   /** In a cluster of several nodes, it finds its way itself. The result is that of `submitCommand`. */
-  submit?: (session: Session, command: Command, args: CommandArguments, replies: PartitionReplies) => boolean
+  submit?: (session: Session, command: Command, args: CommandArguments, replies: PartitionReplies, now: Now) => boolean
 }
 
 /** Which arguments are keys: the first, the last (-1: the last argument) and the step. */

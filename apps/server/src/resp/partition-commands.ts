@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
-import type { PartitionStore, RunCommand } from '@caskade/cluster'
-import { CaskadeError, ownedCopy, versionOf } from '@caskade/engine'
+import type { Now, RunCommand } from '@caskade/cluster'
+import { CaskadeError, versionOf } from '@caskade/engine'
 import { firstBucket } from '../buckets/command-policy.js'
 import { submitMultiMaster } from '../buckets/submit-command.js'
 import { HttpError } from '../http/http-error.js'
@@ -16,9 +16,9 @@ import {
 } from '../partitions/passed-command-format.js'
 import { submitMessage } from '../pubsub/publish-commands.js'
 import { lacksScript, withSource } from '../scripts/cluster-scripts.js'
-import { type CommandContext, firstScriptKey } from './command.js'
+import { firstScriptKey } from './command.js'
 import { CommandArguments } from './command-arguments.js'
-import { findCommand, refused, runOnKeys } from './command-run.js'
+import { findCommand, readAtLeader, refused, runOnKeys } from './command-run.js'
 import { inDatabase } from './databases/database-store.js'
 import { submitParts, submitWhole } from './divisible-commands.js'
 import { lockedKeys, merges, partsOf } from './key-partitions.js'
@@ -29,8 +29,17 @@ import { type RespNode, type Session, writeState } from './session.js'
 /**
  * Submits a command over keys to the leaders of its partitions, or a message to all nodes. Its reply will be the next one
  * in `replies`. False: it is no such command, or it is refused, or is to be queued, or must wait for earlier replies.
+ *
+ * A read that this node can answer at once runs here. If `replies` is empty, its reply is written to `out`. `now` must be read
+ * after the command has arrived.
  */
-export function submitCommand(session: Session, args: CommandArguments, replies: PartitionReplies): boolean {
+export function submitCommand(
+  session: Session,
+  args: CommandArguments,
+  replies: PartitionReplies,
+  out: ReplyWriter,
+  now: Now,
+): boolean {
   const { node } = session
   const command = findCommand(node, args)
   if (command === undefined || session.transaction !== undefined) return false
@@ -40,7 +49,7 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   if (replies.count > 0 && replies.areOfMessages !== isMessage) return false
   replies.areOfMessages = isMessage
   if (refused(session, command, args) !== undefined) return false
-  if (command.submit !== undefined) return command.submit(session, command, args, replies)
+  if (command.submit !== undefined) return command.submit(session, command, args, replies, now)
   const partitions = node.partitions!
   const { buckets } = partitions
   if (
@@ -84,6 +93,12 @@ export function submitCommand(session: Session, args: CommandArguments, replies:
   }
   if (merge === undefined || parts === undefined || parts.size === 1) {
     const partition = partitions.of(args.bytes, args.start(at), args.end(at))
+    const readsOneKey = !command.isWrite && !isScript && parts === undefined
+    const start = out.length
+    if (readsOneKey && !isSilent && readAtLeader(session, command, args, partition, out, now)) {
+      if (replies.count > 0) replies.addAnswered(out.cut(start))
+      return true
+    }
     const bytes = encodeRedisCommand(protocol, database, passed)
     if (command.isWrite) session.writeStates[partition] = writeState.answered
     if (!isSilent && session.redirects?.wants(command, partition))
@@ -103,25 +118,14 @@ const bufferOf = (bytes: Uint8Array) =>
 export function commandRunner(node: RespNode): RunCommand {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
-  const { valueBytesMax, counters, scripts } = node
-  const clock = () => context.store.nowMs
-  const context = {
-    store: undefined as unknown as PartitionStore,
-    clock,
-    now: 0,
-    valueBytesMax,
-    counters,
-    scripts,
-    partition: 0,
-    partitionCount: node.partitionCount,
-  }
+  const { scripts, leaderContext: context } = node
   const run = (bytes: Uint8Array) => {
     out.protocol = bytes[0] === 3 ? 3 : 2
     const database = readRedisCommand(bufferOf(bytes), args)
     const command = findCommand(node, args)
     if (command?.runOnKeys === undefined)
       out.error(`ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
-    else runOnKeys(node, command, context satisfies CommandContext, database, args, out)
+    else runOnKeys(node, command, context, database, args, out)
   }
   const versions = (bytes: Uint8Array) => {
     const database = readRedisCommand(bufferOf(bytes), args)
@@ -141,9 +145,7 @@ export function commandRunner(node: RespNode): RunCommand {
     return encodeReplies(ends.map((end, i) => out.bytes.subarray(ends[i - 1] ?? 0, end)))
   }
   return (store, bytes, partition) => {
-    context.store = store
-    context.partition = partition
-    context.now = store.nowMs
+    context.enter(store, partition)
     out.clear()
     try {
       if (bytes[0] === commandKind.versions) return versions(bytes)
@@ -154,6 +156,6 @@ export function commandRunner(node: RespNode): RunCommand {
       throw error
     }
     run(bytes)
-    return ownedCopy(out.bytes, 0, out.length)
+    return out.cut(0)
   }
 }

@@ -98,6 +98,12 @@ export class PartitionReplies implements Asker {
     return place
   }
 
+  /** The next reply, which is there already. `complete` is not called for it. */
+  addAnswered(reply: Uint8Array): void {
+    this.#replies.push(reply)
+    this.#count(reply.length)
+  }
+
   #count(bytes: number): void {
     const node = this.#node
     this.#bytes += bytes

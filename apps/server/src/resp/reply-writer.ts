@@ -1,6 +1,6 @@
 // The global is a getter, and a fifth of the copy of a small value.
 import { Buffer } from 'node:buffer'
-import { copyWide, viewOf, wideBytes } from '@caskade/engine'
+import { copyWide, ownedCopy, ownedMemory, viewOf, wideBytes } from '@caskade/engine'
 
 const { copy } = Buffer.prototype
 
@@ -50,6 +50,16 @@ export class ReplyWriter {
     this.#source = undefined
     this.#sourceView = undefined
     if (this.bytes.length > 8 * bufferBytes) this.release()
+  }
+
+  /** Removes the bytes from `start` on, and returns a copy of them. */
+  cut(start: number): Uint8Array {
+    const size = this.length - start
+    this.length = start
+    if (size > wideBytesMax) return ownedCopy(this.bytes, start, start + size)
+    const at = ownedMemory.reserve(size)
+    copyWide(this.#view, this.bytes.length, start, start + size, ownedMemory.view, at)
+    return ownedMemory.take(at, size)
   }
 
   #reserve(count: number): void {

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { descriptorOf, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
 import { kind } from '../live/update.js'
 import { Redirects } from './cluster/redirects.js'
 import type { Reply } from './command.js'
@@ -11,7 +12,6 @@ import { ReceiveBuffer } from './receive-buffer.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { RespParser } from './resp-parser.js'
 import { type ConnectionFigures, type RespNode, Session, type SessionLink } from './session.js'
-import { descriptorOf, receiveBytes, receiveInto, sendNow } from './socket-io.js'
 import { type Replier, TurnReplies } from './turn-replies.js'
 
 /** So many bytes of replies are sent at once, without waiting for the end of the received chunk. */
@@ -189,7 +189,7 @@ export class RespConnection implements SessionLink, Replier {
     try {
       if (partitions?.areShared === true) {
         partitions.waitedMs = Math.floor(mark - this.session.lastSeenAt)
-        this.#runOnPartitions()
+        this.#runOnPartitions(moreIsReady)
       } else this.#run(moreIsReady)
     } catch (error) {
       // A bug must end only this connection, not the server.
@@ -264,55 +264,72 @@ export class RespConnection implements SessionLink, Replier {
    * As `#run`, for a cluster: commands over keys are submitted to the leaders of their partitions, and run at the same time.
    * Any other command waits for their replies.
    */
-  #runOnPartitions(): void {
+  #runOnPartitions(moreIsReady: boolean): void {
     const { session } = this
     const { bytes, end } = this.#received
     const parser = this.#parser
     const out = this.#out
+    const { now } = this.#node.partitions!
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
     const replies = this.#replies
     this.#submittedAt = this.#node.mark
     this.#submittedWrites = 0
-    for (;;) {
-      const start = parser.frameStart
+    let ran = 0
+    let readsInOut = 0
+    let isStopped = false
+    while (!isStopped) {
       parser.unauthenticated = !session.authenticated
-      const hasRoom = replies.count < this.#submittedMax && !replies.isClosed
-      const parsed = hasRoom ? parser.next(bytes, end) : 'more'
-      if (parsed === 'more') break
-      if (session.redirects !== undefined) session.redirects.commandBytes = parser.frameStart - start
-      if (parsed === 'command' && submitCommand(session, parser.args, replies)) {
-        if (session.lastCommand!.isWrite) this.#submittedWrites++
-        if (this.#ended) return
-        continue
+      let start = parser.frameStart
+      const parsed = batch.fill(parser, bytes, end)
+      batch.prefetch(this.#node.store)
+      for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
+        const args = batch.args[i]!
+        if (session.redirects !== undefined) session.redirects.commandBytes = batch.ends[i]! - start
+        const hasRoom = replies.count < this.#submittedMax && !replies.isClosed && ran++ < commandsInARowMax
+        if (hasRoom && submitCommand(session, args, replies, out, now)) {
+          if (this.#ended) return
+          if (session.lastCommand!.isWrite) this.#submittedWrites++
+          if (replies.count === 0) readsInOut++
+        } else if (!hasRoom || replies.count > 0) {
+          parser.rewind(start)
+          isStopped = true
+          break
+        } else {
+          const pending = dispatch(session, args, out)
+          if (pending !== undefined) {
+            parser.rewind(batch.ends[i]!)
+            this.#wait(this.#finishSliced(pending))
+            return
+          }
+          if (session.closeAfterReply || this.#ended) {
+            this.#end()
+            return
+          }
+        }
+        const wait = out.length >= flushBytes ? this.#emit() : undefined
+        if (wait !== undefined) {
+          parser.rewind(batch.ends[i]!)
+          this.#wait(wait)
+        }
+        if (wait !== undefined || this.#ended) return
       }
-      if (replies.count > 0) {
-        parser.rewind(start)
-        break
-      }
-      if (parsed === 'broken') {
+      if (isStopped || parsed === 'more') break
+      if (parsed !== 'broken') continue
+      if (replies.count === 0) {
         this.#endBroken(parser.error)
         return
       }
-      const pending = dispatch(session, parser.args, out)
-      if (pending !== undefined) {
-        this.#wait(this.#finishSliced(pending))
-        return
-      }
-      if (session.closeAfterReply || this.#ended) {
-        this.#end()
-        return
-      }
-      const wait = out.length >= flushBytes ? this.#emit() : undefined
-      if (wait !== undefined) this.#wait(wait)
-      if (wait !== undefined || this.#ended) return
+      parser.rewind(start)
+      isStopped = true
     }
+    if (readsInOut > 0 && this.#node.traffic.isWatched) this.#noteWait(readsInOut, 0)
     this.#compact()
     const wait = this.#emit()
     // The socket goes on reading meanwhile: usually the client waits for the replies.
     if (replies.count > 0) this.#waiting = true
-    else if (wait !== undefined) this.#wait(wait)
+    else if (wait !== undefined || isStopped || (moreIsReady && ran > 0)) this.#wait(wait ?? nextTurn())
   }
 
   /** The replies of all submitted commands have come. */
@@ -321,7 +338,7 @@ export class RespConnection implements SessionLink, Replier {
     const out = this.#out
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
-    if (this.#node.traffic.isWatched) this.#noteWait(replies.count)
+    if (this.#node.traffic.isWatched) this.#noteWait(replies.count - this.#submittedWrites, this.#submittedWrites)
     const most = Math.floor((submittedBytesMax * replies.count) / replies.bytes)
     this.#submittedMax = Math.min(Math.max(most, 1), commandsInARowMax)
     let wait: Promise<void> | undefined
@@ -334,11 +351,11 @@ export class RespConnection implements SessionLink, Replier {
   }
 
   /** Commands that were submitted together are answered together. */
-  #noteWait(replies: number): void {
+  #noteWait(reads: number, writes: number): void {
     const { traffic, monotonic } = this.#node
     const microseconds = (monotonic() - this.#submittedAt) * 1000
-    traffic.waits.add(kind.redisWrite, microseconds, this.#submittedWrites)
-    traffic.waits.add(kind.redisRead, microseconds, replies - this.#submittedWrites)
+    traffic.waits.add(kind.redisWrite, microseconds, writes)
+    traffic.waits.add(kind.redisRead, microseconds, reads)
   }
 
   /** Sends the earlier replies, then that of the long command. */

@@ -32,10 +32,10 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Clients of a node that leads nothing. The records of earlier tests are gone. */
-async function startClustered() {
+/** Clients of a node of the cluster: by default the one that leads nothing. The records of earlier tests are gone. */
+async function startClustered(node = 2) {
   const connect = async () => {
-    const client = await RespClient.connect(cluster.nodes[2]!.resp.port)
+    const client = await RespClient.connect(cluster.nodes[node]!.resp.port)
     clients.push(client)
     return client
   }
@@ -45,7 +45,8 @@ async function startClustered() {
 
 describe.each([
   { where: 'at a node alone', start },
-  { where: 'at a node that leads nothing', start: startClustered },
+  { where: 'at a node that leads nothing', start: () => startClustered() },
+  { where: 'at a leader', start: () => startClustered(0) },
 ])('$where', ({ start }) => {
   test('replies stay in order, also with long commands between', async () => {
     const { connect } = await start()

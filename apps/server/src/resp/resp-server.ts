@@ -20,6 +20,7 @@ import { PubSub } from '../pubsub/pubsub.js'
 import { answerAboutScripts, type ScriptQuestion } from '../scripts/cluster-scripts.js'
 import { Scripts } from '../scripts/scripts.js'
 import { StoreClock } from '../scripts/store-clock.js'
+import { LeaderContext } from './command.js'
 import { CommandStatistics } from './command-statistics.js'
 import { CommandTable } from './command-table.js'
 import { ConfigParameters } from './config-parameters.js'
@@ -106,10 +107,20 @@ export class RespServer {
     const classes = readEventClasses(options.keyspaceEvents ?? '')
     if (classes === undefined) throw new RangeError(invalidClasses)
     const notifications = new KeyspaceNotifications(() => this.#node)
+    const forCommands = {
+      valueBytesMax,
+      counters: new RespCounters(),
+      scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(clock)),
+      partitionCount: options.partitions?.count,
+    }
     this.#node = {
       store,
       partitions: options.partitions,
-      partitionCount: options.partitions?.count,
+      valueBytesMax,
+      counters: forCommands.counters,
+      scripts: forCommands.scripts,
+      partitionCount: forCommands.partitionCount,
+      leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock }),
       pubsub: new PubSub(options.partitions),
       notifications,
@@ -117,7 +128,6 @@ export class RespServer {
       clock,
       monotonic: () => performance.now(),
       random,
-      valueBytesMax,
       limits,
       password: password === '' ? undefined : password,
       commands,
@@ -127,8 +137,6 @@ export class RespServer {
       latency,
       cursors: new ScanCursors(limits.cursorBytesMax, random),
       config: new ConfigParameters(limits, slowLog, latency, valueBytesMax, address, store.directory, notifications),
-      counters: new RespCounters(),
-      scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(clock)),
       errorCounts: new Map(),
       sessions: new Map(),
       info: options.info ?? (() => ({})),

@@ -8,7 +8,7 @@ import type { KeyspaceNotifications } from '../pubsub/keyspace/keyspace-notifica
 import type { PubSub } from '../pubsub/pubsub.js'
 import type { Subscriber } from '../pubsub/subscriber.js'
 import type { Redirects } from './cluster/redirects.js'
-import type { Command, CommandContext } from './command.js'
+import type { Command, CommandContext, LeaderContext } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import type { CommandStatistics } from './command-statistics.js'
 import type { CommandTable } from './command-table.js'
@@ -61,6 +61,7 @@ export interface RespNode extends CommandContext {
   /** Closes the connections with the most memory until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
   slotMap(): SlotMap
+  readonly leaderContext: LeaderContext
   /** By database: the DBSIZE count that runs now. */
   readonly counting: Map<number, Promise<number>>
   /** By database: the latest count, and the sequence for which it is correct. */

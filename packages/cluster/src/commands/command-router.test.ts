@@ -18,6 +18,8 @@ function pair() {
     begin: () => (leader.serves ? {} : undefined),
     holds: () => leader.holds,
     end: (id: number) => leader.done.push(id),
+    endNow: () => false,
+    readNow: () => ({}),
     abort: () => {},
     appliedTime: () => 7,
   } as unknown as StrongNode
@@ -58,6 +60,7 @@ function pair() {
       this.submit(command, writes)
       this.turn()
     },
+    readsNow: () => client.readNow(5, new Uint8Array(1), 0, 1, now) !== undefined,
     /** Member 1 hears of a leader. */
     adopt(number: number) {
       client.adopt(() => number)
@@ -288,4 +291,17 @@ test('a message with commands has a bounded length, and one that is too long for
   of.turn()
   of.arrive()
   expect(of.ran.map((command) => command.at(-1))).toEqual(['a', 'b', 'c'])
+})
+
+test('a read is not answered at once while earlier commands wait, or are at another leader', () => {
+  const of = pair()
+  expect(of.readsNow()).toBe(true)
+  of.submit('a')
+  expect(of.readsNow()).toBe(false)
+  of.turn()
+  of.adopt(1)
+  expect(of.readsNow()).toBe(false)
+  of.arrive()
+  of.answer()
+  expect(of.readsNow()).toBe(true)
 })

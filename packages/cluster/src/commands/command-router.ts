@@ -113,6 +113,11 @@ class Route {
     this.partition = partition
     this.isStep = isStep
   }
+
+  /** Whether a command that goes to this leader now overtakes no earlier one. */
+  isFreeFor(leader: MemberNumber): boolean {
+    return this.waiting.length === 0 && (this.sent === 0 || (this.leader === leader && !this.isRefused))
+  }
 }
 
 const routeNumber = ({ partition, isStep }: { readonly partition: number; readonly isStep: boolean }) =>
@@ -238,8 +243,7 @@ export class CommandRouter {
     const route = this.#routes[number]
     command.id = ++this.#lastId
     this.#bytes += command.memory
-    const isNext = route.waiting.length === 0 && (route.sent === 0 || (route.leader === this.#self && !route.isRefused))
-    if (isNext && this.#leaderOf(partition) === this.#self && this.#runOwn(route, command)) return
+    if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runOwn(route, command)) return
     if (this.#bytes > waitingBytesMax) {
       // Its client may be gone long before the deadline, and the next one may send as much.
       this.#reply(command, 'unavailable')
@@ -247,6 +251,13 @@ export class CommandRouter {
     }
     route.waiting.push(command)
     this.#waiting.add(route)
+  }
+
+  /** See `StrongPartitions.readNow`. */
+  readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
+    if (this.#routes[2 * partition]?.isFreeFor(this.#self) === false) return undefined
+    if (this.#held.size > 0 && this.#held.has(partition)) return undefined
+    return this.#strong.readNow(partition, source, start, end, now)
   }
 
   // Commands that run here
@@ -298,7 +309,8 @@ export class CommandRouter {
     }
   }
 
-  #runHere(store: CommandView, guest: Guest): void {
+  /** `hasJustArrived`: the command is from another node, and the clock was read after its message had arrived. */
+  #runHere(store: CommandView, guest: Guest, hasJustArrived = false): void {
     const { partition, isStep, bytes } = guest
     if (this.#mustFollow(guest)) {
       this.#hold(guest)
@@ -319,6 +331,11 @@ export class CommandRouter {
       return
     }
     guest.bytes = nothing
+    if (hasJustArrived && !isStep && store.effect === undefined && this.#strong.endNow()) {
+      const version = this.#strong.appliedTime(partition)
+      this.#answer(guest.from, { id: guest.id, partition, status: 'ok', version, reply })
+      return
+    }
     guest.reply = reply
     guest.effect = store.effect
     if (!this.#end(guest)) this.#tell(guest, 'refused')
@@ -424,7 +441,7 @@ export class CommandRouter {
       this.#tell(guest, 'elsewhere')
       return
     }
-    this.#runHere(store, guest)
+    this.#runHere(store, guest, true)
     // The message is only valid now.
     if (guest.bytes.length > 0) guest.bytes = Uint8Array.prototype.slice.call(guest.bytes)
     if (isStep) this.#runHeld(partition)
@@ -455,7 +472,9 @@ export class CommandRouter {
       body = this.#spareBodies.pop() ?? new ByteWriter()
       bodies.push(body)
     }
+    const { length } = body
     writeAnswer(body, answer)
+    this.#unsentBytes += body.length - length
   }
 
   // Answers

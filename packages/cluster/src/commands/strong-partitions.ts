@@ -1,5 +1,5 @@
 import type { RowStep } from '../coordination/row-changes.js'
-import type { RecordView } from '../journal/command-view.js'
+import type { PartitionStore, RecordView } from '../journal/command-view.js'
 import type { JournalStorage, StrongStore } from '../journal/journal-storage.js'
 import type { PartitionCopy } from '../journal/owner.js'
 import { readStrong, writeStrong } from '../journal/strong-format.js'
@@ -391,6 +391,14 @@ export class StrongPartitions implements ColdReceiver {
   /** See `CommandRouter.submit`. */
   submit(command: Command, now: Now): void {
     this.#router.submit(command, now)
+  }
+
+  /**
+   * The store for a command that only reads the key `source[start, end)`, if this node leads its partition and the reply may
+   * go out at once. Otherwise the command must be submitted. `now` must be read after the command has arrived.
+   */
+  readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
+    return this.#router.readNow(partition, source, start, end, now)
   }
 
   /**

@@ -72,6 +72,27 @@ export class Leading {
     return this.#view
   }
 
+  /** See `StrongNode.readNow`. */
+  readNow(owner: Owner, source: Uint8Array, start: number, end: number): CommandView | undefined {
+    const { office } = owner
+    if (office === undefined || !serves(owner, office) || !this.#answersNow(owner, office)) return undefined
+    if (locksOf(owner, this.#parts).isAny || office.pending.find(owner, source, start, end) !== undefined)
+      return undefined
+    this.#view.begin(owner, undefined, judgingMs(this.#parts, this.#parts.now.wallMs))
+    return this.#view
+  }
+
+  /** See `StrongNode.endNow`. */
+  endNow(): boolean {
+    const owner = this.running
+    return !this.#view.hasWritten && this.#view.seen <= owner.commit && this.#answersNow(owner, owner.office!)
+  }
+
+  /** Rule 24. An earlier command that waits for a lease may run again, and write: later reads must not overtake it. */
+  #answersNow(owner: Owner, office: Office): boolean {
+    return office.reads.length === 0 && this.isHeld(owner, office)
+  }
+
   /** Whose command runs, or has run. */
   get running(): Owner {
     return this.#running!
@@ -127,13 +148,13 @@ export class Leading {
   }
 
   /** Otherwise the snapshots of members that are not followed any more would hold up those of others. */
-  forgetOthers({ progress }: Office, followers: readonly MemberNumber[]): void {
-    for (const [member, each] of progress) {
-      if (followers.includes(member)) continue
+  forgetOthers(office: Office, followers: readonly MemberNumber[]): void {
+    for (const each of office.progress) {
+      if (followers.includes(each.member)) continue
       this.#endSnapshot(each)
       setUnanswered(each, 0)
-      progress.delete(member)
     }
+    office.progress = office.progress.filter(({ member }) => followers.includes(member))
   }
 
   #flowTo(member: MemberNumber): Flow {
@@ -162,10 +183,11 @@ export class Leading {
     return wasSilent
   }
 
-  #progressOf({ journal }: Owner, { progress }: Office, member: MemberNumber): Progress {
-    let known = progress.get(member)
+  #progressOf({ journal }: Owner, office: Office, member: MemberNumber): Progress {
+    let known = office.progressOf(member)
     if (known === undefined) {
       known = {
+        member,
         flow: this.#flowTo(member),
         has: -1,
         applied: 0,
@@ -177,7 +199,7 @@ export class Leading {
         sentAtMs: Number.NEGATIVE_INFINITY,
         snapshot: undefined,
       }
-      progress.set(member, known)
+      office.progress = office.progress.concat(known)
     }
     return known
   }
@@ -258,7 +280,7 @@ export class Leading {
   repeatsAtMs(owner: Owner, { progress }: Office): number {
     const { now, config } = this.#parts
     let atMs = now.monotonicMs + config.pieceRetryMs
-    for (const each of progress.values())
+    for (const each of progress)
       if (each.snapshot === undefined && each.applied < owner.commit) atMs = Math.min(atMs, this.#lostAtMs(owner, each))
     return Math.max(atMs, now.monotonicMs + config.retryMs)
   }
@@ -322,7 +344,7 @@ export class Leading {
   onTaken(owner: Owner, from: MemberNumber, { term, snapshot, next }: Taken): void {
     const { office } = owner
     if (office === undefined || office.term !== term) return
-    const progress = office.progress.get(from)
+    const progress = office.progressOf(from)
     if (progress?.snapshot?.id !== snapshot) return
     makeRoom(progress.flow, progress.snapshot)
     progress.flow.takenAtMs = this.#parts.now.monotonicMs
@@ -331,13 +353,13 @@ export class Leading {
 
   /** The node has been started again. It may have to apply entries again. */
   onRestart(owner: Owner, from: MemberNumber): void {
-    const progress = owner.office?.progress.get(from)
+    const progress = owner.office?.progressOf(from)
     if (progress !== undefined) progress.applied = 0
   }
 
   /** The machine of this node went down, and it may have forgotten entries. It is asked again what it has. */
   onHello(owner: Owner, from: MemberNumber, isNew: boolean): void {
-    const progress = owner.office?.progress.get(from)
+    const progress = owner.office?.progressOf(from)
     if (progress === undefined) return
     progress.boot = 0
     if (isNew) progress.has = -1
@@ -357,7 +379,7 @@ export class Leading {
     const { journal, commit } = owner
     if (journal.last === commit) return
     const end = reachedByMajority(office.row.owners, (member) =>
-      member === this.#parts.self ? this.#durableEnd(owner, office) : (office.progress.get(member)?.has ?? 0),
+      member === this.#parts.self ? this.#durableEnd(owner, office) : (office.progressOf(member)?.has ?? 0),
     )
     if (end <= commit || journal.termAt(end) !== office.term) return
     if (commit < office.first) {

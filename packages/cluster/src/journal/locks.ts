@@ -44,6 +44,8 @@ export interface OpenRecord {
 
 /** The transactions in a partition that have not ended, and what they have locked. */
 export class Locks {
+  /** Whether any key is locked. Each command asks, and the size of a map would be two more cache misses. */
+  isAny = false
   readonly #prefix: Uint8Array
   readonly #byKey = new Map<string, OpenRecord>()
   readonly #open = new Map<string, OpenRecord>()
@@ -53,11 +55,6 @@ export class Locks {
 
   constructor(prefix: Uint8Array) {
     this.#prefix = prefix
-  }
-
-  /** Whether any key is locked. */
-  get isAny(): boolean {
-    return this.#byKey.size > 0
   }
 
   /** Those that somebody must end. */
@@ -112,6 +109,7 @@ export class Locks {
     const record = { name, kind, sinceMs, isFound, keys }
     this.#open.set(name, record)
     for (const key of keys) this.#byKey.set(key, record)
+    this.isAny = this.#byKey.size > 0
   }
 
   #remove(name: string, number: number): void {
@@ -119,6 +117,7 @@ export class Locks {
     if (record === undefined) return
     this.#open.delete(name)
     for (const key of record.keys) if (this.#byKey.get(key) === record) this.#byKey.delete(key)
+    this.isAny = this.#byKey.size > 0
     if (record.keys.length > 0) this.#ended.push({ record, number })
   }
 

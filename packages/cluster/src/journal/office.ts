@@ -22,6 +22,7 @@ export interface Flow {
 
 /** How far the leader is with another owner, or a learner. */
 export interface Progress {
+  readonly member: MemberNumber
   readonly flow: Flow
   /** The owner has the leader's entries up to this one. -1: not known. */
   has: number
@@ -66,7 +67,8 @@ export class Office {
   readonly promises = new Map<MemberNumber, Promised>()
   /** The journal that this leader takes over. */
   source: Source | undefined
-  readonly progress: Map<MemberNumber, Progress>
+  /** Of each follower. A list, because a map would take two more cache misses. */
+  progress: readonly Progress[]
   /** See `Leading.followersOf`. */
   followers: { readonly learners: readonly MemberNumber[]; readonly members: readonly MemberNumber[] } | undefined
   readonly pending: PendingWrites
@@ -86,10 +88,16 @@ export class Office {
     this.term = row.term
     this.patienceMs = patienceMs
     this.since = before?.since ?? row.term
-    this.progress = before?.progress ?? new Map()
+    this.progress = before?.progress ?? []
     this.pending = before?.pending ?? new PendingWrites()
     this.pendingBytes = before?.pendingBytes ?? 0
     this.reads = before?.reads ?? []
+  }
+
+  progressOf(member: MemberNumber): Progress | undefined {
+    const { progress } = this
+    for (let i = 0; i < progress.length; i++) if (progress[i]!.member === member) return progress[i]
+    return undefined
   }
 
   get goesOn(): boolean {

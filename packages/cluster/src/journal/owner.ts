@@ -58,6 +58,8 @@ export class Owner {
   termTicket = 0
   /** Something has happened in this turn that `StrongNode` must look at when it ends. */
   isTouched = false
+  /** Something is under way, so `StrongNode` looks at it now and then. */
+  isOpen = false
   /** A command has read in this turn, and wrote nothing. */
   isRead = false
   /** Without an input, there is nothing to do before this time. */

@@ -228,6 +228,28 @@ export class StrongNode {
     }
   }
 
+  /**
+   * In place of `end`, if the time given to `begin` was read after the command had arrived. True: it wrote nothing, its
+   * reply may go out at once, and the sink gets no answer. False: call `end`.
+   */
+  endNow(): boolean {
+    const isAnswered = this.#leading.endNow()
+    if (isAnswered) this.commands++
+    return isAnswered
+  }
+
+  /**
+   * The store for a read of one key, if its reply may go out at once. Neither `end` nor `abort` follows. `now` must be read
+   * after the command has arrived.
+   */
+  readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): CommandView | undefined {
+    this.#parts.now = now
+    const owner = this.#owners[partition]
+    const view = owner && this.#leading.readNow(owner, source, start, end)
+    if (view !== undefined) this.commands++
+    return view
+  }
+
   /** The command has thrown: it wrote nothing, and gets no answer. */
   abort(): void {
     this.#leading.abort()
@@ -323,7 +345,7 @@ export class StrongNode {
     const last = number || commit
     return {
       number: last,
-      followers: [...office!.progress].filter(([, { has }]) => has >= last).map(([member]) => member),
+      followers: office!.progress.filter(({ has }) => has >= last).map(({ member }) => member),
     }
   }
 
@@ -344,14 +366,14 @@ export class StrongNode {
   /** Whether this node leads the partition, and the other one has nearly everything and can lead. */
   isLevel(partition: number, member: MemberNumber): boolean {
     const owner = this.#owners[partition]
-    const progress = owner?.office?.progress.get(member)
+    const progress = owner?.office?.progressOf(member)
     if (this.refuses(member)) return false
     return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.commit
   }
 
   /** From 0 to 1: how much of a partition this node has given to a learner, if its store has about so many records. */
   copiedPart(partition: number, learner: MemberNumber, records: number): number {
-    const progress = this.#owners[partition]?.office?.progress.get(learner)
+    const progress = this.#owners[partition]?.office?.progressOf(learner)
     if (progress?.snapshot !== undefined) return Math.min(0.99, progress.snapshot.visited / (records + 1))
     return progress !== undefined && progress.has > 0 ? 1 : 0
   }
@@ -452,9 +474,12 @@ export class StrongNode {
       owner.isTouched = false
       this.#endWaits(owner)
       let isOpen = true
-      if (isKept) this.#attempt(() => (isOpen = this.#endTurn(owner)))
-      if (isOpen) this.#open.add(owner)
-      else this.#open.delete(owner)
+      try {
+        if (isKept) isOpen = this.#endTurn(owner)
+      } catch (error) {
+        this.#refused(error)
+      }
+      this.#setOpen(owner, isOpen)
       needsSync ||= owner.office !== undefined && owner.termTicket > syncedTicket
     }
     for (const owner of read) {
@@ -464,11 +489,18 @@ export class StrongNode {
       if (isKept) this.#leading.answerReads(owner, office)
       if (office.reads.length === 0 && owner.waits.length === 0) continue
       owner.quietUntilMs = 0
-      this.#open.add(owner)
+      this.#setOpen(owner, true)
     }
     this.#beat()
     this.#attempt(() => this.#data.trimLog())
     this.#flush(needsSync)
+  }
+
+  #setOpen(owner: Owner, isOpen: boolean): void {
+    if (owner.isOpen === isOpen) return
+    owner.isOpen = isOpen
+    if (isOpen) this.#open.add(owner)
+    else this.#open.delete(owner)
   }
 
   /** Returns whether something is under way in the partition. */
@@ -492,7 +524,7 @@ export class StrongNode {
     }
     let isLevel = true
     const followers = this.#leading.followersOf(owner, office)
-    if (office.progress.size > followers.length) this.#leading.forgetOthers(office, followers)
+    if (office.progress.length > followers.length) this.#leading.forgetOthers(office, followers)
     for (const member of followers)
       if (!this.#leading.replicate(owner, office, member, this.refuses(member))) isLevel = false
     // If the row is later than the office, this node has yet to take it up.

@@ -1,7 +1,8 @@
+import { ownedCopy } from '@caskade/engine'
 import { frameBytesMax } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
-const lengthBytes = 4
+export const lengthBytes = 4
 
 /** What a frame has before it in a connection. */
 export function frameLength(frame: Uint8Array): Uint8Array {
@@ -24,37 +25,41 @@ export class FrameStream {
     this.#receive = receive
   }
 
-  /** @throws MalformedFrameError: nothing after it can be understood */
-  push(chunk: Buffer): void {
+  /**
+   * Takes `chunk[0, length)`, and keeps no reference to it.
+   *
+   * @throws MalformedFrameError: nothing after it can be understood
+   */
+  push(chunk: Buffer, length = chunk.length): void {
     let at = 0
-    while (at < chunk.length) {
+    while (at < length) {
       if (this.#frame !== undefined) {
         const end = at + this.#frame.length - this.#filled
-        this.#filled += chunk.copy(this.#frame, this.#filled, at, end)
+        this.#filled += chunk.copy(this.#frame, this.#filled, at, Math.min(end, length))
         at = end
-        if (end <= chunk.length) this.#end(this.#frame)
-      } else if (this.#lengthFilled === 0 && chunk.length - at >= lengthBytes) {
-        at = this.#begin(chunk, at + lengthBytes, chunk.readUInt32LE(at))
+        if (end <= length) this.#end(this.#frame)
+      } else if (this.#lengthFilled === 0 && length - at >= lengthBytes) {
+        at = this.#begin(chunk, at + lengthBytes, length, chunk.readUInt32LE(at))
       } else {
         this.#length[this.#lengthFilled++] = chunk[at++]!
-        if (this.#lengthFilled === lengthBytes) at = this.#begin(chunk, at, this.#length.readUInt32LE(0))
+        if (this.#lengthFilled === lengthBytes) at = this.#begin(chunk, at, length, this.#length.readUInt32LE(0))
       }
     }
   }
 
   /** Returns where the next frame begins, or the end of the chunk. */
-  #begin(chunk: Buffer, at: number, length: number): number {
+  #begin(chunk: Buffer, at: number, chunkEnd: number, length: number): number {
     this.#lengthFilled = 0
     if (length === 0 || length > frameBytesMax)
       throw new MalformedFrameError(0, `a frame has 1 to ${frameBytesMax} bytes, not ${length}`)
     const end = at + length
-    if (end <= chunk.length) {
-      this.#receive(chunk.subarray(at, end))
+    if (end <= chunkEnd) {
+      this.#receive(ownedCopy(chunk, at, end))
       return end
     }
     this.#frame = Buffer.allocUnsafeSlow(length)
-    this.#filled = chunk.copy(this.#frame, 0, at)
-    return chunk.length
+    this.#filled = chunk.copy(this.#frame, 0, at, chunkEnd)
+    return chunkEnd
   }
 
   #end(frame: Uint8Array): void {

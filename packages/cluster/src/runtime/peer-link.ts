@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
-import { FrameStream, frameLength } from './frame-stream.js'
+import { FrameStream, frameLength, lengthBytes } from './frame-stream.js'
+import { receiveBytes, receiveInto, sendNow } from './socket-io.js'
 
 export interface PeerLinkSink {
   received(frame: Uint8Array): void
@@ -12,6 +13,9 @@ export interface PeerLinkSink {
 
 /** After so long without any byte in return, the other machine has probably vanished, and a new connection may work. */
 const silenceMaxMs = 5000
+/** All connections read into the first buffer. In the second, a short frame is put behind its length. */
+const received = Buffer.allocUnsafeSlow(receiveBytes)
+const outgoing = Buffer.allocUnsafeSlow(16 << 10)
 
 /** An open connection to another node. */
 export class PeerLink {
@@ -28,17 +32,18 @@ export class PeerLink {
     this.#socket = socket
     const stream = new FrameStream(sink.received)
     let reason: string | undefined
-    socket.on('data', (chunk: Buffer) => {
+    const receive = (chunk: Buffer, length = chunk.length) => {
       this.receivedAtMs = performance.now()
       this.#silentMs = 0
       try {
-        stream.push(chunk)
+        stream.push(chunk, length)
       } catch (error) {
         if (!(error instanceof MalformedFrameError)) throw error
         reason = error.message
         socket.destroy()
       }
-    })
+    }
+    receiveInto(socket, received, receive)
     socket.on('drain', sink.writable)
     socket.on('close', () => sink.ended(reason))
   }
@@ -50,6 +55,14 @@ export class PeerLink {
 
   send(frame: Uint8Array): void {
     const socket = this.#socket
+    const length = lengthBytes + frame.length
+    if (length <= outgoing.length && socket.writableLength === 0 && socket.writableCorked === 0) {
+      outgoing.writeUInt32LE(frame.length)
+      outgoing.set(frame, lengthBytes)
+      const sent = sendNow(socket, outgoing, 0, length)
+      if (sent < length) socket.write(Buffer.from(outgoing.subarray(sent, length)))
+      return
+    }
     // One system call for both.
     socket.cork()
     socket.write(frameLength(frame))

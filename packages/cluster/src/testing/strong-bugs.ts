@@ -71,6 +71,11 @@ export const strongBugs: Record<string, StrongBug> = {
     'const isHeld = this',
     'const isHeld = reads.some((number, i) => i % 4 === 1 && number > owner.commit) || this',
   ),
+  'a read that is answered at once needs no lease': leading(
+    'office.reads.length === 0 && this.isHeld(owner, office)',
+    'office.reads.length === 0',
+  ),
+  'a read of an entry that is not committed is answered at once': leading('this.#view.seen <= owner.commit && ', ''),
   'a read runs again after a write that came later': leading('number > journal.last', 'true'),
   'a leader goes on after rows of other leaders': takingOffice('office.term === row.term - 1', 'true'),
   'a leader releases its leases and goes on': node(

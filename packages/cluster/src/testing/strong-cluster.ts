@@ -154,20 +154,25 @@ export abstract class StrongCluster {
 
   // Clients
 
-  /** A client reads a key, and then writes to it if there is a `value`. */
-  operate(member: Member, key: string, write: boolean): void {
+  /** A client reads a key, and then writes to it if there is a `value`. `way`: how the node tries to answer at once. */
+  operate(member: Member, key: string, write: boolean, way?: 'readNow' | 'endNow'): void {
     const { partition } = this
     const id = (++this.operations * 8 + member.number) * 4 + partition.number
     const value = write ? `${key}${id}` : undefined
     const now = this.clock(member)
-    const view = member.node.begin(partition.number, now)
-    if (view === undefined) return
     const bytes = partition.keyOf(key)
+    const atOnce = way === 'readNow' && !write && member.node.readNow(partition.number, bytes, 0, bytes.length, now)
+    const view = atOnce || member.node.begin(partition.number, now)
+    if (view === undefined) return
     const found = view.getEntry(bytes)
     const deadlineMs = now.monotonicMs + 300
     const isLate = () => this.clock(member).monotonicMs >= deadlineMs
     partition.began(id, key, value, Buffer.from(found?.value ?? '').toString(), isLate)
     if (value !== undefined) view.putSync(bytes, Buffer.from(value))
+    if (atOnce || (way === 'endNow' && member.node.endNow())) {
+      partition.onAnswer(id, 'ok')
+      return
+    }
     try {
       member.node.end(id, deadlineMs)
     } catch (error) {

@@ -178,7 +178,8 @@ export class StrongWorld extends StrongCluster {
   }
 
   #operate(member: Member, write: boolean): void {
-    this.operate(member, this.random.pick(keys), write)
+    const ways = [undefined, 'readNow', undefined, 'endNow'] as const
+    this.operate(member, this.random.pick(keys), write, ways[this.operations % ways.length])
   }
 
   // Time

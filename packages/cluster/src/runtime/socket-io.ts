@@ -24,15 +24,12 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
   const bufferField = named('kBuffer')
   const callbackField = named('kBufferCb')
   const handle = inner._handle
-  if (bufferField === undefined || callbackField === undefined || typeof handle?.useUserBuffer !== 'function') {
-    socket.on('data', (chunk: Buffer) => onBytes(chunk, chunk.length))
-    return
-  }
+  // Also for bytes that the stream has read before. It hands them over before the next read.
+  socket.on('data', (chunk: Buffer) => onBytes(chunk, chunk.length))
+  if (bufferField === undefined || callbackField === undefined || typeof handle?.useUserBuffer !== 'function') return
   inner[bufferField] = shared
   inner[callbackField] = (length: number, bytes: Buffer) => onBytes(bytes, length)
   handle.useUserBuffer(shared)
-  // The stream still reports the end.
-  socket.resume()
 }
 
 /**
