@@ -31,6 +31,23 @@ const small: Topology = {
   recentChanges: ['00000000000000ff'],
 }
 
+test('a decoded topology shares the lists that have not changed with the one before, and no others', () => {
+  const nodes = [1, 2, 3].map((n) => ({
+    id: `000000000000000${n}`,
+    host: `h${n}`,
+    zone: 'z',
+    address: `10.0.0.${n}:7381`,
+  }))
+  const first = createTopology({ nodes, partitions: 2, strong: true })
+  const row = first.rows[1]![0]!
+  // Another cluster may have another leader in the same term.
+  const second = { ...first, rows: first.rows.with(1, [{ ...row, leader: (row.leader % 3) + 1 }]) }
+  const [before, after] = [first, second].map((topology) => decodeTopology(encodeTopology(topology)))
+  expect(after!.rows).toEqual(second.rows)
+  expect(after!.rows[0]).toBe(before!.rows[0])
+  expect(after!.claim[1]).toBe(before!.claim[1])
+})
+
 const golden = [
   '43505431', // magic
   'f362f2ea', // checksum

@@ -3,7 +3,7 @@ import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../causality/actor.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Resolution } from '../port/resolution.js'
-import type { Row, Rows } from '../port/row.js'
+import { type Row, type Rows, sameRows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
@@ -90,8 +90,26 @@ function write(writer: ByteWriter, topology: Topology): void {
 /** @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded */
 export function decodeTopology(bytes: Uint8Array): Topology {
   if (decoded === undefined || Buffer.compare(decoded.bytes, bytes) !== 0)
-    decoded = { topology: read(bytes), bytes: new Uint8Array(bytes) }
+    decoded = { topology: sharing(read(bytes), decoded?.topology), bytes: new Uint8Array(bytes) }
   return decoded.topology
+}
+
+/**
+ * Takes what has not changed from the topology before. Otherwise thousands of new lists would stay alive with each epoch,
+ * and the garbage collector would hold up the node.
+ */
+function sharing(topology: Topology, before: Topology | undefined): Topology {
+  if (before?.partitions !== topology.partitions) return topology
+  const kept = <T>(lists: readonly T[], old: readonly T[], same: (a: T, b: T) => boolean) =>
+    lists.map((list, i) => (old[i] !== undefined && same(list, old[i]) ? old[i] : list))
+  const equalRows = (a: Rows, b: Rows) =>
+    sameRows(a, b) && a.every(({ leader, owners }, i) => leader === b[i]!.leader && sameMembers(owners, b[i]!.owners))
+  return {
+    ...topology,
+    claim: kept(topology.claim, before.claim, sameMembers),
+    target: kept(topology.target, before.target, sameMembers),
+    rows: kept(topology.rows, before.rows, equalRows),
+  }
 }
 
 function read(bytes: Uint8Array): Topology {
