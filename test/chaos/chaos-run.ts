@@ -53,8 +53,8 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     verdict?.late.filter(
       ({ node, sentAtMs }) => !nodes.all[node]!.wasPausedBetween(sentAtMs, sentAtMs + requestTimeoutMs + 1000),
     ) ?? []
-  for (const { node, sentAtMs } of late.slice(0, 10))
-    print(`node${node} did not answer a request of ${(sentAtMs / 1000).toFixed(1)} s in time`)
+  for (const { node, sentAtMs, request } of late.slice(0, 10))
+    print(`node${node} did not answer a request of ${(sentAtMs / 1000).toFixed(1)} s in time: ${request}`)
   const measured = {
     pastDeadline: late.length,
     convergedAfterMs: clients.multiMaster?.convergedAfterMs,

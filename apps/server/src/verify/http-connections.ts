@@ -22,7 +22,8 @@ export class HttpConnections {
       return await this.of(node).ask({ accept, ...ask })
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
-      if (performance.now() - sentAtMs > answerMsMax(target) - 10) late.push({ node: node.number, sentAtMs })
+      if (performance.now() - sentAtMs > answerMsMax(target) - 10)
+        late.push({ node: node.number, sentAtMs, request: `${ask.method ?? 'GET'} ${ask.path}` })
       return 'uncertain'
     }
   }

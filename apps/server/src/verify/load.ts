@@ -23,6 +23,8 @@ export interface Target {
 export interface LateRequest {
   readonly node: number
   readonly sentAtMs: number
+  /** Its commands, or its method and path. */
+  readonly request: string
 }
 
 /** What all clients of a verification share. */

@@ -48,7 +48,8 @@ export class RespConnections {
     const { late, target } = this.#context
     const sentAtMs = performance.now()
     const timer = setTimeout(() => {
-      late.push({ node: node.number, sentAtMs })
+      const names = new Set(commands.map(([name]) => name))
+      late.push({ node: node.number, sentAtMs, request: `${commands.length} of ${[...names].join(', ')}` })
       client.close()
     }, answerMsMax(target))
     client.send(Buffer.concat(commands.map(encodeCommand)))
