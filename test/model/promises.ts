@@ -46,7 +46,13 @@ export function onBeaten(world: World, node: Node, { from, term, left }: Message
 }
 
 export function release(world: World, node: Node, to: number): void {
-  if (node.leader !== node.id || node.promised === world.rows.length) return
+  if (node.leader !== node.id) {
+    // It has promised a higher term to another node, perhaps before it has read that row.
+    const term = world.rows.findLastIndex(({ leader }, i) => leader === node.id && i + 1 < node.promised) + 1
+    if (term > 0) world.sent = { kind: 'release', from: node.id, to, term }
+    return
+  }
+  if (node.promised === world.rows.length) return
   if (keeps(world, 'stop-before-release')) leaveOffice(world, node)
   world.sent = { kind: 'release', from: node.id, to, term: node.promised }
 }

@@ -693,6 +693,14 @@ test('after a hand-over, the old leader answers its last write without waiting f
   expect(history.answered).toBe(answered + 1)
 })
 
+test('a leader that is asked by its successor releases its leases, also before it has read the new row', () => {
+  // Of four owners, the old and the new leader are no majority.
+  const history = new StrongHistory({ rates: [1, 1, 1, 1], retryMs: 1000 })
+  history.appoint(2)
+  history.work(15, [1, 2, 3, 4])
+  expect(history.member(2).node.status(history.partition.number)?.leads).toBe(true)
+})
+
 test('a snapshot is not given up while the pass over the store has not filled a piece yet', () => {
   const history = new StrongHistory({
     rates: [1, 1],

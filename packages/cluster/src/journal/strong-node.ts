@@ -193,8 +193,7 @@ export class StrongNode {
     owner.isOwner = row.owners.includes(self)
     owner.learners = learners
     const { office } = owner
-    if (office !== undefined && office.term < row.term && !(office.leads && row.leader === self))
-      this.#handOver(owner, office)
+    if (office !== undefined && office.term < row.term && !(office.leads && row.leader === self)) this.#leave(owner)
   }
 
   /**
@@ -558,7 +557,7 @@ export class StrongNode {
 
   // Leaving office
 
-  /** Ends the leadership of this node, if it has any. */
+  /** Rule 25: ends the leadership of this node, if it has any. */
   #leave(owner: Owner): void {
     const { office } = owner
     owner.office = undefined
@@ -567,12 +566,10 @@ export class StrongNode {
     owner.locks = undefined
     this.#leading.leaveReads(owner, office)
     this.#leading.forgetOthers(office, [])
+    if (office.leads) this.#release(owner, office)
   }
 
-  /** Rule 25: this node has read that another one is to lead. */
-  #handOver(owner: Owner, office: Office): void {
-    this.#leave(owner)
-    if (!office.leads) return
+  #release(owner: Owner, office: Office): void {
     const release: Release = { kind: 'release', partition: owner.partition, term: office.term }
     for (const member of this.#leading.followersOf(owner, office)) this.#parts.send(owner, member, release)
   }

@@ -79,8 +79,8 @@ export const strongBugs: Record<string, StrongBug> = {
   'a read runs again after a write that came later': leading('number > journal.last', 'true'),
   'a leader goes on after rows of other leaders': takingOffice('office.term === row.term - 1', 'true'),
   'a leader releases its leases and goes on': node(
-    '#handOver(owner, office) {\n        this.#leave(owner);',
-    '#handOver(owner, office) {',
+    'row.leader === self))\n            this.#leave(owner);',
+    'row.leader === self)) this.#release(owner, office);',
   ),
   'owners change again before the last change is settled': row('rows.slice(Math.max(settled, 0))', 'rows.slice(-1)'),
   'an owner drops its data before the row without it is settled': node('!row.settled || ', ''),
