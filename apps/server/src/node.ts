@@ -172,7 +172,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           metrics ??= await loadMetrics()
           return { type: metrics.type, text: await metrics.text() }
         },
-        checkup: async () => (await import('./doctor/checkup.js')).checkup(config, store, cluster),
+        checkup: async () => (await import('./doctor/checkup.js')).checkup(config, store, cluster, resp.runId),
         status: () => ({
           version,
           pid: process.pid,

@@ -10,6 +10,9 @@ import { exchange, failureOf } from './reach.js'
 /** What a node finds out about its machine for `caskade doctor`. */
 export interface Checkup {
   node: number
+  /** Its address for other nodes, and the `run_id` of its INFO. They tell it from a node of another cluster. */
+  peers?: string | undefined
+  runId?: string | undefined
   /** The other living nodes to whose address for nodes it cannot connect. */
   unreached: { node: number; reason: string }[]
   directory: string
@@ -38,7 +41,12 @@ const fileSystems: Record<string, Checkup['fileSystem']> = {
   fe534d42: 'network',
 }
 
-export async function checkup(config: NodeConfig, store: Store, { overview }: ClusterView): Promise<Checkup> {
+export async function checkup(
+  config: NodeConfig,
+  store: Store,
+  { overview }: ClusterView,
+  runId?: string,
+): Promise<Checkup> {
   const { self = 0, members = [] } = overview ?? {}
   const others = members.filter(({ number, deadForMs }) => number !== self && deadForMs === undefined)
   // Two nodes share one connection, so a wrong address shows only when the other node has to open it.
@@ -51,6 +59,8 @@ export async function checkup(config: NodeConfig, store: Store, { overview }: Cl
   const status = await readFile('/proc/self/status', 'utf8').catch(() => '')
   return {
     node: self,
+    peers: members.find(({ number }) => number === self)?.address,
+    runId,
     unreached: others.map(({ number }, i) => ({ node: number, reason: reasons[i]! })).filter(({ reason }) => reason),
     directory,
     dataBytes: diskBytes,

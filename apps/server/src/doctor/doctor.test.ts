@@ -21,6 +21,24 @@ test('a sound cluster has no problem, and a dead node is one', async () => {
     .toMatch(/problem: Node 3 on node-3 is dead.*limits of node 3 are not known/s)
 })
 
+test('a node of another cluster is not taken for the one with the same number', async () => {
+  await using other = await createTestCluster({ nodes: 3 })
+  const { resp, http } = other.node(1).server
+  const [advertiseResp, advertiseHttp] = [resp, http].map(({ port }) => `127.0.0.1:${port}`) as [string, string]
+  await using cluster = await createTestCluster({ nodes: 3, config: { advertiseResp, advertiseHttp } })
+  const { out } = await caskade(['doctor', '--url', `http://127.0.0.1:${cluster.node(1).server.http.port}`])
+  expect(out).toMatch(/The Redis address of node 1,.*another node/)
+  expect(out).toMatch(/The HTTP address of node 1,.*another node/)
+})
+
+test.each([
+  [0, 'caskade node remove 2'],
+  [7, 'caskade node give-up 2 3'],
+])('with dead nodes and %i partitions without a leader, the advice is %s', (withoutLeader, command) => {
+  const nodes = [1, 2, 3].map((node) => ({ node, state: node === 1 ? 'alive' : 'dead' }))
+  expect(findingsOf({ nodes, withoutLeader } as ClusterReport, []).cluster[0]!.advice).toContain(command)
+})
+
 test('wrong addresses and a wrong clock are found', async () => {
   const other = await testNode()
   const { url } = await testNode({

@@ -53,10 +53,14 @@ function* ofCluster({
   if (etcdProblem !== undefined)
     yield problem(`Leaders cannot change: ${etcdProblem}.`, 'Check etcd, and the settings that begin with --etcd.')
   const dead = nodes.filter(({ state }) => state === 'dead')
+  const giveUp = `caskade node give-up ${dead.map(({ node }) => node).join(' ')}`
   for (const { node, machine, peers } of dead)
     yield problem(
       `Node ${node} on ${machine} is dead, or cannot be reached at ${peers}.`,
-      `Start it with its data directory. If that is lost: caskade node remove ${node}`,
+      // Without a majority, a removal never ends.
+      withoutLeader > 0
+        ? `Start it with its data directory. If the dead nodes are lost and partitions stay without a leader: ${giveUp}`
+        : `Start it with its data directory. If that is lost: caskade node remove ${node}`,
     )
   if (withoutLeader > 0)
     yield problem(

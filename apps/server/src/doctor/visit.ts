@@ -33,20 +33,20 @@ export async function visit(member: Member, password: string | undefined, known:
   }
   const atAdvertised = await attempt('http', async (address) => {
     await exchange(address, '')
-    return askOverHttp(new URL(`http://${address}`), password, member.node)
+    return askOverHttp(new URL(`http://${address}`), password, member)
   })
-  const found = atAdvertised ?? (known && (await askOverHttp(known, password, member.node).catch(() => undefined)))
-  const askThere = (address: string) => askOverResp(address, password, member.node)
+  const found = atAdvertised ?? (known && (await askOverHttp(known, password, member).catch(() => undefined)))
+  const askThere = (address: string) => askOverResp(address, password, member.node, found?.checkup.runId)
   await Promise.all([attempt('resp', askThere), attempt('clusterClient', askThere)])
   return { member, failures, ...found }
 }
 
-async function askOverHttp(url: URL, password: string | undefined, node: number) {
+async function askOverHttp(url: URL, password: string | undefined, { node, peers }: Member) {
   const client = new NodeClient({ url, password, timeoutMs: 5 * reachMs })
   const ask = async (method: 'GET' | 'POST', path: string) => JSON.parse(`${(await client.ask({ method, path })).body}`)
   try {
     const checkup: Checkup = await ask('POST', '/api/v1/checkup')
-    if (checkup.node !== node) throw new Error('another node answers there')
+    if (checkup.node !== node || (checkup.peers ?? peers) !== peers) throw new Error('another node answers there')
     const [ownMs, startMs] = [Date.now(), performance.now()]
     const { clockMs } = await ask('GET', '/api/v1/status')
     return {
@@ -58,9 +58,9 @@ async function askOverHttp(url: URL, password: string | undefined, node: number)
   }
 }
 
-async function askOverResp(address: string, password: string | undefined, node: number): Promise<void> {
+async function askOverResp(address: string, password: string | undefined, node: number, runId = ''): Promise<void> {
   const auth = password === undefined ? '' : `*2\r\n$4\r\nAUTH\r\n$${Buffer.byteLength(password)}\r\n${password}\r\n`
-  const answer = await exchange(address, `${auth}CLUSTER MYID\r\nQUIT\r\n`)
-  if (answer.includes(idOf({ number: node }))) return
+  const answer = await exchange(address, `${auth}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`)
+  if (answer.includes(idOf({ number: node })) && answer.includes(runId)) return
   throw new Error(/^-([ -~]{1,100})/.exec(answer)?.[1] ?? 'another node or program answers there')
 }

@@ -185,6 +185,10 @@ export class RespServer {
     return this.#node.counters
   }
 
+  get runId(): string {
+    return this.#node.runId
+  }
+
   get connections(): number {
     return this.#connections.size
   }
