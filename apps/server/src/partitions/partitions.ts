@@ -100,20 +100,29 @@ export class Partitions {
   /** Milliseconds since the epoch. */
   readonly clock: () => number
   readonly count: number
-  /** While a connection submits commands: for how long they have waited behind earlier ones of their pipeline. */
-  waitedMs = 0
-  readonly #timeoutMs: number
+  /**
+   * While a connection submits commands: for how long they have waited behind earlier ones, and whether one that has arrived
+   * with them has got no answer from its leader.
+   */
+  pipeline: { readonly waitedMs: number; readonly hasFailed: boolean } | undefined
+  readonly requestTimeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
   constructor(count: number, timeoutMs: number, clock: () => number) {
     this.clock = clock
     this.count = count
-    this.#timeoutMs = timeoutMs
+    this.requestTimeoutMs = timeoutMs
   }
 
-  /** For a command that is submitted now. Some time always remains, so that the end of a very long pipeline runs too. */
+  /**
+   * For a command that is submitted now. Some time remains after its deadline, so that the end of a very long pipeline runs
+   * too. But if that pipeline has failed already, the rest gets 0, and is refused: each part could wait in vain again.
+   */
   get timeoutMs(): number {
-    return Math.max(this.#timeoutMs - this.waitedMs, this.#timeoutMs / 20)
+    if (this.pipeline === undefined) return this.requestTimeoutMs
+    const leftMs = this.requestTimeoutMs - this.pipeline.waitedMs
+    const leastMs = this.requestTimeoutMs / 20
+    return this.pipeline.hasFailed && leftMs <= -leastMs ? 0 : Math.max(leftMs, leastMs)
   }
 
   /** For the node: it has a new topology. */

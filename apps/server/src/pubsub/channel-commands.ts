@@ -47,7 +47,7 @@ async function countInCluster(node: RespNode, question: ChannelQuestion, write: 
   const others = partitions.livingOthers
   const asked = { about: 'channels', ...question }
   const answers = await Promise.all(
-    others.map((other) => partitions.askNode<Counts | null>(other, asked, partitions.timeoutMs)),
+    others.map((other) => partitions.askNode<Counts | null>(other, asked, partitions.requestTimeoutMs)),
   )
   if (answers.includes(null)) throw new RangeError(namesTooLong)
   const silent = others.find((other, i) => answers[i] === undefined && partitions.livingOthers.includes(other))

@@ -22,6 +22,8 @@ const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   'too long': '-ERR In a cluster, a command, its reply and what it writes have at most 12 MiB each. Split it.\r\n',
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
+/** Errors of commands that have got no answer from their leaders. */
+export const noAnswerCodes = ['TRYAGAIN', 'UNCERTAIN']
 const partly = Buffer.from('-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n')
 /** Transactions of one connection that run at the same time have about so many keys. */
 const reservedMax = 1024
@@ -65,6 +67,11 @@ export class PartitionReplies implements Asker {
 
   get count(): number {
     return this.#replies.length
+  }
+
+  /** One of the replies has one of the `noAnswerCodes`. */
+  get hasFailed(): boolean {
+    return this.#replies.some((reply) => reply?.[0] === minus && noAnswerCodes.includes(errorCodeOf(reply)))
   }
 
   get areComplete(): boolean {
@@ -178,6 +185,8 @@ function writeMerged(out: ReplyWriter, { merge, parts, writes }: Split, replies:
     for (const element of elements) out.raw(element)
   }
 }
+
+const errorCodeOf = (reply: Uint8Array) => Buffer.from(reply.subarray(1, reply.indexOf(0x20))).toString('latin1')
 
 /** After the line that begins at `at`. */
 const lineEnd = (reply: Uint8Array, at: number) => reply.indexOf(10, at) + 1

@@ -1,16 +1,58 @@
-import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
+import { setTimeout as delay } from 'node:timers/promises'
+import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
+import { redisClient } from '../testing/redis-client.js'
 
-test('the later commands of a pipeline do not wait for the whole timeout again', async () => {
-  await using cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 400 } })
+/** A client of a node whose cluster has lost its majority, and the times that its commands are given. */
+async function withoutMajority(requestTimeoutMs: number) {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs } })
   await Promise.all([cluster.kill(2), cluster.kill(3)])
-  const submit = vi.spyOn(cluster.node(1).server.partitions!.node, 'submit')
-  const client = await RespClient.connect(cluster.port)
+  const { server } = cluster.node(1)
+  const submit = vi.spyOn(server.partitions!.node, 'submit')
+  const transact = vi.spyOn(server.partitions!.node, 'transact')
+  const timeouts = () => [...submit.mock.calls, ...transact.mock.calls].map((call) => call.at(-1) as number)
+  return { server, ...(await redisClient(server)), timeouts, [Symbol.asyncDispose]: () => cluster.close() }
+}
+
+test.each([
   // PING waits for the reply before it.
-  client.send(Buffer.concat([['INCR', 'a'], ['PING'], ['INCR', 'a']].map(encodeCommand)))
-  await client.replies(3)
-  await client.call('INCR', 'a')
-  client.close()
-  expect(submit.mock.calls.map((call) => call.at(-1))).toEqual([400, 20, 400])
+  [['INCR a', 'PING']],
+  [['MULTI', 'INCR a', 'INCR b', 'EXEC']],
+])('a pipeline that repeats %j waits for one timeout, and its rest is refused', async (commands) => {
+  await using of = await withoutMajority(400)
+  const replies = await of.all(...Array.from({ length: 20 }, () => commands).flat())
+  expect(replies.findLast((reply) => reply.startsWith('-'))).toMatch(/^-TRYAGAIN /)
+  const [first, ...others] = of.timeouts()
+  expect(first).toBe(400)
+  expect(others.reduce((sum, each) => sum + each)).toBeLessThanOrEqual(40)
+  await of.all(...commands)
+  expect(of.timeouts().at(-1)).toBe(400)
+})
+
+test('a command that waits behind another one has its own deadline, whatever arrives later', async () => {
+  await using of = await withoutMajority(3000)
+  const { resp } = of.server
+  const other = await redisClient({ resp })
+  for (let i = 0; i < 3; i++) {
+    of.raw.send(encodeCommand(['INCR', 'a']))
+    // The node has read it when it answers this.
+    await other.last('PING')
+    await delay(600)
+  }
+  await of.read(1)
+  // The second has only the rest of its time, and the third does not hold up its reply.
+  expect(of.timeouts()).toHaveLength(2)
+  expect(of.timeouts()[1]).toBeLessThan(2500)
+  expect(await of.read(2)).toHaveLength(2)
+})
+
+test('a command whose bytes arrive in parts behind a waiting one runs once', async () => {
+  await using of = await withoutMajority(1200)
+  for (const part of ['INCR a\r\n*2\r\n$4\r\nEC', 'HO\r\n$1\r\nx\r\nECHO', ' y\r\n']) {
+    of.raw.send(Buffer.from(part))
+    await delay(300)
+  }
+  expect((await of.read(3)).slice(1)).toEqual(['x', 'y'])
+  expect(await of.last('ECHO z')).toBe('z')
 })

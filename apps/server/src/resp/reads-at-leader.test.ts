@@ -45,19 +45,32 @@ test('a protocol error is answered after the reads and writes before it', async 
   expect(await of.client.read(4)).toEqual(['1', ':2', '2', '-ERR Protocol error: invalid bulk length'])
 })
 
-test('a long pipeline of reads lets other work run in between', async () => {
+test.each([[['GET', 'a']], [['CASKADE.READ', 'a', '', '']]])(
+  'a long pipeline of %j lets other work run in between',
+  async (words) => {
+    await using of = await atLeader({ requestTimeoutMs: 30_000 })
+    const read = vi.spyOn(of.leader.server.partitions!.node.strong!, 'readNow')
+    let mostInATurn = 0
+    let next = setImmediate(function count() {
+      mostInATurn = Math.max(mostInATurn, read.mock.calls.length)
+      read.mockClear()
+      next = setImmediate(count)
+    })
+    of.client.raw.send(Buffer.concat(Array(20_000).fill(encodeCommand(words))))
+    await of.client.read(20_000)
+    clearImmediate(next)
+    expect(mostInATurn).toBeGreaterThan(0)
+    expect(mostInATurn).toBeLessThanOrEqual(3 * 1024)
+  },
+)
+
+test('replies of a client that is evicted reach no other client', async () => {
   await using of = await atLeader({ requestTimeoutMs: 30_000 })
-  const read = vi.spyOn(of.leader.server.partitions!.node.strong!, 'readNow')
-  let mostInATurn = 0
-  let next = setImmediate(function count() {
-    mostInATurn = Math.max(mostInATurn, read.mock.calls.length)
-    read.mockClear()
-    next = setImmediate(count)
-  })
-  await of.client.all(...Array<string>(20_000).fill('GET a'))
-  clearImmediate(next)
-  expect(mostInATurn).toBeGreaterThan(0)
-  expect(mostInATurn).toBeLessThanOrEqual(3 * 1024)
+  const other = await redisClient(of.leader.server)
+  await of.client.all(`SET {a}big ${'x'.repeat(600_000)}`, 'CONFIG SET maxmemory-clients 1048576')
+  await of.client.all('GET a', 'GET a')
+  expect((await of.client.all('GET a', 'SET b 1', 'GET {a}big', 'GET {a}big')).length).toBeLessThan(4)
+  expect(await other.last('PING')).toBe('+PONG')
 })
 
 test('a leader that is cut off does not answer with the value that its successor has replaced', async () => {

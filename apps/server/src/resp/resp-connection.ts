@@ -2,12 +2,13 @@ import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { descriptorOf, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
 import { kind } from '../live/update.js'
+import { Arrivals } from './arrivals.js'
 import { Redirects } from './cluster/redirects.js'
 import type { Reply } from './command.js'
 import { CommandBatch } from './command-batch.js'
 import { dispatch } from './command-run.js'
 import { submitCommand } from './partition-commands.js'
-import { PartitionReplies } from './partition-replies.js'
+import { noAnswerCodes, PartitionReplies } from './partition-replies.js'
 import { ReceiveBuffer } from './receive-buffer.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { RespParser } from './resp-parser.js'
@@ -48,6 +49,7 @@ export class RespConnection implements SessionLink, Replier {
   readonly #out: ReplyWriter
   readonly #parser: RespParser
   readonly #received = new ReceiveBuffer()
+  readonly #arrivals = new Arrivals()
   #receivedCounted = 0
   #waiting = false
   /** No more commands will run. */
@@ -66,6 +68,8 @@ export class RespConnection implements SessionLink, Replier {
   /** When they were submitted (`monotonic`). */
   #submittedAt = 0
   #submittedWrites = 0
+  /** They were all answered at once, and more commands wait. Other connections are served before those. */
+  #yields = false
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
     this.#node = node
@@ -156,6 +160,8 @@ export class RespConnection implements SessionLink, Replier {
     this.#node.mark = now
     this.session.lastSeenAt = now
     this.session.redirects?.noteChunk(length, !this.#waiting && this.#received.end === 0)
+    if (this.#waiting && this.#received.end > 0) this.#arrivals.add(length, now)
+    else this.#arrivals.begin(now)
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
     // After a full read more bytes are ready. They would be read before those of other connections.
@@ -187,10 +193,11 @@ export class RespConnection implements SessionLink, Replier {
   #process(moreIsReady: boolean): void {
     const { partitions, mark } = this.#node
     try {
-      if (partitions?.areShared === true) {
-        partitions.waitedMs = Math.floor(mark - this.session.lastSeenAt)
-        this.#runOnPartitions(moreIsReady)
-      } else this.#run(moreIsReady)
+      if (partitions?.areShared === true) this.#runOnPartitions(moreIsReady)
+      else {
+        this.#arrivals.begin(mark)
+        this.#run(moreIsReady)
+      }
     } catch (error) {
       // A bug must end only this connection, not the server.
       const stack = error instanceof Error ? error.stack : String(error)
@@ -201,7 +208,7 @@ export class RespConnection implements SessionLink, Replier {
       this.#out.release()
       this.kill()
     }
-    if (partitions !== undefined) partitions.waitedMs = 0
+    if (partitions !== undefined) partitions.pipeline = undefined
   }
 
   #run(moreIsReady: boolean): void {
@@ -266,10 +273,14 @@ export class RespConnection implements SessionLink, Replier {
    */
   #runOnPartitions(moreIsReady: boolean): void {
     const { session } = this
-    const { bytes, end } = this.#received
+    const { bytes } = this.#received
+    const arrivals = this.#arrivals
+    const end = this.#received.end - arrivals.laterBytes
     const parser = this.#parser
     const out = this.#out
-    const { now } = this.#node.partitions!
+    const partitions = this.#node.partitions!
+    const { now } = partitions
+    partitions.pipeline = { waitedMs: Math.floor(this.#node.mark - arrivals.oldestAtMs), hasFailed: arrivals.hasFailed }
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
@@ -287,9 +298,11 @@ export class RespConnection implements SessionLink, Replier {
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         const args = batch.args[i]!
         if (session.redirects !== undefined) session.redirects.commandBytes = batch.ends[i]! - start
-        const hasRoom = replies.count < this.#submittedMax && !replies.isClosed && ran++ < commandsInARowMax
+        const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.isClosed
+        const hasRoom = !isFull && ran++ < commandsInARowMax
         if (hasRoom && submitCommand(session, args, replies, out, now)) {
-          if (this.#ended) return
+          // If it was evicted, its replies in `out` must not reach the next connection.
+          if (this.#ended) return void out.clear()
           if (session.lastCommand!.isWrite) this.#submittedWrites++
           if (replies.count === 0) readsInOut++
         } else if (!hasRoom || replies.count > 0) {
@@ -324,12 +337,15 @@ export class RespConnection implements SessionLink, Replier {
       parser.rewind(start)
       isStopped = true
     }
+    isStopped ||= arrivals.next()
     if (readsInOut > 0 && this.#node.traffic.isWatched) this.#noteWait(readsInOut, 0)
     this.#compact()
     const wait = this.#emit()
+    const hasMore = isStopped || (moreIsReady && ran > 0)
+    this.#yields = hasMore && replies.areComplete
     // The socket goes on reading meanwhile: usually the client waits for the replies.
     if (replies.count > 0) this.#waiting = true
-    else if (wait !== undefined || isStopped || (moreIsReady && ran > 0)) this.#wait(wait ?? nextTurn())
+    else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
 
   /** The replies of all submitted commands have come. */
@@ -339,13 +355,14 @@ export class RespConnection implements SessionLink, Replier {
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
     if (this.#node.traffic.isWatched) this.#noteWait(replies.count - this.#submittedWrites, this.#submittedWrites)
+    this.#arrivals.hasFailed ||= replies.hasFailed
     const most = Math.floor((submittedBytesMax * replies.count) / replies.bytes)
     this.#submittedMax = Math.min(Math.max(most, 1), commandsInARowMax)
     let wait: Promise<void> | undefined
     replies.writeTo(out, () => {
       if (out.length >= flushBytes) wait = this.#emit()
     })
-    wait = this.#emit() ?? wait
+    wait = this.#emit() ?? wait ?? (this.#yields ? nextTurn() : undefined)
     if (wait !== undefined) this.#wait(wait)
     else this.#goOn()
   }
@@ -369,7 +386,9 @@ export class RespConnection implements SessionLink, Replier {
     this.#out.protocol = this.session.protocol
     this.#node.mark = this.#node.monotonic()
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
+    const { errors } = this.#out
     reply(this.#out)
+    this.#arrivals.hasFailed ||= this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode)
     await this.#emit()
   }
 

@@ -523,14 +523,15 @@ export class RunningNode {
 
   // Inputs
 
-  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. */
+  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. Without time, they are refused. */
   submit(asker: Asker, place: number, partition: number, bytes: Uint8Array, writes: boolean, timeoutMs: number): void {
     const { strong } = this
     // Reading the clocks for each command would take longer than passing it on.
     this.#submittedAt ??= this.now
     const now = this.#submittedAt
     const command = new Command(asker, place, partition, bytes, writes, now.monotonicMs + timeoutMs)
-    if (strong !== undefined) strong.submit(command, now)
+    if (timeoutMs === 0) asker.answered(place, 'unavailable', nothing, 0)
+    else if (strong !== undefined) strong.submit(command, now)
     else this.#keepEarly(command)
     this.#wake()
   }
@@ -539,7 +540,8 @@ export class RunningNode {
   transact(transaction: Omit<Transaction, 'deadlineMs'>, timeoutMs: number): void {
     const { strong, now } = this
     const whole = { ...transaction, deadlineMs: now.monotonicMs + timeoutMs }
-    if (strong === undefined) this.#keepEarly(whole)
+    if (timeoutMs === 0) whole.asker.answered(whole.place, 'unavailable', nothing, 0)
+    else if (strong === undefined) this.#keepEarly(whole)
     else strong.transact(whole, now)
     this.#wake()
   }

@@ -51,7 +51,7 @@ export class KeyspaceNotifications {
   async spread(): Promise<void> {
     const { partitions } = this.#node()
     const question = { about: 'notifications', ...this.setting }
-    if (question.setAt !== 0) await partitions?.askOthers(question, partitions.timeoutMs)
+    if (question.setAt !== 0) await partitions?.askOthers(question, partitions.requestTimeoutMs)
   }
 
   stopExpiries(): void {
