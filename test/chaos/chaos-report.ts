@@ -5,6 +5,7 @@ import type { ResourceUse } from './resource-watch.js'
 
 interface Measured {
   readonly pastDeadline: number
+  readonly pastDeadlineWithoutCore: number
   readonly convergedAfterMs: number | undefined
   readonly memoryMiB: ResourceUse
   readonly descriptors: ResourceUse

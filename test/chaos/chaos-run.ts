@@ -53,10 +53,15 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     verdict?.late.filter(
       ({ node, sentAtMs }) => !nodes.all[node]!.wasPausedBetween(sentAtMs, sentAtMs + requestTimeoutMs + 1000),
     ) ?? []
-  for (const { node, sentAtMs, request } of late.slice(0, 10))
-    print(`node${node} did not answer a request of ${(sentAtMs / 1000).toFixed(1)} s in time: ${request}`)
+  const waits = late.map(({ node, sentAtMs }) => resources.waitedMs(node, sentAtMs, sentAtMs + requestTimeoutMs + 1000))
+  for (const [i, { node, sentAtMs, request }] of late.slice(0, 10).entries())
+    print(
+      `node${node} did not answer a request of ${(sentAtMs / 1000).toFixed(1)} s in time: ${request}. ` +
+        `It waited ${waits[i]} ms for a core meanwhile`,
+    )
   const measured = {
     pastDeadline: late.length,
+    pastDeadlineWithoutCore: waits.filter((ms) => ms >= 1000).length,
     convergedAfterMs: clients.multiMaster?.convergedAfterMs,
     ...resources.stop(),
   }

@@ -17,17 +17,21 @@ const figures = {
 }
 type Figure = keyof typeof figures
 
+/** For how long the main thread of a process could have run, but had to wait for a core. */
+const waitedMsOf = (pid: number) => Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e6
+
 /** Samples the memory and the descriptors of all nodes, once a second. */
 export class ResourceWatch {
   /** By process. */
   readonly #samples: Record<Figure, Map<number, Sample[]>> = { memoryMiB: new Map(), descriptors: new Map() }
+  /** `node`: its number. */
+  readonly #waits: { node: number; pid: number; atMs: number; waitedMs: number }[] = []
   readonly #timer: NodeJS.Timeout
   #seconds = 0
 
   constructor(nodes: NodeProcesses) {
     this.#timer = setInterval(() => {
-      for (const { server } of nodes.members)
-        for (const figure of Object.keys(figures) as Figure[]) this.#sample(figure, server!.pid)
+      for (const { number, server } of nodes.members) this.#sample(number, server!.pid)
       this.#seconds++
     }, 1000)
   }
@@ -37,11 +41,22 @@ export class ResourceWatch {
     return { memoryMiB: this.#useOf('memoryMiB'), descriptors: this.#useOf('descriptors') }
   }
 
-  #sample(figure: Figure, pid: number): void {
-    const samples = this.#samples[figure].get(pid) ?? []
+  /** For how long a node has waited for a core between these times, give or take a second at each end. */
+  waitedMs(node: number, fromMs: number, toMs: number): number {
+    const waits = this.#waits.filter((each) => each.node === node && each.atMs > fromMs - 500 && each.atMs < toMs + 500)
+    const [first] = waits
+    const last = waits.findLast(({ pid }) => pid === first!.pid)
+    return last === undefined ? 0 : Math.round(last.waitedMs - first!.waitedMs)
+  }
+
+  #sample(node: number, pid: number): void {
     try {
-      samples.push({ seconds: this.#seconds, value: figures[figure](pid) })
-      this.#samples[figure].set(pid, samples)
+      for (const figure of Object.keys(figures) as Figure[]) {
+        const samples = this.#samples[figure].get(pid) ?? []
+        samples.push({ seconds: this.#seconds, value: figures[figure](pid) })
+        this.#samples[figure].set(pid, samples)
+      }
+      this.#waits.push({ node, pid, atMs: performance.now(), waitedMs: waitedMsOf(pid) })
     } catch {
       // The process has ended, or this system has no /proc.
     }
