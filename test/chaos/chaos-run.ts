@@ -5,6 +5,7 @@ import type { ChaosOptions } from './chaos-options.js'
 import { type ChaosReport, chaosReport } from './chaos-report.js'
 import type { Findings } from './loaded-cluster.js'
 import { Machines } from './machines.js'
+import { repairIntervalSeconds } from './node-process.js'
 import { NodeProcesses } from './node-processes.js'
 import { plans } from './plans.js'
 import { ResourceWatch } from './resource-watch.js'
@@ -22,7 +23,8 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
   const machines = isIsolated ? await Machines.create(directory, faults.includes('disk')) : undefined
   const nodes = await NodeProcesses.start(directory, options.nodes, machines)
   await storedRecords('write', records, nodes.members[0]!, directory)
-  const clients = new Verification({ nodes: () => nodes.members, partitions, requestTimeoutMs }, { seed, speed })
+  const target = { nodes: () => nodes.members, partitions, requestTimeoutMs, repairIntervalSeconds }
+  const clients = new Verification(target, { seed, speed })
   clients.partitions.phase = 'start'
   const resources = new ResourceWatch(nodes)
   const findings: Findings = {

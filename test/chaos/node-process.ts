@@ -6,6 +6,9 @@ import { NodeClient, type TargetNode } from '@caskade/server/verify'
 import { lastingPorts, type ServerOptions, ServerProcess } from '../server-process.js'
 import type { Machines } from './machines.js'
 
+/** The end of a run may have to wait for a repair. */
+export const repairIntervalSeconds = 60
+
 /** A node in a process and a directory of its own. It keeps its addresses when it starts again. */
 export class NodeProcess implements TargetNode {
   /** In the order of creation. The cluster has its own numbers. */
@@ -32,6 +35,7 @@ export class NodeProcess implements TargetNode {
     const { host = '127.0.0.1', wrapper = [] } = (await machines?.add(number, directory)) ?? {}
     const [respPort, httpPort, peerPort] = (await lastingPorts(3)) as [number, number, number]
     const args = ['--peer-port', String(peerPort), '--machine', `machine${number}`, '--log-file', `${directory}.log`]
+    args.push('--repair-interval-seconds', String(repairIntervalSeconds))
     if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
     if (seeds.length > 0) args.push('--join', seeds.map(({ peerAddress }) => peerAddress).join())
     const nodeArgs = ['--single-threaded-gc', '--import', new URL('wrong-clock-main.js', import.meta.url).href]

@@ -46,6 +46,8 @@ export interface NodeConfig {
   zone: string
   /** Commands wait so long for a leader. */
   requestTimeoutMs: number
+  /** How often the owners of multi-master keys compare their records. */
+  repairIntervalSeconds: number
   moveBytesPerSecond: number
   awayMaxSeconds: number
   scriptTimeoutMs: number
@@ -95,6 +97,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     machine: hostname(),
     zone: '',
     requestTimeoutMs: number('request-timeout-ms'),
+    repairIntervalSeconds: number('repair-interval-seconds'),
     awayMaxSeconds: number('away-max-seconds'),
     moveBytesPerSecond: number('move-bytes-per-second'),
     scriptTimeoutMs: number('script-timeout-ms'),
@@ -140,6 +143,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
     requestTimeoutMs: config.number('request-timeout-ms'),
+    repairIntervalSeconds: config.number('repair-interval-seconds'),
     awayMaxSeconds: config.number('away-max-seconds'),
     moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),

@@ -202,6 +202,14 @@ export const settings = [
     commands: ['server', 'verify'],
   },
   {
+    name: 'repair-interval-seconds',
+    type: 'integer',
+    min: 1,
+    default: 600,
+    help: 'how often the owners of multi-master keys compare their records',
+    commands: ['server', 'verify'],
+  },
+  {
     name: 'away-max-seconds',
     type: 'integer',
     min: 0,

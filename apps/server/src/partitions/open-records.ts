@@ -94,6 +94,7 @@ async function openPartitions(
     passBytesPerSecond: config.moveBytesPerSecond,
     nodeConfig: {
       awayMaxMs: 1000 * config.awayMaxSeconds || Number.POSITIVE_INFINITY,
+      repairIntervalMs: 1000 * config.repairIntervalSeconds,
       repairBytesPerSecond: config.moveBytesPerSecond,
     },
     run: partitions.runHere,

@@ -17,6 +17,8 @@ export interface Target {
   readonly password?: string | undefined
   /** The setting `request-timeout-ms` of the nodes. */
   readonly requestTimeoutMs: number
+  /** Their setting `repair-interval-seconds`. Absent: the default. */
+  readonly repairIntervalSeconds?: number
 }
 
 /** A request that got neither a result nor an error by its deadline. All times are those of `performance.now()`. */

@@ -1,7 +1,15 @@
 import { type Bucket, check, type Operation, type ReplicaCopy } from '@caskade/cluster/checking'
 import type { Explanation } from '../http/cluster-schema.js'
 import type { HttpConnections } from './http-connections.js'
-import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
+import {
+  type Check,
+  type Load,
+  type LoadContext,
+  recoveryMsMax,
+  succeedsWithin,
+  type Target,
+  type TargetNode,
+} from './load.js'
 import { type BucketKey, MultiMasterSession, wholeKey } from './multi-master-session.js'
 
 const clients = 4
@@ -10,8 +18,11 @@ const operationsPerKey = 40
 const keysPerBucket = 2
 const kinds = ['get', 'get', 'get', 'get', 'put', 'put', 'put', 'put', 'delete'] as const
 const levels = ['quorum', 'quorum', 'quorum', 'session', 'eventual', 'one', 'all'] as const
-/** Repair may need a few rounds. */
-const convergenceMsMax = 180_000
+/**
+ * If a node is killed just after it has acknowledged a write, an owner may lack that write until the next repair. One that
+ * has begun before the faults ended does not count.
+ */
+const convergenceMsMax = ({ repairIntervalSeconds = 600 }: Target) => 1000 * repairIntervalSeconds + 2 * recoveryMsMax
 
 /** Clients that use the same few keys of multi-master buckets, at all levels and through all nodes. */
 export class MultiMasterLoad implements Load {
@@ -104,10 +115,13 @@ export class MultiMasterLoad implements Load {
     const differing: ReplicaCopy[] = []
     for (const key of this.#keys.values()) {
       let copies: ReplicaCopy[] = []
-      const areEqual = await succeedsWithin(beganAt + convergenceMsMax - performance.now(), async () => {
-        copies = await this.#copiesOf(key)
-        return copies.every(({ record, damaged }) => !damaged && record === copies[0]!.record)
-      })
+      const areEqual = await succeedsWithin(
+        beganAt + convergenceMsMax(this.#context.target) - performance.now(),
+        async () => {
+          copies = await this.#copiesOf(key)
+          return copies.every(({ record, damaged }) => !damaged && record === copies[0]!.record)
+        },
+      )
       if (!areEqual) differing.push(...copies)
     }
     if (differing.length === 0) this.convergedAfterMs = Math.round(performance.now() - beganAt)

@@ -12,18 +12,24 @@ const urlOf = ({ http }: TargetNode) => new URL(`http://${addressText(http)}`)
 export class WatchedCluster implements Target {
   readonly password: string | undefined
   readonly requestTimeoutMs: number
+  readonly repairIntervalSeconds: number
   partitions = 0
   /** All nodes are alive, and each partition has a leader and all its copies. */
   isComplete = false
   readonly #nodes = new Map<number, TargetNode>()
 
-  private constructor(password: string | undefined, requestTimeoutMs: number) {
+  private constructor(password: string | undefined, requestTimeoutMs: number, repairIntervalSeconds: number) {
     this.password = password
     this.requestTimeoutMs = requestTimeoutMs
+    this.repairIntervalSeconds = repairIntervalSeconds
   }
 
   static async from(config: Config): Promise<WatchedCluster> {
-    const cluster = new WatchedCluster(await passwordFrom(config), config.number('request-timeout-ms'))
+    const cluster = new WatchedCluster(
+      await passwordFrom(config),
+      config.number('request-timeout-ms'),
+      config.number('repair-interval-seconds'),
+    )
     await cluster.#askAt(nodeUrl(config))
     return cluster
   }
