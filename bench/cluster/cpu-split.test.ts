@@ -16,7 +16,7 @@ test('time in Node belongs to the part that called it, and pauses to none', () =
     node(6, 'send', 'file:///a/packages/cluster/dist/runtime/peer-link.js', [9]),
     node(7, 'run', 'file:///a/apps/server/dist/resp/command-run.js'),
     node(8, 'put', 'file:///a/packages/engine/dist/lsm/lsm-store.js'),
-    node(9, 'writev', ''),
+    node(9, 'sendNow', 'file:///a/packages/cluster/dist/runtime/socket-io.js'),
   ]
   const samples = [2, 2, 2, 3, 4, 5, 5, 6, 7, 8, 9, 9]
   expect(cpuSplit([{ nodes, samples, startTime: 0, endTime: 12 }])).toEqual({

@@ -7,6 +7,8 @@ const parts: readonly [part: string, url: RegExp][] = [
   ['cluster', /\/packages\/cluster\//],
   ['engine', /\/packages\/(engine|mmap)\//],
 ]
+/** It serves both clients and peers, so it counts like Node. */
+const socketCode = /\/socket-io\.js$/
 
 /** What threads used their processor time for: the share of each part. Pauses do not count. */
 export function cpuSplit(profiles: readonly Profiler.Profile[]): Record<string, number> {
@@ -18,7 +20,7 @@ export function cpuSplit(profiles: readonly Profiler.Profile[]): Record<string, 
     const visit = (id: number, caller: string) => {
       const { callFrame, children = [] } = byId.get(id)!
       const { functionName, url } = callFrame
-      const found = parts.find(([, pattern]) => pattern.test(url))?.[0] ?? caller
+      const found = (socketCode.test(url) ? undefined : parts.find(([, pattern]) => pattern.test(url))?.[0]) ?? caller
       const part = functionName === '(garbage collector)' ? 'garbage' : found
       if (functionName !== '(idle)') partOf.set(id, part)
       for (const child of children) visit(child, part)
