@@ -1,10 +1,10 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
 
-/** Of all nodes together, with 70 % reads and clients at the leaders. Longest pipeline first. */
+/** Of all nodes together, with 70 % reads, clients at the leaders, and millions of keys on each node. Longest pipeline first. */
 const measured = [
-  { pipeline: 64, cpuUs: 23 },
+  { pipeline: 64, cpuUs: 33 },
   { pipeline: 16, cpuUs: 34 },
-  { pipeline: 1, cpuUs: 149 },
+  { pipeline: 1, cpuUs: 60 },
 ]
 const busyShare = 0.7
 const writeShare = 0.3
