@@ -61,5 +61,7 @@ export class GivenUpNodes {
 export async function askWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
   // A connection for bulk does not make them think that this node takes commands.
   const answers = Promise.allSettled(members.map((address) => transport.ask(address, { isBulk: true })))
-  await Promise.race([answers, sleep(askMs, undefined, { ref: false })])
+  const ended = new AbortController()
+  await Promise.race([answers, sleep(askMs, undefined, { signal: ended.signal })])
+  ended.abort()
 }
