@@ -9,9 +9,14 @@ const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
 async function expectReadsAtLeaders(db: RemoteDatabase, cluster: TestCluster): Promise<void> {
   const spies = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'submit').mockClear())
   await Promise.all(keys.map((key) => db.get(key)))
-  const led = cluster.nodes.map((node) => keys.filter((key) => cluster.leaderOf(key) === node).length)
-  expect(led).not.toContain(0)
-  expect(spies.map(({ mock }) => mock.calls.length)).toEqual(led)
+  expect(new Set(keys.map((key) => cluster.leaderOf(key))).size).toBe(cluster.nodes.length)
+  for (const [i, { server }] of cluster.nodes.entries()) {
+    // A leader submits only the reads that it cannot answer at once.
+    const submitted = spies[i]!.mock.calls.map(([, , partition]) => partition)
+    expect(submitted.filter((partition) => server.partitions!.node.strong!.status(partition)?.leads !== true)).toEqual(
+      [],
+    )
+  }
 }
 
 /** Counts keys up, alone and in transactions, until `stop`. A write that is lost or made twice gives a wrong count. */

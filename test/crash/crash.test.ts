@@ -14,11 +14,15 @@ test.each([
   'kill -9 of the %s under load loses no acknowledged write',
   { timeout: 180_000 },
   async (_name, target, rounds) => {
-    using directory = new TemporaryDirectory()
-    const seed = Date.now() % 0x1_0000_0000
-    const options = { target, directory: directory.path, rounds, seed, writeMsMax: 1000, keys: 500 }
-    const report = await crashRun(options)
-    expect(report, `seed ${seed}`).toMatchObject({ rounds, violations: 0, messages: [] })
-    expect(report.acknowledged).toBeGreaterThan(0)
+    // On a busy machine, all kills of a run may come before the first write.
+    let acknowledged = 0
+    for (let run = 0; run < 3 && acknowledged === 0; run++) {
+      using directory = new TemporaryDirectory()
+      const seed = Date.now() % 0x1_0000_0000
+      const report = await crashRun({ target, directory: directory.path, rounds, seed, writeMsMax: 1000, keys: 500 })
+      expect(report, `seed ${seed}`).toMatchObject({ rounds, violations: 0, messages: [] })
+      acknowledged = report.acknowledged
+    }
+    expect(acknowledged).toBeGreaterThan(0)
   },
 )

@@ -119,7 +119,7 @@ test('commands that wait until a node takes part in the cluster take only so muc
   const asker = { answered: (place: number) => answers.push(place) }
   const command = new Uint8Array(300 << 20)
   const submit = (place: number, timeoutMs: number) => node.submit(asker, place, 0, command, true, timeoutMs)
-  submit(1, 0)
+  submit(1, 1)
   submit(2, 60_000)
   expect(answers).toEqual([2])
   await vi.waitFor(() => expect(answers).toEqual([2, 1]))
