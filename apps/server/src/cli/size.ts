@@ -29,7 +29,7 @@ export const size: Command = async ({ config, out }) => {
     `disk       ${bytesText(each.diskBytes)}`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,
     '',
-    `This is an estimate: ${cpuUs} µs for an operation were measured with three nodes, 70 % reads and 100-byte values.`,
+    `This is an estimate: ${cpuUs} µs for an operation follow from benchmarks with 70 % reads and 100-byte values.`,
   ]
   const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each })
   out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)
