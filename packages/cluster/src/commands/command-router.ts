@@ -255,7 +255,7 @@ export class CommandRouter {
 
   /** See `StrongPartitions.readNow`. */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
-    if (this.#routes[2 * partition]?.isFreeFor(this.#self) === false) return undefined
+    if (this.#routes[routeNumber({ partition, isStep: false })]?.isFreeFor(this.#self) === false) return undefined
     if (this.#held.size > 0 && this.#held.has(partition)) return undefined
     return this.#strong.readNow(partition, source, start, end, now)
   }

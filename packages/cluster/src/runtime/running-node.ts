@@ -523,7 +523,7 @@ export class RunningNode {
 
   // Inputs
 
-  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. Without time, they are refused. */
+  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. A timeout of 0 refuses them. */
   submit(asker: Asker, place: number, partition: number, bytes: Uint8Array, writes: boolean, timeoutMs: number): void {
     const { strong } = this
     // Reading the clocks for each command would take longer than passing it on.
