@@ -14,6 +14,7 @@ export const demo: Command = async ({ config, out }) => {
   })
   const nodes = wantedNodes(config) ?? 3
   out.write(`Starting ${nodes} ${nodes === 1 ? 'node' : 'nodes'} on this machine.\n`)
+  if (process.env.CASKADE_PASSWORD) out.write('The demo ignores CASKADE_PASSWORD: its nodes have no password.\n')
   const cluster = await DemoCluster.start({
     nodes,
     ports: { resp: config.number('resp-port'), http: config.number('http-port'), peer: config.number('peer-port') },

@@ -148,11 +148,20 @@ describe('files', () => {
 /** The table of settings in docs/operations/configuration.md. */
 function settingsTable(): string {
   const lines = ['| flag and key | variable | takes | default | what it does | commands |', '|---|---|---|---|---|---|']
-  for (const { name, short, type, default: value, unset = 'unset', help, commands } of settings as readonly Setting[]) {
+  for (const {
+    name,
+    short,
+    type,
+    min,
+    default: value,
+    unset = 'unset',
+    help,
+    commands,
+  } of settings as readonly Setting[]) {
     const columns = [
       `\`--${name}\`${short === undefined ? '' : `, \`-${short}\``}`,
       `\`${variableOf(name)}\``,
-      describeType(type),
+      describeType(type, min),
       value === undefined ? unset : `\`${value}\``,
       help,
       commands.join(', '),

@@ -74,11 +74,11 @@ export function resolveConfig(inputs: ConfigInputs): ResolvedConfig {
     const [source, from, input] = first
     const value = parseSetting(type, input)
     const where = source === 'file' ? `${from}: ${name}` : from
+    const { min, max } = setting as Setting
     if (value === undefined) {
       const shown = 'secret' in setting ? '(hidden)' : JSON.stringify(input)
-      throw new ConfigError(`${where} takes ${describeType(type)}, not ${shown}`)
+      throw new ConfigError(`${where} takes ${describeType(type, min)}, not ${shown}`)
     }
-    const { min, max } = setting as Setting
     if (typeof value === 'number' && (value < (min ?? value) || value > (max ?? value)))
       throw new ConfigError(`${where} is ${rangeText(min, max)}, not ${value}`)
     resolved.set(name, { value, source, from })

@@ -13,7 +13,7 @@ export type SettingValue = string | number | boolean
 
 const byteUnits: Record<string, number> = { '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 }
 
-export function describeType(type: SettingType): string {
+export function describeType(type: SettingType, min = 0): string {
   if (typeof type === 'object') return type.oneOf.join(' or ')
   switch (type) {
     case 'text':
@@ -21,7 +21,7 @@ export function describeType(type: SettingType): string {
     case 'path':
       return 'a path'
     case 'integer':
-      return 'a whole number from 0'
+      return `a whole number from ${min}`
     case 'count':
       return 'a whole number or auto'
     case 'number':
