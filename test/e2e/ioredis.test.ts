@@ -1,24 +1,21 @@
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { places, type TestedNode } from '../places.js'
 
 // The client has its default settings, so that its own handshake and RESP version are tested.
-describe('ioredis', () => {
-  const directory = new TemporaryDirectory()
-  let server: ServerProcess
+describe.each(places)('ioredis $where', ({ start }) => {
+  let server: TestedNode
   let client: Redis
 
   beforeAll(async () => {
-    server = await ServerProcess.start({ directory: directory.path })
+    server = await start()
     client = new Redis(server.respPort)
     await client.flushall()
   })
 
   afterAll(async () => {
     client.disconnect()
-    expect(await server.signal('SIGTERM')).toBe(0)
-    directory[Symbol.dispose]()
+    await server.close()
   })
 
   test('strings, numbers and bytes', async () => {
@@ -94,9 +91,7 @@ describe('ioredis', () => {
   test('it reconnects to a restarted server and finds its data', async () => {
     client.on('error', () => {}) // one for each attempt while there is no server
     await client.set('kept', 'yes')
-    await server.signal('SIGKILL')
-    const { respPort } = server
-    server = await ServerProcess.start({ directory: directory.path, respPort })
+    await server.restart()
     expect(await client.get('kept')).toBe('yes')
   })
 })

@@ -1,25 +1,22 @@
 import { createClient, RESP_TYPES } from 'redis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { places, type TestedNode } from '../places.js'
 
 const connect = (port: number) => createClient({ url: `redis://127.0.0.1:${port}` }).connect()
 
 // The client has its default settings, so that its own handshake and RESP version are tested.
-describe('redis (node-redis)', () => {
-  const directory = new TemporaryDirectory()
-  let server: ServerProcess
+describe.each(places)('redis (node-redis) $where', ({ start }) => {
+  let server: TestedNode
   let client: Awaited<ReturnType<typeof connect>>
 
   beforeAll(async () => {
-    server = await ServerProcess.start({ directory: directory.path })
+    server = await start()
     client = await connect(server.respPort)
   })
 
   afterAll(async () => {
     await client.close()
-    expect(await server.signal('SIGTERM')).toBe(0)
-    directory[Symbol.dispose]()
+    await server.close()
   })
 
   test('strings, numbers and bytes', async () => {

@@ -2,24 +2,21 @@ import { execFile, spawnSync } from 'node:child_process'
 import { promisify } from 'node:util'
 import { rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { places, type TestedNode } from '../places.js'
 
 const run = promisify(execFile)
 const installed = spawnSync('redis-benchmark', ['--version']).status === 0
 
 // Debian's package redis-tools. These tests are skipped where it is not installed.
-describe.skipIf(!installed)('redis-tools', () => {
-  const directory = new TemporaryDirectory()
-  let server: ServerProcess
+describe.skipIf(!installed).each(places)('redis-tools $where', ({ start }) => {
+  let server: TestedNode
 
   beforeAll(async () => {
-    server = await ServerProcess.start({ directory: directory.path })
+    server = await start()
   })
 
   afterAll(async () => {
-    expect(await server.signal('SIGTERM')).toBe(0)
-    directory[Symbol.dispose]()
+    await server.close()
   })
 
   const cli = async (...args: string[]) => {
@@ -74,11 +71,9 @@ describe.skipIf(!installed)('redis-tools', () => {
 
   test('redis-cli --pipe loads a file of commands', async () => {
     const commands = Array.from({ length: 5000 }, (_, i) => `SET piped:${i} ${i}\r\n`).join('')
-    const { stdout, status } = spawnSync('redis-cli', ['-p', String(server.respPort), '--pipe'], {
-      input: commands,
-      encoding: 'utf8',
-    })
-    expect(status).toBe(0)
+    const piping = run('redis-cli', ['-p', String(server.respPort), '--pipe'])
+    piping.child.stdin!.end(commands)
+    const { stdout } = await piping
     expect(stdout).toContain('errors: 0, replies: 5000')
     expect(await cli('get', 'piped:4999')).toBe('4999')
   })

@@ -1,0 +1,49 @@
+import { createTestCluster } from '@caskade/server/testing'
+import { expect } from 'vitest'
+import { ServerProcess } from './server-process.js'
+import { TemporaryDirectory } from './temporary-directory.js'
+
+/** A node that clients of a test connect to. */
+export interface TestedNode {
+  readonly respPort: number
+  /** Kills it, and starts it again with the same data and port. */
+  restart(): Promise<void>
+  close(): Promise<void>
+}
+
+async function alone(): Promise<TestedNode> {
+  const directory = new TemporaryDirectory()
+  let server = await ServerProcess.start({ directory: directory.path })
+  const { respPort } = server
+  return {
+    respPort,
+    async restart() {
+      await server.signal('SIGKILL')
+      server = await ServerProcess.start({ directory: directory.path, respPort })
+    },
+    async close() {
+      expect(await server.signal('SIGTERM')).toBe(0)
+      directory[Symbol.dispose]()
+    },
+  }
+}
+
+/** With two partitions, one of three nodes passes all commands on. */
+async function leadingNothing(): Promise<TestedNode> {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 2, config: { requestTimeoutMs: 30_000 } })
+  // These keys are in different partitions.
+  const leaders = new Set([cluster.leaderOf('a'), cluster.leaderOf('b')])
+  expect(leaders.size).toBe(2)
+  const node = cluster.nodes.find((each) => !leaders.has(each))!
+  return {
+    respPort: node.server.resp.port,
+    restart: () => cluster.kill(node).then(() => cluster.restart(node)),
+    close: () => cluster.close(),
+  }
+}
+
+/** For `describe.each`: tests of clients run at both. */
+export const places = [
+  { where: 'at a node alone', start: alone },
+  { where: 'at a node that leads nothing', start: leadingNothing },
+]
