@@ -100,11 +100,8 @@ export class Partitions {
   /** Milliseconds since the epoch. */
   readonly clock: () => number
   readonly count: number
-  /**
-   * While a connection submits commands: for how long they have waited behind earlier ones, and whether one that has arrived
-   * with them has got no answer from its leader.
-   */
-  pipeline: { readonly waitedMs: number; readonly hasFailed: boolean } | undefined
+  /** While a connection submits commands: for how long they have waited behind earlier ones. */
+  waitedMs = 0
   readonly requestTimeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
@@ -114,15 +111,14 @@ export class Partitions {
     this.requestTimeoutMs = timeoutMs
   }
 
-  /**
-   * For a command that is submitted now. Some time remains after its deadline, so that the end of a very long pipeline runs
-   * too. But if that pipeline has failed already, the rest gets 0, and is refused: each part could wait in vain again.
-   */
+  /** For a command that is submitted now. Some time remains after its deadline, so that the end of a long pipeline runs too. */
   get timeoutMs(): number {
-    if (this.pipeline === undefined) return this.requestTimeoutMs
-    const leftMs = this.requestTimeoutMs - this.pipeline.waitedMs
-    const leastMs = this.requestTimeoutMs / 20
-    return this.pipeline.hasFailed && leftMs <= -leastMs ? 0 : Math.max(leftMs, leastMs)
+    return Math.max(this.requestTimeoutMs - this.waitedMs, this.requestTimeoutMs / 20)
+  }
+
+  /** Whether a command is refused at once: its time is over, and it would wait in vain. */
+  #isHopeless(partition: number): boolean {
+    return this.waitedMs >= this.requestTimeoutMs && this.node.strong?.works(partition) !== true
   }
 
   /** For the node: it has a new topology. */
@@ -150,7 +146,7 @@ export class Partitions {
   }
 
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    this.node.submit(asker, place, partition, command, writes, this.timeoutMs)
+    this.node.submit(asker, place, partition, command, writes, this.#isHopeless(partition) ? 0 : this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `PartitionError`. */
@@ -161,7 +157,8 @@ export class Partitions {
   /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
     const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys
-    this.node.transact({ ...transaction, keys }, this.timeoutMs)
+    const isHopeless = keys.some(({ key }) => this.#isHopeless(this.of(key, 0, key.length)))
+    this.node.transact({ ...transaction, keys }, isHopeless ? 0 : this.timeoutMs)
   }
 
   /** The same with a promise, as `ask`. */

@@ -9,16 +9,16 @@ const togetherMs = 250
 export class Arrivals {
   /** Of the oldest group. */
   oldestAtMs = 0
-  /** One of its commands has got no answer from its leader. */
-  hasFailed = false
   /** The bytes of all other groups. */
   laterBytes = 0
   readonly #later: { readonly atMs: number; bytes: number }[] = []
+  /** Bytes that are read until then have waited in the kernel. They belong to the newest group. */
+  #backlogUntilMs = 0
 
   /** These bytes do not wait behind others. */
   begin(nowMs: number): void {
+    if (nowMs < this.#backlogUntilMs) return
     this.oldestAtMs = nowMs
-    this.hasFailed = false
     if (this.laterBytes === 0) return
     this.laterBytes = 0
     this.#later.length = 0
@@ -26,11 +26,20 @@ export class Arrivals {
 
   /** These bytes do. */
   add(bytes: number, nowMs: number): void {
-    if (nowMs - (this.#later.at(-1)?.atMs ?? this.oldestAtMs) > togetherMs) this.#later.push({ atMs: nowMs, bytes: 0 })
+    const isLater = nowMs - (this.#later.at(-1)?.atMs ?? this.oldestAtMs) > togetherMs
+    if (isLater && nowMs >= this.#backlogUntilMs) this.#later.push({ atMs: nowMs, bytes: 0 })
     const last = this.#later.at(-1)
     if (last === undefined) return
     last.bytes += bytes
     this.laterBytes += bytes
+  }
+
+  /**
+   * A command has got no answer from its leader. If the socket was not read meanwhile, nobody knows when its next bytes have
+   * arrived. With a new deadline for each part of them, a long pipeline would wait again and again.
+   */
+  failed(nowMs: number, isPaused: boolean): void {
+    if (isPaused || nowMs < this.#backlogUntilMs) this.#backlogUntilMs = nowMs + togetherMs
   }
 
   /** The oldest group has no complete command left. Returns whether there is another one. */
@@ -38,7 +47,6 @@ export class Arrivals {
     const next = this.#later.shift()
     if (next === undefined) return false
     this.oldestAtMs = next.atMs
-    this.hasFailed = false
     this.laterBytes -= next.bytes
     return true
   }

@@ -1,4 +1,5 @@
 const none = Buffer.alloc(0)
+const keptOffsetsMax = 1024
 
 /** Lower case of each ASCII byte. */
 export const lowerCase = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 65 && byte <= 90 ? byte + 32 : byte))
@@ -73,6 +74,14 @@ export class CommandArguments {
     const larger = new Int32Array(2 * this.offsets.length)
     larger.set(this.offsets)
     this.offsets = larger
+  }
+
+  /** Lets go of the received bytes, which no limit counts any more. A command that is being parsed keeps its offsets. */
+  release(isParsing: boolean): void {
+    this.bytes = none
+    if (isParsing) return
+    this.count = 0
+    if (this.offsets.length > keptOffsetsMax) this.offsets = new Int32Array(16)
   }
 
   /** The bytes have moved towards the beginning by `distance`. */

@@ -34,6 +34,11 @@ export class CommandBatch {
     return 'command'
   }
 
+  /** Call it when the commands have run, if their bytes are the memory of a connection. */
+  release(): void {
+    for (const args of this.args) args.release(false)
+  }
+
   /** Takes the first argument of each command as its key. If it is no key, prefetching does no harm. */
   prefetch(store: Store): void {
     if (this.count === 1) return

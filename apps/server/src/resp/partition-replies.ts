@@ -47,6 +47,8 @@ export class PartitionReplies implements Asker {
   readonly lastByKey = new Map<number, MultiMasterCommand>()
   /** Later commands must wait until these replies have come. */
   isClosed = false
+  /** One of the commands has got no answer from its leader. */
+  hasFailed = false
   /** They are replies to PUBLISH. */
   areOfMessages = false
 
@@ -67,11 +69,6 @@ export class PartitionReplies implements Asker {
 
   get count(): number {
     return this.#replies.length
-  }
-
-  /** One of the replies has one of the `noAnswerCodes`. */
-  get hasFailed(): boolean {
-    return this.#replies.some((reply) => reply?.[0] === minus && noAnswerCodes.includes(errorCodeOf(reply)))
   }
 
   get areComplete(): boolean {
@@ -118,6 +115,11 @@ export class PartitionReplies implements Asker {
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
+  #uncount(): void {
+    this.#node.clientBytes -= this.#bytes
+    this.#bytes = 0
+  }
+
   /** The next replies are those of the parts of one command. Together they are sent in the place `replaced`. */
   split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.count): void {
     this.#splits.set(replaced, { merge, parts, writes, first: this.count })
@@ -127,6 +129,7 @@ export class PartitionReplies implements Asker {
     // The connection has been closed meanwhile.
     if (this.#missing === 0) return
     if (outcome !== 'ok') this.#node.counters.errorReplies++
+    this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
     const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
     this.#missing--
@@ -137,6 +140,8 @@ export class PartitionReplies implements Asker {
   /** Writes the replies and forgets them. `written` is called after each. */
   writeTo(out: ReplyWriter, written: () => void): void {
     const replies = this.#replies
+    // The socket counts them from now on.
+    this.#uncount()
     for (let place = 0; place < replies.length; place++) {
       const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
       if (split === undefined) out.raw(replies[place]!)
@@ -154,8 +159,8 @@ export class PartitionReplies implements Asker {
     this.#replies.length = 0
     this.#missing = 0
     this.isClosed = false
-    this.#node.clientBytes -= this.#bytes
-    this.#bytes = 0
+    this.hasFailed = false
+    this.#uncount()
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
     if (this.lastByKey.size > 0) this.lastByKey.clear()
@@ -185,8 +190,6 @@ function writeMerged(out: ReplyWriter, { merge, parts, writes }: Split, replies:
     for (const element of elements) out.raw(element)
   }
 }
-
-const errorCodeOf = (reply: Uint8Array) => Buffer.from(reply.subarray(1, reply.indexOf(0x20))).toString('latin1')
 
 /** After the line that begins at `at`. */
 const lineEnd = (reply: Uint8Array, at: number) => reply.indexOf(10, at) + 1

@@ -56,3 +56,34 @@ test('a command whose bytes arrive in parts behind a waiting one runs once', asy
   expect((await of.read(3)).slice(1)).toEqual(['x', 'y'])
   expect(await of.last('ECHO z')).toBe('z')
 })
+
+test('a pipeline that is longer than what the node reads ahead waits for one timeout', async () => {
+  await using of = await withoutMajority(600)
+  of.raw.send(Buffer.from(`SET a ${'x'.repeat(1000)}\r\n`.repeat(1000)))
+  expect((await of.read(1000)).at(-1)).toMatch(/^-TRYAGAIN /)
+  // Only the first commands are submitted before any reply has come.
+  expect(of.timeouts().filter((ms) => ms > 300)).toHaveLength(4)
+})
+
+test('a command that arrives during a long one has its own deadline', async () => {
+  await using of = await withoutMajority(2000)
+  const other = await redisClient(of.server)
+  for (const command of ['DBSIZE', 'INCR n']) {
+    of.raw.send(Buffer.from(`${command}\r\n`))
+    await other.last('PING')
+  }
+  await of.read(2)
+  expect(of.timeouts().at(-1)).toBeLessThan(1500)
+})
+
+test('after an error and a long WAIT, the rest of a pipeline has all its time', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 2000 } })
+  await cluster.kill(3)
+  const { server } = cluster.node(1)
+  const { all, last } = await redisClient(server)
+  await expect.poll(() => last('SET a 1'), { timeout: 60_000 }).toBe('+OK')
+  const submit = vi.spyOn(server.partitions!.node, 'submit')
+  const replies = await all(`EVAL return{err='TRYAGAIN\\32later'} 1 a`, 'WAIT 2 2300', 'SET a 2')
+  expect(replies).toEqual(['-TRYAGAIN later', ':1', '+OK'])
+  expect(submit.mock.lastCall!.at(-1)).toBeGreaterThan(1000)
+})

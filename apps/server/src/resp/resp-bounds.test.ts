@@ -1,6 +1,9 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { MemoryStore } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { createTestCluster } from '../testing/test-cluster.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
 const mib = 1024 * 1024
@@ -84,6 +87,30 @@ describe('memory is bounded', () => {
     for (let i = 0; i < 50; i++) (await connect()).send(`*3\r\n$3\r\nSET\r\n$1\r\na\r\n$${8 * mib}\r\nx`)
     await until(() => server.connections === 50 && server.counters.reads >= 50)
     expect(server.clientBytes).toBeLessThan(50 * 1024)
+  })
+
+  test('an idle connection keeps nothing of its last command', async () => {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc')
+    const { connect } = await start()
+    const command = encodeCommand(['PING', 'a', 'x'.repeat(4 * mib)])
+    collect()
+    const before = process.memoryUsage().arrayBuffers
+    for (let i = 0; i < 40; i++) {
+      const client = await connect()
+      client.send(Buffer.concat([Buffer.from('PING\r\n'.repeat(i)), command]))
+      await client.replies(i + 1)
+    }
+    const kept = () => collect() ?? process.memoryUsage().arrayBuffers - before
+    await expect.poll(kept, { timeout: 10_000 }).toBeLessThan(20 * mib)
+  })
+
+  test('a connection that does not authenticate is closed', async () => {
+    const { connect } = await start({ password: 'secret', limits: { frameTimeoutMs: 1500 } })
+    const [known, stranger] = [await connect(), await connect()]
+    await known.call('AUTH', 'secret')
+    expect(await stranger.untilClosed()).toBe('')
+    expect(await known.call('PING')).toBe('+PONG\r\n')
   })
 
   test('a client that never reads its replies must wait, and is closed later', async () => {
@@ -171,5 +198,40 @@ describe('memory is bounded', () => {
     // At most 1024 commands run at once, and a PING takes a few turns of the event loop.
     expect(turns).toBeGreaterThan(commands / 1024 / 20)
     expect(await busy.replies(commands)).toHaveLength(commands)
+  })
+})
+
+describe('memory is bounded at a node that leads nothing', () => {
+  async function connectToCluster() {
+    const { nodes, close } = await createTestCluster()
+    onTestFinished(close)
+    const [client, other] = [
+      await RespClient.connect(nodes[2]!.resp.port),
+      await RespClient.connect(nodes[2]!.resp.port),
+    ]
+    clients.push(client, other)
+    expect(await other.call('CONFIG', 'SET', 'maxmemory-clients', '48mb')).toBe('+OK\r\n')
+    await other.call('SET', 'big', 'x'.repeat(mib))
+    return { client, other }
+  }
+
+  test('a pipeline of long replies after a short one is served, although they do not fit into memory together', async () => {
+    const { client } = await connectToCluster()
+    await client.call('SET', 'small', '1')
+    client.send('GET big\r\n'.repeat(100))
+    for (let i = 0; i < 100; i++) expect((await client.replies(1))[0]?.length).toBe(mib + 12)
+  })
+
+  test('a client that never reads its replies must wait, and others are served', async () => {
+    const { client, other } = await connectToCluster()
+    client.socket.pause()
+    client.send('GET big\r\n'.repeat(5000))
+    const unsent = async () =>
+      Math.max(...[...(await other.call('CLIENT', 'LIST')).matchAll(/ omem=(\d+)/g)].map(([, n]) => Number(n)))
+    await expect.poll(unsent, { timeout: 30_000 }).toBeGreaterThan(mib)
+    for (let i = 0; i < 20; i++) expect(await other.call('INCR', 'n')).toBe(`:${i + 1}\r\n`)
+    const bytes = await unsent()
+    expect(bytes).toBeGreaterThan(mib)
+    expect(bytes).toBeLessThan(16 * mib)
   })
 })

@@ -37,8 +37,8 @@ const formatAddress = (host: string | undefined, port: number | undefined) =>
  * A client's connection: parses the received bytes, runs the commands and sends the replies.
  *
  * Sometimes the next command must wait: for a long command, for durability, for the store's backpressure, for the
- * client to read its replies, or because other connections are to be served. Then the connection stops reading and
- * keeps the rest of the chunk. Nothing else of this connection runs meanwhile, so replies stay in order.
+ * client to read its replies, or because other connections are to be served. Then the connection keeps the rest of
+ * the chunk, and reads little or nothing more. Nothing else of this connection runs meanwhile, so replies stay in order.
  */
 export class RespConnection implements SessionLink, Replier {
   readonly address: string
@@ -50,11 +50,12 @@ export class RespConnection implements SessionLink, Replier {
   readonly #parser: RespParser
   readonly #received = new ReceiveBuffer()
   readonly #arrivals = new Arrivals()
+  readonly #openedAt: number
   #receivedCounted = 0
   #waiting = false
   /** No more commands will run. */
   #ended = false
-  #closing = false
+  isClosing = false
   /** When the incomplete command began (`monotonic`); 0: there is none. */
   #frameSince = 0
   #unsentCounted = 0
@@ -75,6 +76,7 @@ export class RespConnection implements SessionLink, Replier {
     this.#node = node
     this.#socket = socket
     this.#out = out
+    this.#openedAt = node.monotonic()
     this.#parser = new RespParser({
       argumentsMax: node.limits.argumentsMax,
       bulkBytesMax: node.valueBytesMax,
@@ -127,18 +129,21 @@ export class RespConnection implements SessionLink, Replier {
 
   /** Runs the received commands, sends the replies and closes. */
   shutDown(): void {
-    this.#closing = true
+    this.isClosing = true
     if (!this.#waiting) this.#end()
   }
 
-  /** Called once a second. Closes connections that are idle, or stay in the middle of a command, for too long. */
+  /** Called once a second. Closes connections that stay without a password, idle, or inside a command for too long. */
   sweep(now: number): void {
     const { limits, counters } = this.#node
     // If only few bytes wait, the socket sends them without emitting 'drain'.
     if (this.#unsentCounted !== 0) this.#recountUnsent()
     if (this.#waiting || this.#ended) return
     const silence = now - this.session.lastSeenAt
-    if (this.#frameSince !== 0) {
+    if (!this.session.authenticated && now - this.#openedAt > limits.frameTimeoutMs) {
+      counters.idleClosed++
+      this.kill()
+    } else if (this.#frameSince !== 0) {
       const age = now - this.#frameSince
       const slow = age > limits.frameTimeoutMs && this.#received.end < (age / 1000) * limits.frameBytesPerSecondMin
       if (silence > limits.frameTimeoutMs || slow) {
@@ -192,6 +197,7 @@ export class RespConnection implements SessionLink, Replier {
 
   #process(moreIsReady: boolean): void {
     const { partitions, mark } = this.#node
+    const hasOwnMemory = this.#received.capacity !== 0
     try {
       if (partitions?.areShared === true) this.#runOnPartitions(moreIsReady)
       else {
@@ -208,7 +214,8 @@ export class RespConnection implements SessionLink, Replier {
       this.#out.release()
       this.kill()
     }
-    if (partitions !== undefined) partitions.pipeline = undefined
+    if (partitions !== undefined) partitions.waitedMs = 0
+    if (hasOwnMemory) batch.release()
   }
 
   #run(moreIsReady: boolean): void {
@@ -228,7 +235,7 @@ export class RespConnection implements SessionLink, Replier {
         const pending = dispatch(session, batch.args[i]!, out)
         if (pending !== undefined) {
           parser.rewind(batch.ends[i]!)
-          this.#wait(this.#finishSliced(pending))
+          this.#waitReading(this.#finishSliced(pending))
           return
         }
         if (session.closeAfterReply || this.#ended) {
@@ -280,7 +287,7 @@ export class RespConnection implements SessionLink, Replier {
     const out = this.#out
     const partitions = this.#node.partitions!
     const { now } = partitions
-    partitions.pipeline = { waitedMs: Math.floor(this.#node.mark - arrivals.oldestAtMs), hasFailed: arrivals.hasFailed }
+    partitions.waitedMs = Math.floor(this.#node.mark - arrivals.oldestAtMs)
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
@@ -313,7 +320,7 @@ export class RespConnection implements SessionLink, Replier {
           const pending = dispatch(session, args, out)
           if (pending !== undefined) {
             parser.rewind(batch.ends[i]!)
-            this.#wait(this.#finishSliced(pending))
+            this.#waitReading(this.#finishSliced(pending))
             return
           }
           if (session.closeAfterReply || this.#ended) {
@@ -355,9 +362,10 @@ export class RespConnection implements SessionLink, Replier {
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
     if (this.#node.traffic.isWatched) this.#noteWait(replies.count - this.#submittedWrites, this.#submittedWrites)
-    this.#arrivals.hasFailed ||= replies.hasFailed
-    const most = Math.floor((submittedBytesMax * replies.count) / replies.bytes)
-    this.#submittedMax = Math.min(Math.max(most, 1), commandsInARowMax)
+    if (replies.hasFailed) this.#arrivals.failed(this.#node.monotonic(), this.#socket.isPaused())
+    const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
+    // A few short replies say little about the next thousand.
+    this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
     let wait: Promise<void> | undefined
     replies.writeTo(out, () => {
       if (out.length >= flushBytes) wait = this.#emit()
@@ -388,13 +396,21 @@ export class RespConnection implements SessionLink, Replier {
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     const { errors } = this.#out
     reply(this.#out)
-    this.#arrivals.hasFailed ||= this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode)
+    if (this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode))
+      this.#arrivals.failed(this.#node.mark, this.#socket.isPaused())
+    // The client has asked for this pause, so it does not count for the deadlines of later commands.
+    if (this.session.lastCommand?.name.startsWith('wait')) this.#arrivals.begin(this.#node.mark)
     await this.#emit()
   }
 
   #wait(until: Promise<void>): void {
-    this.#waiting = true
     this.#socket.pause()
+    this.#waitReading(until)
+  }
+
+  /** The socket goes on reading meanwhile, to see when further commands arrive, and whether the client leaves. */
+  #waitReading(until: Promise<void>): void {
+    this.#waiting = true
     until.then(
       () => this.#goOn(),
       (error: unknown) => {
@@ -416,13 +432,21 @@ export class RespConnection implements SessionLink, Replier {
       this.#end()
       return
     }
+    if (this.#received.end <= receivedAheadMax) this.#resume()
     if (this.#received.end > 0) {
       this.#node.mark = this.#node.monotonic()
       this.#process(false)
     }
     if (this.#waiting || this.#ended) return
-    if (this.#closing) this.#end()
-    else if (this.#socket.isPaused()) this.#socket.resume()
+    if (this.isClosing) this.#end()
+    else this.#resume()
+  }
+
+  #resume(): void {
+    if (!this.#socket.isPaused()) return
+    // The pause does not count as silence of the client.
+    this.session.lastSeenAt = this.#node.monotonic()
+    this.#socket.resume()
   }
 
   /** Sends the replies when their writes are durable. If it returns a promise, later commands must wait for it. */
@@ -548,6 +572,8 @@ export class RespConnection implements SessionLink, Replier {
   #drained(): void {
     this.#countUnsent()
     if (!this.#ended) this.#socket.setTimeout(0)
+    // The time that the client took to read does not count for the deadlines of its commands.
+    if (this.#onDrain !== undefined) this.#arrivals.begin(this.#node.monotonic())
     this.#onDrain?.()
     this.#onDrain = undefined
   }

@@ -22,7 +22,7 @@ export interface RespLimits {
   slowReaderMs: number
   /** Incomplete commands, queued transactions and unsent replies of all connections; default 512 MiB. */
   clientsBytesMax: number
-  /** A connection that sends nothing for so long inside a command is closed; default 30,000 ms. */
+  /** A connection that sends nothing for so long inside a command, or does not authenticate, is closed; default 30,000 ms. */
   frameTimeoutMs: number
   /** Lowest rate of an incomplete command older than `frameTimeoutMs`, in bytes per second; default 256. */
   frameBytesPerSecondMin: number

@@ -57,6 +57,7 @@ export class RespParser {
   /** The bytes from `frameStart` are now at the beginning of a buffer. */
   moved(): void {
     const distance = this.frameStart
+    this.args.release(this.#remaining > 0)
     if (distance !== 0) {
       this.args.shift(distance)
       this.position -= distance

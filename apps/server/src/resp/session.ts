@@ -86,6 +86,8 @@ export interface ConnectionFigures {
 export interface SessionLink {
   readonly address: string
   readonly localAddress: string
+  /** The client sends nothing more, or the server stops. */
+  readonly isClosing?: boolean
   kill(): void
   /** Messages wait for its subscriber. Not while a command runs. */
   sendMessages(): void

@@ -34,3 +34,16 @@ test('in a cluster, WAIT and WAITAOF count the nodes that have the writes of the
     expect(await other.all(`SET ${key} 6`, 'WAIT 2 100', 'WAITAOF 1 1 0')).toEqual(['+OK', ':1', '*2 :1 :1'])
   }
 })
+
+test('a client that leaves during WAIT is released', async () => {
+  const { nodes, close } = await createTestCluster()
+  onTestFinished(close)
+  await nodes[2]!.close()
+  const { raw, last } = await redisClient(nodes[0]!)
+  await last('SET a 1')
+  raw.send('WAIT 2 0\r\n')
+  const other = await redisClient(nodes[0]!)
+  await other.last('PING')
+  raw.socket.end()
+  await expect.poll(() => other.last('INFO clients'), { timeout: 30_000 }).toContain('connected_clients:1 ')
+})

@@ -80,7 +80,7 @@ async function waitInCluster(session: Session, wish: Wish): Promise<Reply> {
   const ask = async () => {
     for (let pauseMs = 1; !copies.isEnded && !session.closed; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
       await copies.update()
-      if (isEnough(copies.counts) || copies.areComplete) return
+      if (isEnough(copies.counts) || copies.areComplete || session.link.isClosing) return
       await sleep(pauseMs)
     }
   }

@@ -35,7 +35,7 @@ function pair() {
       now,
       {
         sendCommands: (_, body) => network.hasRoom && commands.push(body) > 0,
-        sendAnswers: (_, body) => network.hasRoom && answers.push(body) > 0,
+        sendAnswers: (_, body) => network.hasRoom && answers.push(body.slice()) > 0,
       },
     )
   const server = make(2)

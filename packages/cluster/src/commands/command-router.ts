@@ -48,7 +48,10 @@ export interface Asker {
 }
 
 export interface CommandSink {
-  /** Commands for the other node, or answers to its commands. False: there is no room now, and nothing was sent. */
+  /**
+   * Commands for the other node, or answers to its commands. The bytes are valid until it returns. False: there is no room
+   * now, and nothing was sent.
+   */
   sendCommands(to: MemberNumber, body: Uint8Array): boolean
   sendAnswers(to: MemberNumber, body: Uint8Array): boolean
 }
@@ -650,7 +653,7 @@ export class CommandRouter {
     }
     this.#unsentBytes = 0
     for (const [to, bodies] of this.#answers) {
-      const unsent = bodies.filter((body) => !this.#sink.sendAnswers(to, body.copy()))
+      const unsent = bodies.filter((body) => !this.#sink.sendAnswers(to, body.buffer.subarray(0, body.length)))
       for (const { length } of unsent) this.#unsentBytes += length
       if (unsent.length > 0) this.#answers.set(to, unsent)
       else {

@@ -16,7 +16,7 @@ import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-over
 import type { Copying } from '../rebalance/move-progress.js'
 import { PlannedPace } from '../rebalance/planned-pace.js'
 import type { Propose } from '../rebalance/rebalance.js'
-import { canWait, isHandingOver, learnersOf, nextRows, type RowView } from '../rebalance/row-policy.js'
+import { canWait, isHandingOver, learnersOf, nextRows, type RowView, works } from '../rebalance/row-policy.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
@@ -431,6 +431,11 @@ export class StrongPartitions implements ColdReceiver {
   /** What this node knows of a partition. */
   status(partition: number): PartitionStatus | undefined {
     return this.#node.status(partition)
+  }
+
+  /** Whether the leader of a partition and a majority of its owners are considered alive. */
+  works(partition: number): boolean {
+    return works(this.#view(this.#now), this.#topology.rows[partition]!.at(-1)!)
   }
 
   /** See `StrongNode.copies`. */

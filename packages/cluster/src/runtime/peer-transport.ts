@@ -90,7 +90,8 @@ export class PeerTransport {
     const transport = new PeerTransport(options)
     const { host, port } = options.listen
     await new Promise<void>((resolve, reject) => {
-      transport.#server.once('error', reject).listen({ host, port }, resolve)
+      // Later errors, such as a lack of descriptors, only cost one call, which the other node repeats.
+      transport.#server.on('error', reject).listen({ host, port }, resolve)
     })
     return transport
   }
