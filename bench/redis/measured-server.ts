@@ -115,6 +115,10 @@ export class MeasuredServer {
     return Number(match?.[1]) * 1024
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal)
+  }
+
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     this.#child.kill(signal)
     await this.#closed

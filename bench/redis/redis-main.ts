@@ -103,41 +103,46 @@ const starts: Record<Subject, Record<(typeof startFigures)[number]['figure'], nu
 
 async function benchmark(server: MeasuredServer, args: string[], depth: number, n: number): Promise<BenchmarkResult> {
   const load = ['-c', clients, '-d', valueBytes, '-r', randomKeys, '-P', depth, '-n', n].map(String)
+  server.signal('SIGCONT')
   const { stdout } = await run('redis-benchmark', ['-p', String(server.port), ...load, '--csv', ...args])
+  server.signal('SIGSTOP')
   return [...parseBenchmarkCsv(stdout).values()][0]!
 }
 
-/** One server from start to stop, with an empty directory; warmed up by one run that also fills the key space. */
-async function measure(subject: Subject): Promise<Measurement[]> {
-  const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
+/**
+ * Both servers from start to stop, with empty directories; warmed up by one run that also fills the key space. The speed
+ * of a shared machine changes within seconds, so each test runs on one server and directly afterwards on the other. The
+ * server that is not measured is stopped: its background work slows its own next test, and never the other server.
+ */
+async function measure(order: readonly Subject[]): Promise<Measurement[]> {
+  const root = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
   const measurements: Measurement[] = []
   try {
-    const server = await subjects[subject](directory)
-    const start = { p50Us: server.readyAfterUs, cpuUsPerOp: server.exactCpuUs() }
+    const servers = []
+    for (const subject of order) {
+      const server = await subjects[subject](mkdtempSync(join(root, subject)))
+      servers.push({ subject, server, start: { p50Us: server.readyAfterUs, cpuUsPerOp: server.exactCpuUs() } })
+    }
     await delay(10_000)
-    starts[subject].push({ ...start, rssBytes: server.rssBytes() })
+    for (const { subject, server, start } of servers) starts[subject].push({ ...start, rssBytes: server.rssBytes() })
     // Scripts come last, so that SET and GET do not meet their keys and their background work.
     for (const tests of [plainTests, scriptTests]) {
-      for (const { args, share } of tests) await benchmark(server, args, 16, share * 1_000_000)
+      for (const { args, share } of tests)
+        for (const { server } of servers) await benchmark(server, args, 16, share * 1_000_000)
       for (const depth of pipelines)
-        for (const { name, args, share } of tests) {
-          const n = Math.round(requestsPerSecond(depth) * seconds * share)
-          const cpuBefore = server.cpuUs()
-          const result = await benchmark(server, args, depth, n)
-          const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
-          measurements.push({
-            bench: `redis-${name}-p${depth}`,
-            subject,
-            n,
-            ...result,
-            cpuUsPerOp,
-            rssBytes: server.rssBytes(),
-          })
-        }
+        for (const { name, args, share } of tests)
+          for (const { subject, server } of servers) {
+            const n = Math.round(requestsPerSecond(depth) * seconds * share)
+            const cpuBefore = server.cpuUs()
+            const result = await benchmark(server, args, depth, n)
+            const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
+            const bench = `redis-${name}-p${depth}`
+            measurements.push({ bench, subject, n, ...result, cpuUsPerOp, rssBytes: server.rssBytes() })
+          }
     }
-    await server.stop()
+    for (const { server } of servers) await server.stop('SIGKILL')
   } finally {
-    rmSync(directory, { recursive: true, force: true })
+    rmSync(root, { recursive: true, force: true })
   }
   return measurements
 }
@@ -148,11 +153,10 @@ function median(runs: Measurement[]): Measurement {
 }
 
 const all: Measurement[] = []
-for (let repetition = 1; repetition <= repetitions; repetition++)
-  for (const subject of ['redis', 'caskade'] as const) {
-    if (!values.json) console.error(`repetition ${repetition} of ${repetitions}: ${subject}`)
-    all.push(...(await measure(subject)))
-  }
+for (let repetition = 1; repetition <= repetitions; repetition++) {
+  if (!values.json) console.error(`repetition ${repetition} of ${repetitions}`)
+  all.push(...(await measure(repetition % 2 === 1 ? ['redis', 'caskade'] : ['caskade', 'redis'])))
+}
 
 const benches = [...new Set(all.map(({ bench }) => bench))]
 const of = (bench: string, subject: Subject) => all.filter((each) => each.bench === bench && each.subject === subject)
