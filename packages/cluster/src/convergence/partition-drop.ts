@@ -30,7 +30,7 @@ export class PartitionDrop {
 
   adopt(): void {
     const { routes } = this.#parts
-    for (const partition of routes.topology.claim.keys())
+    for (let partition = 0; partition < routes.topology.partitions; partition++)
       if (routes.sinceOf(partition) > this.#adopted) this.unchecked.add(partition)
     this.#adopted = routes.epoch
     this.wakeAtMs = 0

@@ -1,6 +1,6 @@
 import { claimPartitions } from '../placement/claim-policy.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
-import { allOwners } from '../port/row.js'
+import { ownsAny } from '../port/row.js'
 import type { Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
@@ -113,13 +113,13 @@ export function retarget(topology: Topology): Topology {
 
 /** Joining members that own all they should become `up`. */
 export function promote(topology: Topology): Topology {
-  const waiting = new Set<MemberNumber>()
-  for (const [partition, wanted] of topology.target.entries()) {
-    const owners = topology.claim[partition]!
-    const strongOwners = topology.rows[partition]?.at(-1)?.owners ?? owners
-    for (const number of wanted) if (!owners.includes(number) || !strongOwners.includes(number)) waiting.add(number)
-  }
-  const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waiting.has(number))
+  const { target, claim, rows } = topology
+  const waits = (number: MemberNumber) =>
+    target.some(
+      (wanted, i) =>
+        wanted.includes(number) && !(claim[i]!.includes(number) && (rows[i]?.at(-1)?.owners.includes(number) ?? true)),
+    )
+  const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waits(number))
   const numbers = ready.map(({ number }) => number)
   return { ...topology, members: withState(topology.members, numbers, 'up') }
 }
@@ -140,10 +140,13 @@ export function renewVoters(topology: Topology, isUrgent = false): Topology {
 
 /** Leaving members that own nothing and do not vote become `removed`. */
 export function dismiss(topology: Topology): Topology {
-  const needed = new Set([...topology.voters, ...allOwners(topology.rows)])
-  for (const row of topology.claim) for (const number of row) needed.add(number)
-  for (const { to } of topology.moves) for (const number of to) needed.add(number)
-  const done = topology.members.filter(({ number, state }) => state === 'leaving' && !needed.has(number))
+  const { voters, rows, claim, moves } = topology
+  const isNeeded = (number: MemberNumber) =>
+    voters.includes(number) ||
+    ownsAny(rows, number) ||
+    claim.some((owners) => owners.includes(number)) ||
+    moves.some(({ to }) => to.includes(number))
+  const done = topology.members.filter(({ number, state }) => state === 'leaving' && !isNeeded(number))
   const numbers = done.map(({ number }) => number)
   return { ...topology, members: forgetOldest(withState(topology.members, numbers, 'removed')) }
 }

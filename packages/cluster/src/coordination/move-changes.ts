@@ -44,8 +44,8 @@ export function stepMoves(topology: Topology, step: MoveStep, partitions: readon
 export function movesWanted({ claim, target, moves }: Topology): number[] {
   const moving = new Set(moves.map(({ partition }) => partition))
   const wanted: number[] = []
-  for (const [partition, owners] of target.entries())
-    if (!moving.has(partition) && !sameMembers(owners, claim[partition]!)) wanted.push(partition)
+  for (let partition = 0; partition < target.length; partition++)
+    if (!sameMembers(target[partition]!, claim[partition]!) && !moving.has(partition)) wanted.push(partition)
   return wanted
 }
 

@@ -43,7 +43,10 @@ export function stepRows(topology: Topology, steps: readonly RowStep[]): Topolog
     } else if (step.owners?.every((owner) => present.has(owner)) ?? true)
       changed.set(step.partition, appoint(rows, step))
   }
-  return changed.size === 0 ? topology : { ...topology, rows: topology.rows.map((rows, i) => changed.get(i) ?? rows) }
+  if (changed.size === 0) return topology
+  const rows = topology.rows.slice()
+  for (const [partition, each] of changed) rows[partition] = each
+  return { ...topology, rows }
 }
 
 /**

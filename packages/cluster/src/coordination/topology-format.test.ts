@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import type { Topology } from '../port/topology.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { createTopology } from './create-topology.js'
+import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
 const small: Topology = {
@@ -70,6 +71,36 @@ const golden = [
 ]
   .join('')
   .replaceAll(' ', '')
+
+test('each of a series of topologies has the same bytes and the same value as without the one before', () => {
+  const node = (n: number) => ({ id: `000000000000000${n}`, host: `h${n}`, zone: 'z', address: `10.0.0.${n}:7381` })
+  const series = [createTopology({ nodes: [1, 2, 3].map(node), partitions: 16, strong: true })]
+  for (let i = 0; i < 60; i++) {
+    const topology = series.at(-1)!
+    const partition = (i * 5) % 16
+    const { term, settled, owners } = topology.rows[partition]!.at(-1)!
+    const step = settled ? { partition, term, leader: owners[i % 3]! } : { partition, term, settled: true as const }
+    const change: TopologyChange =
+      i % 20 === 10
+        ? { type: 'join', node: node(4 + (i - 10) / 20), life: node(0).id }
+        : { type: 'rows', steps: [step] }
+    const outcome = changeTopology(topology, change, i.toString(16).padStart(16, '0'))
+    series.push((outcome as { topology: Topology }).topology)
+  }
+  const inSeries = series.map(encodeTopology)
+  const values = inSeries.map((bytes) => structuredClone(decodeTopology(bytes)))
+  // Copies share nothing, so they are written anew.
+  expect(series.map((each) => encodeTopology(structuredClone(each)))).toEqual(inSeries)
+  expect(values.map(encodeTopology)).toEqual(inSeries)
+  expect(values.map(({ rows }) => rows)).toEqual(series.map(({ rows }) => rows))
+})
+
+test('what was valid in the topology before is refused if its member is missing now', () => {
+  decodeTopology(encodeTopology(small))
+  expect(() => decodeTopology(encodeTopology({ ...small, members: small.members.slice(0, 1) }))).toThrow(
+    'unknown member',
+  )
+})
 
 test('golden: a small topology', () => {
   expect(Buffer.from(encodeTopology(small)).toString('hex')).toBe(golden)

@@ -1,9 +1,10 @@
 import { crc32 } from 'node:zlib'
 import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../causality/actor.js'
+import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Resolution } from '../port/resolution.js'
-import { type Row, type Rows, sameRows } from '../port/row.js'
+import type { Row, Rows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
@@ -29,92 +30,112 @@ const withClientAddresses = 128
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
+/** A topology, its bytes, and where their long parts are. */
+interface Encoded {
+  readonly topology: Topology
+  readonly bytes: Uint8Array
+  /** From the number of partitions to `changedAt`. */
+  readonly placement: Uint8Array
+  /** By partition, and one more for the end. */
+  readonly rowStarts: Uint32Array
+}
+
+/** The parts of a topology that say where partitions are and should be. */
+type Placement = Pick<Topology, 'partitions' | 'claim' | 'target' | 'moves' | 'changedAt'>
+
 /*
  * What was encoded and decoded last. A node gets the same topology from each voter and once more when it is chosen, and
- * stores and sends it several times.
+ * stores and sends it several times. And most topologies differ from the one before in a few rows. All else is taken from
+ * that one: otherwise each epoch would hold up the node for milliseconds, and leave thousands of lists as garbage.
  */
-let encoded: { readonly topology: Topology; readonly bytes: Uint8Array } | undefined
-let decoded: typeof encoded
+let encoded: Encoded | undefined
+let decoded: Encoded | undefined
 
 /** Canonical: two topologies have the same bytes exactly if they are equal. */
 export function encodeTopology(topology: Topology): Uint8Array {
-  if (encoded?.topology !== topology) {
-    const bytes = written((writer) => write(writer, topology))
-    new DataView(bytes.buffer, bytes.byteOffset).setUint32(4, crc32(bytes.subarray(8)), true)
-    encoded = { topology, bytes }
-  }
+  if (decoded?.topology === topology) encoded = decoded
+  if (encoded?.topology !== topology) encoded = write(topology, encoded)
   return new Uint8Array(encoded.bytes)
 }
 
 export const sameTopology = (a: Topology, b: Topology): boolean =>
   a === b || (a.epoch === b.epoch && Buffer.compare(encodeTopology(a), encodeTopology(b)) === 0)
 
-function write(writer: ByteWriter, topology: Topology): void {
-  writer.u32(topologyMagic)
-  writer.u32(0)
-  writer.u53(topology.epoch)
-  writer.u32(topology.nextMember)
-  writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd))
-  if (topology.etcd !== undefined) writeText(writer, topology.etcd)
-  writer.u32(topology.settings.movesMax)
-  writer.u16(topology.members.length)
-  for (const member of topology.members) writeMember(writer, member)
-  writer.u16(topology.partitions)
-  for (const owners of topology.claim) writeNumbers(writer, owners)
-  const differing = [...topology.target.entries()].filter(([i, owners]) => !sameMembers(owners, topology.claim[i]!))
+function write(topology: Topology, last: Encoded | undefined): Encoded {
+  const before = last !== undefined && hasSamePlacement(last.topology, topology) ? last : undefined
+  const rowStarts = new Uint32Array(topology.rows.length + 1)
+  let [placementStart, placementEnd] = [0, 0]
+  const bytes = written((writer) => {
+    writer.u32(topologyMagic)
+    writer.u32(0)
+    writer.u53(topology.epoch)
+    writer.u32(topology.nextMember)
+    writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd))
+    if (topology.etcd !== undefined) writeText(writer, topology.etcd)
+    writer.u32(topology.settings.movesMax)
+    writer.u16(topology.members.length)
+    for (const member of topology.members) writeMember(writer, member)
+    placementStart = writer.length
+    if (before === undefined) writePlacement(writer, topology)
+    else writer.bytes(before.placement)
+    placementEnd = writer.length
+    writer.u16(topology.buckets.length)
+    for (const bucket of topology.buckets) writeBucket(writer, bucket)
+    writeNumbers(writer, topology.previousVoters)
+    writeNumbers(writer, topology.voters)
+    writer.u8(topology.recentChanges.length)
+    writeHex(writer, topology.recentChanges.join(''))
+    writeAllRows(writer, topology, rowStarts, before)
+    if (topology.prefixes === undefined) return
+    writer.u16(topology.prefixes.length)
+    for (const prefix of topology.prefixes) writePrefix(writer, prefix)
+  })
+  new DataView(bytes.buffer, bytes.byteOffset).setUint32(4, crc32(bytes.subarray(8)), true)
+  return { topology, bytes, placement: bytes.subarray(placementStart, placementEnd), rowStarts }
+}
+
+const hasSamePlacement = (a: Placement, b: Placement) =>
+  a.claim === b.claim && a.target === b.target && a.moves === b.moves && a.changedAt === b.changedAt
+
+function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, changedAt }: Placement): void {
+  writer.u16(partitions)
+  for (const owners of claim) writeNumbers(writer, owners)
+  const differing = [...target.keys()].filter((partition) => !sameMembers(target[partition]!, claim[partition]!))
   writer.u16(differing.length)
-  for (const [partition, owners] of differing) {
+  for (const partition of differing) {
     writer.u16(partition)
-    writeNumbers(writer, owners)
+    writeNumbers(writer, target[partition]!)
   }
-  writer.u16(topology.moves.length)
-  for (const { partition, to, phase } of topology.moves) {
+  writer.u16(moves.length)
+  for (const { partition, to, phase } of moves) {
     writer.u16(partition)
     writer.u8(phase === 'readOld' ? 0 : 1)
     writeNumbers(writer, to)
   }
-  for (let i = 0; i < topology.partitions; i++) writer.u53(topology.changedAt?.[i] ?? 1)
-  writer.u16(topology.buckets.length)
-  for (const bucket of topology.buckets) writeBucket(writer, bucket)
-  writeNumbers(writer, topology.previousVoters)
-  writeNumbers(writer, topology.voters)
-  writer.u8(topology.recentChanges.length)
-  for (const id of topology.recentChanges) writeHex(writer, id)
-  for (const [partition, rows] of topology.rows.entries())
-    writeRows(writer, rows, ascending(topology.claim[partition]!))
-  if (topology.prefixes === undefined) return
-  writer.u16(topology.prefixes.length)
-  for (const prefix of topology.prefixes) writePrefix(writer, prefix)
+  for (let i = 0; i < partitions; i++) writer.u53(changedAt?.[i] ?? 1)
+}
+
+/** `before` has the same claim. */
+function writeAllRows(writer: ByteWriter, { rows, claim }: Topology, starts: Uint32Array, before?: Encoded): void {
+  for (let partition = 0; partition < rows.length; partition++) {
+    starts[partition] = writer.length
+    if (before !== undefined && before.topology.rows[partition] === rows[partition])
+      writer.slice(before.bytes, before.rowStarts[partition]!, before.rowStarts[partition + 1]!)
+    else writeRows(writer, rows[partition]!, ascending(claim[partition]!))
+  }
+  starts[rows.length] = writer.length
 }
 
 /** @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded */
 export function decodeTopology(bytes: Uint8Array): Topology {
+  if (bytes.length > topologyBytesMax)
+    throw new MalformedFrameError(0, `a topology of ${bytes.length} bytes, at most ${topologyBytesMax} allowed`)
   if (decoded === undefined || Buffer.compare(decoded.bytes, bytes) !== 0)
-    decoded = { topology: sharing(read(bytes), decoded?.topology), bytes: new Uint8Array(bytes) }
+    decoded = read(new Uint8Array(bytes), decoded)
   return decoded.topology
 }
 
-/**
- * Takes what has not changed from the topology before. Otherwise thousands of new lists would stay alive with each epoch,
- * and the garbage collector would hold up the node.
- */
-function sharing(topology: Topology, before: Topology | undefined): Topology {
-  if (before?.partitions !== topology.partitions) return topology
-  const kept = <T>(lists: readonly T[], old: readonly T[], same: (a: T, b: T) => boolean) =>
-    lists.map((list, i) => (old[i] !== undefined && same(list, old[i]) ? old[i] : list))
-  const equalRows = (a: Rows, b: Rows) =>
-    sameRows(a, b) && a.every(({ leader, owners }, i) => leader === b[i]!.leader && sameMembers(owners, b[i]!.owners))
-  return {
-    ...topology,
-    claim: kept(topology.claim, before.claim, sameMembers),
-    target: kept(topology.target, before.target, sameMembers),
-    rows: kept(topology.rows, before.rows, equalRows),
-  }
-}
-
-function read(bytes: Uint8Array): Topology {
-  if (bytes.length > topologyBytesMax)
-    throw new MalformedFrameError(0, `a topology of ${bytes.length} bytes, at most ${topologyBytesMax} allowed`)
+function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const reader = new ByteReader()
   reader.reset(bytes)
   if (reader.u32() !== topologyMagic) throw new MalformedFrameError(0, 'no topology of this version')
@@ -130,40 +151,29 @@ function read(bytes: Uint8Array): Topology {
     reader,
     members.map(({ number }) => number),
   )
-  const partitions = reader.u16()
-  if (partitions === 0 || slotCount % partitions !== 0)
-    throw new MalformedFrameError(reader.position, `${partitions} partitions, not a power of two up to ${slotCount}`)
   const known = new Set(members.map(({ number }) => number))
-  const owners = (most: number = topologyLimits.replicas) => readNumbers(reader, most, known)
-  const claim = list(reader, partitions, slotCount, () => owners())
-  const target = [...claim]
-  for (const [partition, row] of list(reader, reader.u16(), partitions, () => [reader.u16(), owners()] as const)) {
-    atMost(reader, partition, partitions - 1, 'partition')
-    target[partition] = row
-  }
-  const moves = list(reader, reader.u16(), partitions, (): Move => {
-    const partition = atMost(reader, reader.u16(), partitions - 1, 'partition')
-    const phase = atMost(reader, reader.u8(), 1, 'phase') === 0 ? 'readOld' : 'readNew'
-    return { partition, phase, to: owners() }
-  })
-  expectAscending(
-    reader,
-    moves.map(({ partition }) => partition),
-  )
-  const changedAt = list(reader, partitions, slotCount, () => atMost(reader, reader.u53(), epoch, 'epoch of change'))
+  // What was valid then is valid now.
+  const before =
+    last !== undefined && last.topology.epoch <= epoch && last.topology.members.every(({ number }) => known.has(number))
+      ? last
+      : undefined
+  const placementStart = reader.position
+  const { partitions, claim, target, moves, changedAt } =
+    before !== undefined && reader.skipSame(before.placement, 0, before.placement.length)
+      ? before.topology
+      : readPlacement(reader, known, epoch, before?.topology)
+  const placement = bytes.subarray(placementStart, reader.position)
   const buckets = list(reader, reader.u16(), topologyLimits.buckets, readBucket)
   const previousVoters = readNumbers(reader, topologyLimits.voters, undefined)
   const voters = readNumbers(reader, topologyLimits.voters, known)
   atLeast(reader, voters.length, 1, 'voters')
   const recentChanges = list(reader, reader.u8(), topologyLimits.recentChanges, readHex)
+  const rowStarts = new Uint32Array(partitions + 1)
   // Absent in a cluster without strong partitions.
-  const rows =
-    reader.remaining === 0
-      ? []
-      : claim.map((usual) => readRows(reader, ascending(usual), () => owners(topologyLimits.replicas + 1)))
+  const rows = reader.remaining === 0 ? [] : readAllRows(reader, claim, known, rowStarts, before)
   const prefixes = reader.remaining === 0 ? [] : list(reader, reader.u16(), topologyLimits.prefixes, readPrefix)
   reader.expectEnd()
-  return {
+  const topology = {
     epoch,
     members,
     nextMember,
@@ -171,7 +181,7 @@ function read(bytes: Uint8Array): Topology {
     claim,
     target,
     moves,
-    changedAt,
+    changedAt: changedAt!,
     rows,
     buckets,
     ...(prefixes.length > 0 && { prefixes }),
@@ -181,6 +191,51 @@ function read(bytes: Uint8Array): Topology {
     previousVoters,
     recentChanges,
   }
+  return { topology, bytes, placement, rowStarts }
+}
+
+type Members = ReadonlySet<MemberNumber>
+
+function readPlacement(reader: ByteReader, known: Members, epoch: number, before: Placement | undefined): Placement {
+  const partitions = reader.u16()
+  if (partitions === 0 || slotCount % partitions !== 0)
+    throw new MalformedFrameError(reader.position, `${partitions} partitions, not a power of two up to ${slotCount}`)
+  const owners = (old?: readonly MemberNumber[]) => {
+    const numbers = readNumbers(reader, topologyLimits.replicas, known)
+    return old !== undefined && sameMembers(old, numbers) ? old : numbers
+  }
+  const partitionNumber = () => atMost(reader, reader.u16(), partitions - 1, 'partition')
+  const claim = list(reader, partitions, slotCount, (_, partition) => owners(before?.claim[partition]))
+  const target = [...claim]
+  for (let count = atMost(reader, reader.u16(), partitions, 'count'); count > 0; count--) {
+    const partition = partitionNumber()
+    target[partition] = owners(before?.target[partition])
+  }
+  const moves = list(reader, reader.u16(), partitions, (): Move => {
+    const partition = partitionNumber()
+    const phase = atMost(reader, reader.u8(), 1, 'phase') === 0 ? 'readOld' : 'readNew'
+    return { partition, phase, to: owners() }
+  })
+  expectAscending(
+    reader,
+    moves.map(({ partition }) => partition),
+  )
+  const changedAt = list(reader, partitions, slotCount, () => atMost(reader, reader.u53(), epoch, 'epoch of change'))
+  return { partitions, claim, target, moves, changedAt }
+}
+
+function readAllRows(reader: ByteReader, claim: Claim, known: Members, starts: Uint32Array, before?: Encoded): Rows[] {
+  const all: Rows[] = []
+  for (let partition = 0; partition < claim.length; partition++) {
+    starts[partition] = reader.position
+    const old = before?.topology.claim[partition] === claim[partition] ? before!.topology.rows[partition] : undefined
+    const isSame =
+      old !== undefined &&
+      reader.skipSame(before!.bytes, before!.rowStarts[partition]!, before!.rowStarts[partition + 1]!)
+    all.push(isSame ? old : readRows(reader, ascending(claim[partition]!), known))
+  }
+  starts[claim.length] = reader.position
+  return all
 }
 
 function writeMember(writer: ByteWriter, member: Member): void {
@@ -279,12 +334,12 @@ function writeRows(writer: ByteWriter, rows: Rows, usual: readonly MemberNumber[
   }
 }
 
-function readRows(reader: ByteReader, usual: readonly MemberNumber[], readOwners: () => MemberNumber[]): Rows {
+function readRows(reader: ByteReader, usual: readonly MemberNumber[], known: Members): Rows {
   const count = atLeast(reader, reader.u8(), 1, 'rows')
   const rows = list(reader, count, topologyLimits.rows, (): Row => {
     const term = atLeast(reader, reader.u53(), 1, 'term')
     const settled = atMost(reader, reader.u8(), 1, 'settled') === 1
-    const named = readOwners()
+    const named = readNumbers(reader, topologyLimits.replicas + 1, known)
     const owners = named.length === 0 ? usual : named
     expectAscending(reader, owners)
     const leader = owners[atMost(reader, reader.u8(), owners.length - 1, 'leader')]!
@@ -302,17 +357,17 @@ function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): voi
   for (const number of numbers) writer.u32(number)
 }
 
-function readNumbers(reader: ByteReader, most: number, known: ReadonlySet<MemberNumber> | undefined): MemberNumber[] {
+function readNumbers(reader: ByteReader, most: number, known: Members | undefined): MemberNumber[] {
   const numbers = list(reader, reader.u8(), most, () => reader.u32())
   if (numbers.some((each, i) => numbers.indexOf(each) < i || known?.has(each) === false))
     throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown member, or one twice`)
   return numbers
 }
 
-function list<T>(reader: ByteReader, count: number, most: number, read: (reader: ByteReader) => T): T[] {
+function list<T>(reader: ByteReader, count: number, most: number, read: (reader: ByteReader, index: number) => T): T[] {
   atMost(reader, count, most, 'count')
   const items: T[] = []
-  for (let i = 0; i < count; i++) items.push(read(reader))
+  for (let i = 0; i < count; i++) items.push(read(reader, i))
   return items
 }
 

@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../port/identity.js'
-import { allOwners } from '../port/row.js'
+import { ownsAny } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
 
 /**
@@ -16,8 +16,7 @@ export function votersWanted(members: number): number {
  * never start. An owner runs: it has got everything from the leader.
  */
 export function candidates({ members, rows }: Pick<Topology, 'members' | 'rows'>): Member[] {
-  const owners = allOwners(rows)
-  return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && owners.has(number)))
+  return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && ownsAny(rows, number)))
 }
 
 /**

@@ -21,11 +21,13 @@ export const sameRows = (a: Rows, b: Rows): boolean =>
 
 export const majorityOf = (owners: readonly MemberNumber[]): number => (owners.length >> 1) + 1
 
-/** The members that any row of any partition names. */
-export function allOwners(partitions: readonly Rows[]): Set<MemberNumber> {
-  const found = new Set<MemberNumber>()
-  for (const rows of partitions) for (const { owners } of rows) for (const owner of owners) found.add(owner)
-  return found
+/** Whether any row of any partition names the member. */
+export const ownsAny = (partitions: readonly Rows[], member: MemberNumber): boolean =>
+  partitions.some((rows) => isOwnerIn(rows, member))
+
+export function isOwnerIn(rows: Rows, member: MemberNumber): boolean {
+  for (let i = 0; i < rows.length; i++) if (rows[i]!.owners.includes(member)) return true
+  return false
 }
 
 /** The highest number that a majority of the owners has reached. */

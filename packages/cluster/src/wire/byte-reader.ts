@@ -89,6 +89,20 @@ export class ByteReader {
     return new Uint8Array(this.#buffer, this.#offset + start, size)
   }
 
+  /** If the next bytes equal `other[start, end)`, skips them and returns true. */
+  skipSame(other: Uint8Array, start: number, end: number): boolean {
+    const bytes = this.#bytes
+    const size = end - start
+    const at = this.position
+    if (size > this.remaining) return false
+    // For few bytes a loop is faster than the native comparison.
+    if (size < 256) {
+      for (let i = 0; i < size; i++) if (bytes[at + i] !== other[start + i]) return false
+    } else if (Buffer.compare(bytes.subarray(at, at + size), other.subarray(start, end)) !== 0) return false
+    this.position += size
+    return true
+  }
+
   shortBytes(): Uint8Array {
     return this.bytes(this.u16())
   }
