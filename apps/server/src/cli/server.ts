@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
 import { addressText } from '@caskade/cluster'
 import { defaultLogLevel } from '../log.js'
 import { type Node, startNode } from '../node.js'
@@ -32,6 +33,8 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
   node = await startNode({ ...nodeConfig, killDemoNode: parent?.killDemoNode })
+  // V8 would collect a heap as small as this one every few seconds: docs/decisions/0003-gc-on-one-thread.md.
+  setFlagsFromString('--heap-growing-percent=200')
   if (logRenamed) node.reopenLog()
   out.write(
     startSummary({
