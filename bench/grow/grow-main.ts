@@ -41,7 +41,8 @@ if (values.help || ![keys, rate, ...sizes].every((each) => each >= 1) || sizes.a
   process.exit(values.help ? 0 : 2)
 }
 
-const restMs = 5000
+/** The time before a change: first without measuring, then as long with it. */
+const restMs = 20_000
 const root = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
 process.once('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
 const directoryOf = (node: number) => join(root, String(node))

@@ -6,7 +6,8 @@ import { nodeNames } from '../partitions/cluster-summary.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'
 
-const askEveryMs = 250
+/** Each question costs all nodes some time, so the pauses grow. */
+const [pauseMinMs, pauseMaxMs] = [250, 1000]
 /** In a file or a pipe. On a terminal one line is written over. */
 const lineEveryMs = 2000
 
@@ -15,7 +16,7 @@ export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext)
   const startedAtMs = performance.now()
   let total = 0
   let shownAtMs = 0
-  for (; ; await sleep(askEveryMs)) {
+  for (let pauseMs = pauseMinMs; ; await sleep(pauseMs), pauseMs = Math.min(pauseMaxMs, pauseMs * 1.2)) {
     const { moves, summary } = await askAny(nodes)
     const elapsedMs = performance.now() - startedAtMs
     if (err.isTTY === true) err.write('\r\x1b[K')

@@ -30,8 +30,8 @@ export class Members {
   }
 
   get #dead(): number[] {
-    const members = this.#partitions.node.overview?.members ?? []
-    return members.filter(({ deadForMs }) => deadForMs !== undefined).map(({ number }) => number)
+    const { others = [], livingOthers = [] } = this.#partitions.node.strong ?? {}
+    return others.filter((node) => !livingOthers.includes(node))
   }
 
   /** If one of the changes is not possible, none is made. */

@@ -11,12 +11,22 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
+import { isOwnerIn } from '../port/row.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-overview.js'
 import type { Copying } from '../rebalance/move-progress.js'
 import { PlannedPace } from '../rebalance/planned-pace.js'
 import type { Propose } from '../rebalance/rebalance.js'
-import { canWait, isHandingOver, learnersOf, nextRows, type RowView, works } from '../rebalance/row-policy.js'
+import {
+  canWait,
+  isHandingOver,
+  lacksCopies,
+  learnersOf,
+  ledBy,
+  nextRows,
+  type RowView,
+  works,
+} from '../rebalance/row-policy.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
@@ -59,8 +69,10 @@ export interface StrongPartitionsOptions extends StrongOptions {
 const lookEveryMs = 50
 const lookIdleMs = 1000
 const soonMs = 3000
-/** Changes that are not urgent are gathered for so long: a new topology costs every node time for each partition. */
-const planMsPerPartition = 0.5
+/** Changes that are not urgent are gathered for so long: with more partitions, a new topology costs every node more time. */
+const planMsPerPartition = 0.25
+/** A leader with clients begins the snapshots of so many partitions at a time. Then they also end one after the other. */
+const learnersPerLook = 3
 /** Pieces of snapshots share a frame until it has so many bytes. */
 const bulkBytes = 64 << 10
 /** Deadline of a proposal. Afterwards it is made again. */
@@ -93,6 +105,8 @@ export class StrongPartitions implements ColdReceiver {
   readonly #unfit = new Map<number, { readonly term: number; readonly better: MemberNumber }>()
   /** Members whose process has ended, and that have had no connection since. */
   readonly #absent = new Set<MemberNumber>()
+  /** Partitions that this node leads, and whose new learners have to wait. */
+  readonly #unadopted = new Set<number>()
   readonly #silence: SilenceWatch
   readonly #pace = new PlannedPace()
   #looksAtMs = 0
@@ -105,6 +119,7 @@ export class StrongPartitions implements ColdReceiver {
   /** Since when this member has had wishes without an effect. */
   #wishesSinceMs = Number.POSITIVE_INFINITY
   #now: Now
+  readonly #view: RowView
 
   constructor(options: StrongPartitionsOptions) {
     const { self, boot, config, storage, store, run, now, send, event } = options
@@ -112,6 +127,21 @@ export class StrongPartitions implements ColdReceiver {
     this.#topology = options.topology
     this.#now = now
     this.#silence = new SilenceWatch(options.liveness)
+    this.#view = {
+      self,
+      deadForMs: (member) => {
+        const sinceMs = this.#deadSinceMs.get(member)
+        return sinceMs === undefined ? undefined : Math.max(0, this.#now.monotonicMs - sinceMs)
+      },
+      isSettled: (partition, term) => this.#settled.get(partition) === term,
+      better: (partition, term) => {
+        const unfit = this.#unfit.get(partition)
+        return unfit?.term === term ? unfit.better : undefined
+      },
+      hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
+      isLevel: (partition, member) => this.#node.isLevel(partition, member),
+      refuses: (member) => this.#node.refuses(member),
+    }
     this.#node = new StrongNode({
       self,
       boot,
@@ -170,13 +200,14 @@ export class StrongPartitions implements ColdReceiver {
   // The topology
 
   adopt(topology: Topology, now: Now): void {
+    const before = this.#topology
     this.#topology = topology
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
     this.#changed(now)
-    this.#noteDead(now)
-    this.#adoptRows(now)
+    const isAllNew = this.#noteDead(now) || before === topology
+    this.#adoptRows(now, isAllNew ? undefined : before)
     const leaderOf = (partition: number) => topology.rows[partition]!.at(-1)!.leader
     // What is sent to a dead leader has an uncertain outcome. So commands wait for the next one.
     this.#router.adopt((partition) => {
@@ -186,14 +217,23 @@ export class StrongPartitions implements ColdReceiver {
     this.#listing.adopt(leaderOf)
   }
 
-  #adoptRows(now: Now): void {
+  /** Leaves out the partitions that are as `before`. If only their learners are new, they may wait: see `learnersPerLook`. */
+  #adoptRows(now: Now, before?: Topology): void {
+    const { rows, target } = this.#topology
+    for (let partition = 0; partition < rows.length; partition++)
+      if (before?.rows[partition] !== rows[partition]) this.#adoptPartition(partition, now)
+      else if (before!.target[partition] === target[partition]) continue
+      else if (this.#pace.hasClients && rows[partition]!.at(-1)!.leader === this.self) this.#unadopted.add(partition)
+      else this.#adoptPartition(partition, now)
+  }
+
+  #adoptPartition(partition: number, now: Now): void {
     const { self } = this.#options
-    const learners = learnersOf(this.#topology, this.#view(now))
-    for (const [partition, rows] of this.#topology.rows.entries()) {
-      const isHere = rows.some(({ owners }) => owners.includes(self)) || learners[partition]!.includes(self)
-      if (isHere || this.#node.status(partition) !== undefined)
-        this.#node.adopt(partition, rows, learners[partition]!, now)
-    }
+    const rows = this.#topology.rows[partition]!
+    this.#unadopted.delete(partition)
+    const learners = learnersOf(this.#topology, partition, this.#view)
+    if (isOwnerIn(rows, self) || learners.includes(self) || this.#node.status(partition) !== undefined)
+      this.#node.adopt(partition, rows, learners, now)
   }
 
   #changed({ monotonicMs }: Now): void {
@@ -225,49 +265,48 @@ export class StrongPartitions implements ColdReceiver {
     return hasChanged
   }
 
-  #view({ monotonicMs }: Now): RowView {
-    return {
-      self: this.#options.self,
-      deadForMs: (member) => {
-        const sinceMs = this.#deadSinceMs.get(member)
-        return sinceMs === undefined ? undefined : monotonicMs - sinceMs
-      },
-      isSettled: (partition, term) => this.#settled.get(partition) === term,
-      better: (partition, term) => {
-        const unfit = this.#unfit.get(partition)
-        return unfit?.term === term ? unfit.better : undefined
-      },
-      hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
-      isLevel: (partition, member) => this.#node.isLevel(partition, member),
-      refuses: (member) => this.#node.refuses(member),
-    }
-  }
-
   #look(now: Now): void {
     if (this.#noteDead(now)) {
       this.#adoptRows(now)
       this.#changed(now)
     }
-    const isSoon = now.monotonicMs - this.#changedAtMs < soonMs
+    for (const partition of [...this.#unadopted].slice(0, learnersPerLook)) this.#adoptPartition(partition, now)
+    const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
+    this.#setPace(now)
     if (this.#isProposing) return
-    const onlyUrgent = now.monotonicMs < this.#plansAtMs
-    if (!onlyUrgent) this.#plansAtMs = now.monotonicMs + planMsPerPartition * this.#topology.rows.length
-    const view = this.#view(now)
-    const isDue = (step: RowStep) => !(onlyUrgent && this.#pace.hasClients && canWait(this.#topology, view, step))
-    const plannedMax = onlyUrgent ? 0 : this.#pace.next(this.#node)
-    const own = nextRows(this.#topology, view, plannedMax).filter(isDue)
+    const plans = now.monotonicMs >= this.#plansAtMs
+    if (plans) {
+      // All leaders plan at about the same time, so that their changes share a topology.
+      const periodMs = planMsPerPartition * this.#topology.rows.length * this.#pace.stretch
+      this.#plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
+    }
+    if (isSoon)
+      this.#looksAtMs = Math.min(this.#looksAtMs, Math.max(this.#plansAtMs, now.monotonicMs + lookEveryMs / 2))
+    const isUrgent = (step: RowStep) => !this.#pace.hasClients || !canWait(this.#topology, this.#view, step)
+    const own = plans
+      ? nextRows(this.#topology, this.#view, this.#pace.steps)
+      : nextRows(this.#topology, this.#view, 0).filter(isUrgent)
     if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)
-    else if (plannedMax > 0) this.#wishesSinceMs = Number.POSITIVE_INFINITY
+    else if (plans) this.#wishesSinceMs = Number.POSITIVE_INFINITY
     const isAsked = this.#wishes.size > 0
     for (const step of own) this.#wishes.set(step.partition, step)
-    const steps = [...this.#wishes.values()]
-    if (!steps.some(isDue)) return
-    this.#wishes.clear()
+    if (this.#wishes.size === 0) return
     this.#changed(now)
+    const steps = [...this.#wishes.values()]
     const proposer = isAsked ? this.#options.self : this.#proposer(now)
+    // The wishes of the others will be here at the next look.
+    if (plans && proposer === this.#options.self && !steps.some(isUrgent)) return
+    this.#wishes.clear()
     if (proposer === this.#options.self) this.#propose(steps, now)
     else this.#wish(proposer, steps)
+  }
+
+  #setPace({ monotonicMs }: Now): void {
+    const { commands, beats, beatsMs, visited } = this.#node
+    const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
+    this.#pace.note(activity, lacksCopies(this.#topology, this.#view), monotonicMs)
+    this.#node.passShare = this.#pace.share
   }
 
   /**
@@ -435,7 +474,7 @@ export class StrongPartitions implements ColdReceiver {
 
   /** Whether the leader of a partition and a majority of its owners are considered alive. */
   works(partition: number): boolean {
-    return works(this.#view(this.#now), this.#topology.rows[partition]!.at(-1)!)
+    return works(this.#view, this.#topology.rows[partition]!.at(-1)!)
   }
 
   /** See `StrongNode.copies`. */
@@ -462,12 +501,12 @@ export class StrongPartitions implements ColdReceiver {
   // For people who look after the cluster
 
   /** What this node knows of all partitions and members. */
-  overview(now: Now): ClusterOverview {
+  overview(): ClusterOverview {
     const { self } = this.#options
     return clusterOverview(
       this.#topology,
       self,
-      this.#view(now),
+      this.#view,
       (partition) => this.status(partition)?.leads === true,
       this.#isCopied,
     )
@@ -483,8 +522,8 @@ export class StrongPartitions implements ColdReceiver {
   /** How far this node is with the copies that it makes for learners, if its store has so many records. */
   copying(records: number): Copying {
     const copied: Copying['copied'] = {}
-    for (const [partition, learners] of learnersOf(this.#topology, this.#view(this.#now)).entries())
-      for (const learner of learners)
+    for (const partition of ledBy(this.#topology, this.self))
+      for (const learner of learnersOf(this.#topology, partition, this.#view))
         copied[learner] = (copied[learner] ?? 0) + this.#node.copiedPart(partition, learner, records)
     return { copied, sentBytes: this.#snapshotBytes }
   }
@@ -493,7 +532,7 @@ export class StrongPartitions implements ColdReceiver {
   handOver(now: Now): boolean {
     this.#node.isStopping = true
     this.#changed(now)
-    if (isHandingOver(this.#topology, this.#view(now))) return false
+    if (isHandingOver(this.#topology, this.#view)) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
     return leadsOn || !this.#router.owesAnswers
   }

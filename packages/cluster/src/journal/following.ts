@@ -23,8 +23,17 @@ export class Following {
   readonly #pass: StorePass
   /** Ends the leadership of this node, if it has any. */
   readonly #leave: (owner: Owner) => void
+  /** The partition is looked at when the turn ends. */
+  readonly #touch: (owner: Owner) => void
 
-  constructor(parts: StrongParts, data: OwnerData, pass: StorePass, leave: (owner: Owner) => void) {
+  constructor(
+    parts: StrongParts,
+    data: OwnerData,
+    pass: StorePass,
+    leave: (owner: Owner) => void,
+    touch: (owner: Owner) => void,
+  ) {
+    this.#touch = touch
     this.#parts = parts
     this.#data = data
     this.#pass = pass
@@ -120,6 +129,7 @@ export class Following {
     owner.eraser = new Eraser(owner.partition, store, () => {
       owner.eraser = undefined
       owner.storeTicket = store.ticket
+      this.#touch(owner)
       store.sync()
     })
     this.#pass.join(owner.eraser)

@@ -92,15 +92,18 @@ export class Leases {
   answer(
     from: MemberNumber,
     { boot, sentMs, known, time }: Beat,
-    owners: Iterable<Owner>,
+    owners: readonly (Owner | undefined)[],
     nowMs: number,
   ): Omit<Beaten, 'refuses'> {
     this.#granted.set(from, { atMs: nowMs, time: Math.max(time, this.timeOf(from)) })
     const version = this.#version
     if (known === version) return { kind: 'beaten', boot, sentMs, version, follows: undefined }
     const follows = new Map<number, number>()
-    for (const { partition, leader, promised, asked, released } of owners)
-      if (leader === from && asked <= promised && released < promised) follows.set(partition, promised)
+    for (const owner of owners) {
+      if (owner?.leader !== from) continue
+      const { partition, promised, asked, released } = owner
+      if (asked <= promised && released < promised) follows.set(partition, promised)
+    }
     return { kind: 'beaten', boot, sentMs, version, follows }
   }
 

@@ -34,6 +34,8 @@ const stepMs = 4
 export class StorePass {
   /** Records, since the start. */
   visited = 0
+  /** The part of its limit that the pass uses. With less, its steps are both shorter and more seldom. */
+  share = 1
   readonly #store: StrongStore
   readonly #bytesPerMs: number
   /** Oldest first, with the place at which each has seen everything. */
@@ -41,6 +43,8 @@ export class StorePass {
   readonly #byPartition: PassReader[][] = []
   #place: Place = { round: 0, after: beginning }
   #pausesUntilMs = 0
+  /** A reader that was not ready. Asking all of them in each turn would take too long. */
+  #awaited: PassReader | undefined
 
   constructor(store: StrongStore, bytesPerSecond: number) {
     this.#store = store
@@ -62,13 +66,15 @@ export class StorePass {
   /** When `work` has something to do. */
   get wakeAtMs(): number {
     if (this.#readers.size === 0) return Number.POSITIVE_INFINITY
-    for (const { isReady } of this.#readers.keys()) if (!isReady) return Number.POSITIVE_INFINITY
-    return this.#pausesUntilMs
+    const awaited = this.#awaited
+    return awaited?.isReady === false && this.#readers.has(awaited) ? Number.POSITIVE_INFINITY : this.#pausesUntilMs
   }
 
   /** Visits up to `limit` records, and about so many bytes. */
   work(limit: number, bytesMax: number, nowMs: number): void {
-    if (nowMs < this.#pausesUntilMs || nowMs < this.wakeAtMs) return
+    if (nowMs < this.wakeAtMs) return
+    for (this.#awaited of this.#readers.keys()) if (!this.#awaited.isReady) return
+    this.#awaited = undefined
     const { round, after } = this.#place
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
@@ -81,14 +87,14 @@ export class StorePass {
       const length = keyEnd - keyStart + valueEnd - valueStart
       bytes += length
       spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
-      if (++visited < limit && bytes < bytesMax && spentMs < stepMs) continue
+      if (++visited < limit && bytes < bytesMax && spentMs < stepMs * Math.sqrt(this.share)) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }
     this.#place = next
     this.visited += visited
     // A timer that is a little late does not slow the pass down.
-    this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs
+    this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / this.share
     for (const reader of this.#readers.keys()) reader.rest?.()
     for (const [reader, end] of this.#readers) {
       if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break

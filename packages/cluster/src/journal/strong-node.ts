@@ -79,9 +79,10 @@ interface Queue {
 export class StrongNode {
   /** The process is about to end, so this node should not lead. */
   isStopping = false
-  /** Since the start: commands that have run here, and heartbeats whose answers took longer than `retryMs`. */
+  /** See `Activity`. */
   commands = 0
-  slowAnswers = 0
+  beats = 0
+  beatsMs = 0
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
@@ -125,8 +126,9 @@ export class StrongNode {
     this.#here = new CommandView(store.records)
     this.#data = new OwnerData(parts, this.#owners)
     const leave = (owner: Owner) => this.#leave(owner)
-    this.#leading = new Leading(parts, this.#data, this.#pass, (owner) => this.#touch(owner))
-    this.#following = new Following(parts, this.#data, this.#pass, leave)
+    const touch = (owner: Owner) => this.#touch(owner)
+    this.#leading = new Leading(parts, this.#data, this.#pass, touch)
+    this.#following = new Following(parts, this.#data, this.#pass, leave, touch)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
       this.#leading.lead(owner, office)
       this.#beatenAtMs = Number.NEGATIVE_INFINITY
@@ -276,6 +278,16 @@ export class StrongNode {
     return { term, leader, leads: office !== undefined && serves(owner, office), applied, appliedTime, whole, partial }
   }
 
+  /** See `StorePass.visited`. */
+  get visited(): number {
+    return this.#pass.visited
+  }
+
+  /** See `StorePass.share`. */
+  set passShare(share: number) {
+    this.#pass.share = share
+  }
+
   get ownCopies(): PartitionCopy[] {
     return Array.from(this.#present(), (owner) => copyOf(this.#parts.self, owner))
   }
@@ -405,6 +417,7 @@ export class StrongNode {
   #onAppend(from: MemberNumber, message: Append): void {
     if (this.#isPausing) return
     const owner = this.#ownerOf(message.partition)
+    if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#following.onAppend(owner, from, message)
     // Entries usually change nothing here but journal and records.
     if (owner.partial || !owner.isOwner) this.#touch(owner)
@@ -418,7 +431,7 @@ export class StrongNode {
   #receiveOfNode(from: MemberNumber, message: Exclude<StrongMessage, PartitionMessage>): void {
     const { leases, now, self } = this.#parts
     if (message.kind === 'beat') {
-      const answer = leases.answer(from, message, this.#present(), now.monotonicMs)
+      const answer = leases.answer(from, message, this.#owners, now.monotonicMs)
       this.#send(from, { refuses: this.refuses(self), ...answer })
     } else if (message.kind === 'beaten') {
       if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
@@ -432,7 +445,9 @@ export class StrongNode {
   }
 
   #noteRoundTrip(member: MemberNumber, ms: number): void {
-    if (ms > this.#parts.config.retryMs) this.slowAnswers++
+    this.beats++
+    // A single long pause says little.
+    this.beatsMs += Math.min(ms, this.#parts.config.retryMs)
     if (this.#leading.noteRoundTrip(member, ms)) for (const owner of this.#open) this.#touch(owner)
   }
 
@@ -510,7 +525,11 @@ export class StrongNode {
     owner.quietUntilMs = 0
     const { office } = owner
     const row = owner.row
-    if (office === undefined) return owner.partial || owner.waits.length > 0 || row?.leader === this.#parts.self
+    if (office === undefined) {
+      if (owner.waits.length > 0 || row?.leader === this.#parts.self) return true
+      // The next piece of a snapshot, or the end of the eraser, has it looked at again.
+      return owner.partial && owner.eraser === undefined && (owner.receipt === undefined || !!owner.receipt.complete)
+    }
     if (!office.leads) {
       this.#takingOffice.goOn(owner, office)
       return true
@@ -641,7 +660,8 @@ export class StrongNode {
     if (this.#owners.length > 0) this.#attempt(() => this.#data.reserveTimes())
     const followers = new Set<MemberNumber>()
     const told = new Set<MemberNumber>()
-    for (const owner of this.#present()) {
+    for (const owner of this.#owners) {
+      if (owner === undefined) continue
       const { office, whole, leader } = owner
       if (office?.leads) for (const member of this.#leading.followersOf(owner, office)) followers.add(member)
       if (!whole && leader !== self) told.add(leader)

@@ -1,8 +1,8 @@
-import { ascending } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
-import { type MemberNumber, sameMembers } from '../port/identity.js'
+import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import { hasMoves } from './move-policy.js'
+import { hasOwners } from './row-policy.js'
 
 /** What one leader tells of the copies that it makes. */
 export interface Copying {
@@ -15,8 +15,8 @@ export interface Copying {
 /** How many partitions have yet to be copied, by the member that lacks them. */
 export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying[]): Map<MemberNumber, number> {
   const lacking = new Map<MemberNumber, number>()
-  for (const [partition, wanted] of target.entries())
-    for (const member of wanted)
+  for (let partition = 0; partition < rows.length; partition++)
+    for (const member of target[partition]!)
       if (!rows[partition]!.at(-1)!.owners.includes(member)) lacking.set(member, (lacking.get(member) ?? 0) + 1)
   for (const [member, count] of lacking) {
     const left = leaders.reduce((rest, { copied }) => rest - (copied[member] ?? 0), count)
@@ -28,8 +28,6 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
 
 /** Whether every partition has the owners that it should have, and needs no earlier ones any more. */
 export function hasWantedOwners(topology: Topology): boolean {
-  const wanted = wantedOwners(topology).map(ascending)
-  return (
-    !hasMoves(topology) && topology.rows.every((rows, i) => rows.every(({ owners }) => sameMembers(owners, wanted[i]!)))
-  )
+  const wanted = wantedOwners(topology)
+  return !hasMoves(topology) && topology.rows.every((rows, i) => rows.every((row) => hasOwners(row, wanted[i]!)))
 }

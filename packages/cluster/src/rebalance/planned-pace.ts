@@ -1,28 +1,73 @@
-/** While it has clients, a leader changes at most so many partitions at a time. */
-const stepsMax = 64
-/** It leaves out at most so many plans in succession, so that a cluster that is always busy gets done too. */
-const pausesMax = 5
+/** At the full pace, a leader with clients changes so many partitions at a time. */
+const stepsMax = 32
+/** The pace does not fall below this share, so that a cluster that is always slow gets done too. */
+const shareMin = 1 / 16
+/** The same while partitions have too few copies. */
+const urgentShareMin = 1 / 2
+/** With fewer commands in a second, a node counts as having no clients. */
+const commandsMin = 20
+/** The pace is set anew after so long. */
+const periodMs = 1000
+/** Heartbeats are late if they take so many times as long as usual, and so many milliseconds more. */
+const [lateFactor, lateMs] = [1.2, 0.1]
+const [slower, faster] = [0.6, 1.2]
+/** The weight of one period in the usual round trip: without moves, and with moves at the lowest pace. */
+const [idleWeight, movingWeight] = [0.2, 0.01]
+
+/** Counts of a node since its start. */
+export interface Activity {
+  /** Commands that have run here, or whose writes have arrived here. */
+  readonly commands: number
+  /** Answered heartbeats, and the sum of their round trips. */
+  readonly beats: number
+  readonly beatsMs: number
+  /** Rises with all work for moves. */
+  readonly moved: number
+}
 
 /**
- * How many planned changes of owners and leaders a leader begins at a time. A change of leaders takes a dozen turns of
- * several nodes, during which the partition answers nothing. So it should not begin while those turns are long, for example
- * because of the changes before it.
+ * How fast a node with clients copies partitions and changes their owners. Heartbeats wait for the same turns, sockets and
+ * cores as commands do. So it begins slowly, goes faster while they take as long as without moves, and slower otherwise.
  */
 export class PlannedPace {
-  /** Commands have run here between the last two plans. */
   hasClients = false
-  #commands = 0
-  #slowAnswers = 0
-  #pauses = 0
+  /** Of the full pace, up to 1. */
+  share = 1
+  /** The share that the heartbeats allow. */
+  #allowed = shareMin
+  #usualMs: number | undefined
+  #before: Activity = { commands: 0, beats: 0, beatsMs: 0, moved: 0 }
+  #beforeMs = Number.NEGATIVE_INFINITY
 
-  /** Call it for each plan, with the counts since the start: of commands that have run here, and of late heartbeats. */
-  next({ commands, slowAnswers }: { readonly commands: number; readonly slowAnswers: number }): number {
-    this.hasClients = commands > this.#commands
-    const isSlow = slowAnswers > this.#slowAnswers
-    this.#commands = commands
-    this.#slowAnswers = slowAnswers
-    if (this.hasClients && isSlow && this.#pauses++ < pausesMax) return 0
-    this.#pauses = 0
-    return this.hasClients ? stepsMax : Number.POSITIVE_INFINITY
+  /** How many partitions a leader changes at a time. */
+  get steps(): number {
+    return this.hasClients ? Math.ceil(stepsMax * this.share * this.stretch) : Number.POSITIVE_INFINITY
+  }
+
+  /** At a low pace, plans are so many times more seldom, because each topology costs all nodes some time. A power of two. */
+  get stretch(): number {
+    return 2 ** Math.round(Math.log2(1 / this.share) / 2)
+  }
+
+  /** Call it often. `lacksCopies`: partitions have fewer copies than they should have. */
+  note(activity: Activity, lacksCopies: boolean, nowMs: number): void {
+    if (nowMs - this.#beforeMs >= periodMs) {
+      const before = this.#before
+      this.hasClients = 1000 * (activity.commands - before.commands) > commandsMin * (nowMs - this.#beforeMs)
+      const beats = activity.beats - before.beats
+      if (beats > 0) this.#adapt((activity.beatsMs - before.beatsMs) / beats, activity.moved > before.moved)
+      this.#before = activity
+      this.#beforeMs = nowMs
+    }
+    this.share = this.hasClients ? Math.max(this.#allowed, lacksCopies ? urgentShareMin : 0) : 1
+  }
+
+  #adapt(ms: number, isMoving: boolean): void {
+    const usualMs = this.#usualMs ?? ms
+    // At the lowest pace, moves are hardly the cause of a delay. Perhaps the load has risen.
+    if (!isMoving || this.share === shareMin)
+      this.#usualMs = usualMs + (ms - usualMs) * (isMoving ? movingWeight : idleWeight)
+    const mayRise = isMoving && ms <= lateFactor * usualMs + lateMs
+    this.#allowed = Math.min(1, Math.max(shareMin, this.#allowed * (mayRise ? faster : slower)))
   }
 }

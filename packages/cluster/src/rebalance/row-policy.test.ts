@@ -11,6 +11,8 @@ import { majorityOf, type Row } from '../port/row.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import { canWait, learnersOf, nextRows, type RowView } from './row-policy.js'
 
+const allLearners = (topology: Topology, view: RowView) => topology.rows.map((_, i) => learnersOf(topology, i, view))
+
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const node = (n: number) => ({ id: hex(n), host: `host${n}`, zone: '', address: '' })
 const lookMs = 200
@@ -144,7 +146,7 @@ class World {
   #learn(): boolean {
     const { members } = this.topology
     const alive = members.map(({ number }) => number).filter(this.isAlive)
-    const learners = new Map(alive.map((each) => [each, learnersOf(this.topology, this.view(each))]))
+    const learners = new Map(alive.map((each) => [each, allLearners(this.topology, this.view(each))]))
     let isDone = true
     for (const [partition, { leader, owners, settled }] of this.last.entries()) {
       if (!settled || !this.isAlive(leader)) continue
@@ -288,7 +290,7 @@ test('the second of two nodes only learns, and does not vote. With a third one, 
     world.change(change)
     world.settle()
     const { topology } = world
-    return { voters: topology.voters, owners: world.last[0]!.owners, learners: learnersOf(topology, world.view(1))[0] }
+    return { voters: topology.voters, owners: world.last[0]!.owners, learners: learnersOf(topology, 0, world.view(1)) }
   }
   const three = { voters: [1, 2, 3], owners: [1, 2, 3], learners: [] }
   expect(after({ type: 'join', node: node(2), life: hex(0) })).toEqual({ voters: [1], owners: [1], learners: [2] })
@@ -301,7 +303,7 @@ test('on the way to two nodes, no owner goes before the learners have their copi
   const world = new World({ seed: 1, members: 5, partitions: 32 })
   world.settle()
   for (const member of [3, 4, 5]) world.change({ type: 'leave', member })
-  const learners = learnersOf(world.topology, world.view(1))
+  const learners = allLearners(world.topology, world.view(1))
   const steps = [1, 2, 3, 4, 5].flatMap((member) => nextRows(world.topology, world.view(member)))
   expect(steps.filter(({ partition }) => learners[partition]!.length > 0)).toEqual([])
 })
@@ -314,23 +316,40 @@ test('one of three nodes that is replaced votes until its successor can', () => 
   expect(world.topology.voters).toEqual([1, 2, 4])
 })
 
-test('only changes of owners in a partition that works can wait for other steps', () => {
+test('only changes in a partition that works can wait for other steps', () => {
   const row: Row = { term: 1, leader: 1, owners: [1, 2, 3], settled: true }
   const { topology } = new World({ seed: 1, members: 4, partitions: 1 })
-  const waits = (rows: Row[], step: { settled: true } | { leader: number; owners?: number[] }, dead: number[] = []) =>
+  const waits = (
+    rows: Row[],
+    step: { settled: true } | { leader: number; owners?: number[] },
+    dead: number[] = [],
+    known: Partial<RowView> = {},
+  ) =>
     canWait(
       { ...topology, rows: [rows] },
-      { deadForMs: (member) => (dead.includes(member) ? 0 : undefined) },
+      {
+        self: 1,
+        deadForMs: (member) => (dead.includes(member) ? 0 : undefined),
+        isSettled: () => true,
+        better: () => undefined,
+        hasRestarted: () => false,
+        isLevel: () => true,
+        refuses: () => false,
+        ...known,
+      },
       { partition: 0, term: rows.length, ...step },
     )
   const next = { ...row, term: 2, settled: false }
   const four = [1, 2, 3, 4]
   expect(waits([row], { leader: 1, owners: four })).toBe(true)
   expect(waits([row, { ...next, owners: four }], { settled: true })).toBe(true)
-  expect(waits([row], { leader: 2 })).toBe(false)
-  expect(waits([row, { ...next, leader: 2 }], { settled: true })).toBe(false)
-  // The leader has restarted.
-  expect(waits([row], { leader: 1, owners: [1, 2, 3] })).toBe(false)
+  expect(waits([row], { leader: 2 })).toBe(true)
+  expect(waits([row, { ...next, leader: 2 }], { settled: true })).toBe(true)
+  expect(waits([row], { leader: 2 }, [1])).toBe(false)
+  expect(waits([row, { ...next, leader: 2 }], { settled: true }, [1])).toBe(false)
+  expect(waits([row, { ...next, leader: 2 }], { leader: 3 })).toBe(false)
+  expect(waits([row], { leader: 2 }, [], { refuses: (member) => member === 1 })).toBe(false)
+  expect(waits([row], { leader: 1, owners: [1, 2, 3] }, [], { hasRestarted: () => true })).toBe(false)
   expect(waits([{ ...row, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
 })
 

@@ -3,7 +3,7 @@ import { wantedOwners } from '../coordination/two-nodes.js'
 import { evenLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
-import type { Topology } from '../port/topology.js'
+import { isDeparting, type Topology } from '../port/topology.js'
 
 /** After each further so many milliseconds, one more member proposes a successor for a dead leader. */
 const turnMs = 500
@@ -45,20 +45,21 @@ export function nextRows(topology: Topology, view: RowView, plannedMax = Number.
   const steps = [...restore(layout, view, rank * turnMs), ...settle(layout, view)]
   if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
-  const planned = changeOwners(layout, view).filter(({ partition }) => !restored.has(partition))
+  const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
   return [...steps, ...(steps.length + planned.length === 0 ? even(layout, view) : planned).slice(0, plannedMax)]
 }
 
 /**
- * Whether a step only changes the owners of a partition that works, or ends such a change. No client waits for it, so it
- * may share a topology with later steps.
+ * Whether a step changes a partition that works, or ends such a change. No client waits for it, so it may share a topology
+ * with later steps.
  */
-export function canWait({ rows }: Topology, alive: Alive, step: RowStep): boolean {
+export function canWait({ rows }: Topology, view: RowView, step: RowStep): boolean {
   const known = rows[step.partition]
   if (known === undefined) return false
-  const [before, next] = 'settled' in step ? [known[0]!, known.at(-1)!] : [known.at(-1)!, step]
-  const { leader, owners = before.owners } = next
-  return works(alive, before) && leader === before.leader && owners.length !== before.owners.length
+  if ('settled' in step) return works(view, known[0]!)
+  const { settled, leader, term } = known.at(-1)!
+  const isUnable = view.refuses(leader) || (leader === view.self && view.hasRestarted(step.partition, term))
+  return settled && !isUnable && works(view, known.at(-1)!)
 }
 
 /** What follows from a topology alone. It is computed once, because `nextRows` runs twenty times a second after a change. */
@@ -69,6 +70,7 @@ interface Layout {
   readonly wanted: Topology['target']
   /** By member that a last row names: the partitions that it leads. */
   readonly led: ReadonlyMap<MemberNumber, readonly number[]>
+  readonly hasFewerOwners: boolean
 }
 
 const layouts = new WeakMap<Topology, Layout>()
@@ -76,29 +78,41 @@ const layouts = new WeakMap<Topology, Layout>()
 function layoutOf(topology: Topology): Layout {
   const known = layouts.get(topology)
   if (known !== undefined) return known
-  const last = topology.rows.map((each) => each.at(-1)!)
+  const last: Row[] = []
+  const byMember: number[][] = []
+  for (const rows of topology.rows) {
+    const row = rows[rows.length - 1]!
+    for (const owner of row.owners) byMember[owner] ??= []
+    byMember[row.leader] ??= []
+    byMember[row.leader]!.push(last.push(row) - 1)
+  }
   const led = new Map<MemberNumber, number[]>()
-  last.forEach(({ leader, owners }, partition) => {
-    for (const member of [leader, ...owners]) if (!led.has(member)) led.set(member, [])
-    led.get(leader)!.push(partition)
-  })
-  const layout = { topology, last, wanted: wantedOwners(topology), led }
+  byMember.forEach((partitions, member) => void led.set(member, partitions))
+  const hasFewerOwners = last.some(({ owners }, partition) => owners.length < topology.target[partition]!.length)
+  const layout = { topology, last, wanted: wantedOwners(topology), led, hasFewerOwners }
   layouts.set(topology, layout)
   return layout
 }
 
 const countsOf = ({ led }: Layout) => new Map([...led].map(([member, { length }]) => [member, length]))
 
-/**
- * For each partition, the members that get its entries without being owners. For `StrongNode.adopt`, after each change of
- * the topology or of a verdict.
- *
- * All of them learn at the same time, so that one pass over a leader's store serves them all.
- */
-export const learnersOf = (topology: Topology, alive: Alive): MemberNumber[][] =>
-  topology.rows.map((_, partition) => learnersIn(topology, partition, alive))
+/** Whether partitions have fewer owners than they should, or a dead one that is being replaced. */
+export function lacksCopies(topology: Topology, alive: Alive): boolean {
+  const { hasFewerOwners, led } = layoutOf(topology)
+  return (
+    hasFewerOwners ||
+    topology.members.some((member) => isDeparting(member) && led.has(member.number) && !isAlive(alive, member.number))
+  )
+}
 
-function learnersIn({ rows, target }: Topology, partition: number, alive: Alive): MemberNumber[] {
+export const ledBy = (topology: Topology, member: MemberNumber): readonly number[] =>
+  layoutOf(topology).led.get(member) ?? []
+
+/**
+ * The members that get the entries of a partition without being owners. Those of all partitions learn at the same time, so
+ * that one pass over a leader's store serves them all.
+ */
+export function learnersOf({ rows, target }: Topology, partition: number, alive: Alive): MemberNumber[] {
   const { owners } = rows[partition]!.at(-1)!
   return target[partition]!.filter((member) => !owners.includes(member) && isAlive(alive, member))
 }
@@ -186,22 +200,24 @@ function settle({ last, led }: Layout, { self, isSettled }: RowView): RowStep[] 
     .map((partition) => ({ partition, term: last[partition]!.term, settled: true }))
 }
 
-function changeOwners(layout: Layout, view: RowView): RowStep[] {
+function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
   const { topology, last, wanted, led } = layout
   const { self, isLevel } = view
   const counts = countsOf(layout)
   const steps: RowStep[] = []
   for (const partition of led.get(self) ?? []) {
+    if (steps.length === most) break
     const row = last[partition]!
+    if (!row.settled || hasOwners(row, wanted[partition]!)) continue
     const change = ownerChange(row, wanted[partition]!, view)
-    if (change === undefined || !row.settled || !works(view, row)) continue
+    if (change === undefined || !works(view, row)) continue
     const { add, remove } = change
     const { term, leader, owners } = row
     // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
     if (
       remove !== undefined &&
       isAlive(view, remove) &&
-      !learnersIn(topology, partition, view).every((each) => isLevel(partition, each))
+      !learnersOf(topology, partition, view).every((each) => isLevel(partition, each))
     )
       continue
     if (add !== undefined) {
@@ -219,6 +235,11 @@ function changeOwners(layout: Layout, view: RowView): RowStep[] {
     }
   }
   return steps
+}
+
+export function hasOwners({ owners }: Row, wanted: readonly MemberNumber[]): boolean {
+  for (const member of wanted) if (!owners.includes(member)) return false
+  return owners.length === wanted.length
 }
 
 /** The next change of owners in a partition on the way to the `target`. */

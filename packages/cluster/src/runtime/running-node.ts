@@ -208,7 +208,7 @@ export class RunningNode {
 
   /** `undefined` until this node takes part in the partitions. */
   get overview(): ClusterOverview | undefined {
-    const [overview, etcdProblem] = [this.strong?.overview(this.now), this.#node?.etcdProblem]
+    const [overview, etcdProblem] = [this.strong?.overview(), this.#node?.etcdProblem]
     return overview === undefined || etcdProblem === undefined ? overview : { ...overview, etcdProblem, spareNodes: 0 }
   }
 

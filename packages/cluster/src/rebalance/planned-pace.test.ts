@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest'
+import { PlannedPace } from './planned-pace.js'
+
+/** A node whose heartbeats have taken 1 ms for a while, without moves. */
+function pacedNode(commandsPerSecond = 1000) {
+  const pace = new PlannedPace()
+  let activity = { commands: 0, beats: 0, beatsMs: 0, moved: 0 }
+  let nowMs = 0
+  /** Returns the share afterwards. */
+  const pass = (seconds: number, roundTripMs: number, { isMoving = true, lacksCopies = false } = {}) => {
+    for (let i = 0; i < seconds; i++) {
+      const { commands, beats, beatsMs, moved } = activity
+      activity = {
+        commands: commands + commandsPerSecond,
+        beats: beats + 10,
+        beatsMs: beatsMs + 10 * roundTripMs,
+        moved: moved + Number(isMoving),
+      }
+      nowMs += 1000
+      pace.note(activity, lacksCopies, nowMs)
+    }
+    return pace.share
+  }
+  pass(10, 1, { isMoving: false })
+  return { pace, pass }
+}
+
+test('a node with hardly any clients moves at the full pace, and begins all changes at once', () => {
+  const { pace, pass } = pacedNode(5)
+  expect(pass(5, 50)).toBe(1)
+  expect(pace.steps).toBe(Number.POSITIVE_INFINITY)
+})
+
+test('a node with clients begins slowly, and reaches the full pace if heartbeats are as fast as before', () => {
+  const { pace, pass } = pacedNode()
+  expect(pace).toMatchObject({ share: 1 / 16, steps: 8, stretch: 4 })
+  pass(20, 1.1)
+  expect(pace).toMatchObject({ share: 1, steps: 32, stretch: 1 })
+})
+
+test('it slows down when heartbeats are late, but does not stop', () => {
+  const { pass } = pacedNode()
+  pass(20, 1)
+  expect(pass(1, 3)).toBeLessThan(1)
+  expect(pass(20, 3)).toBe(1 / 16)
+})
+
+test('it speeds up again if heartbeats stay late for minutes at the lowest pace', () => {
+  expect(pacedNode().pass(300, 3)).toBe(1)
+})
+
+test('missing copies are made at half the pace at least', () => {
+  expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1 / 2)
+})
