@@ -41,8 +41,8 @@ if (values.help || ![keys, rate, ...sizes].every((each) => each >= 1) || sizes.a
   process.exit(values.help ? 0 : 2)
 }
 
-/** The time before a change: first without measuring, then as long with it. */
-const restMs = 20_000
+const quietMs = 10_000
+const beforeMs = 30_000
 const root = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
 process.once('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
 const directoryOf = (node: number) => join(root, String(node))
@@ -102,17 +102,27 @@ async function change(command: string, ...names: (string | number)[]): Promise<v
   if (code !== 0) throw new Error(`caskade node ${command} has failed`)
 }
 
-const sentBytes = async () =>
-  ((await (await fetch(`${nodes[0]!.url}/api/v1/cluster/moves`)).json()) as { sentBytes: number }).sentBytes
+const ask = async <Answer>(path: string) =>
+  (await (await fetch(`${nodes[0]!.url}/api/v1/cluster/${path}`)).json()) as Answer
+const sentBytes = async () => (await ask<{ sentBytes: number }>('moves')).sentBytes
+
+/** After a change, the leaders are still evened out. That must not count as the time before the next one. */
+async function untilQuiet(): Promise<void> {
+  for (let before = -1; ; await delay(quietMs)) {
+    const { epoch } = await ask<{ epoch: number }>('slots')
+    if (epoch === before) return
+    before = epoch
+  }
+}
 
 async function resize(size: number, load: SteadyLoad) {
   const from = nodes.length
   while (nodes.length < size) nodes.push(await startNode())
   const leaving = nodes.splice(size).map(({ number }) => number)
   const sentBefore = await sentBytes()
-  await delay(restMs)
+  await untilQuiet()
   load.take()
-  await delay(restMs)
+  await delay(beforeMs)
   const before = load.take()
   const startedAtMs = performance.now()
   await (size > from ? change('add', ...nodes.slice(from).map(({ url }) => url)) : change('drain', ...leaving))
