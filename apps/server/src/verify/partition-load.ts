@@ -1,4 +1,5 @@
 import { createHistogram } from 'node:perf_hooks'
+import { setTimeout as delay } from 'node:timers/promises'
 import { partitionOfSlot } from '@caskade/cluster'
 import { slotOfKey } from '@caskade/engine'
 import type { SendCommands, SentCommand } from './key-commands.js'
@@ -25,6 +26,8 @@ const newTally = () => ({ requests: 0, failedOnce: 0, failedTwice: 0, latenciesU
 
 /** So many pipelines together write once in each partition. */
 const pipelinesPerPass = 20
+/** The pause before the second attempt, as in ioredis. At once, it could meet the same failure. */
+const retryMs = 50
 
 /**
  * Increments a counter in each partition, again and again: each result shows whether all earlier writes are still there.
@@ -108,6 +111,7 @@ export class PartitionLoad implements Load {
     tally.requests += commands.length
     tally.failedOnce += sent.failed.length
     if (sent.failed.length > 0) {
+      await delay(retryMs)
       const others = target.nodes().filter(({ number }) => number !== sent.node)
       sent = await this.#send(sent.failed, others.length > 0 ? others : target.nodes())
       tally.failedTwice += sent.failed.length
