@@ -221,8 +221,8 @@ export class BucketChanges {
   }
 
   async #change(change: TopologyChange): Promise<void> {
-    const { node, timeoutMs } = this.#partitions
-    const result = await node.change(change, timeoutMs)
+    const { node, requestTimeoutMs } = this.#partitions
+    const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
       return this.#until('the topology has not arrived', () => node.topology!.epoch >= result.epoch)
     throw new HttpError(

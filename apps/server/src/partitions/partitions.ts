@@ -111,9 +111,13 @@ export class Partitions {
     this.requestTimeoutMs = timeoutMs
   }
 
-  /** For a command that is submitted now. Some time remains after its deadline, so that the end of a long pipeline runs too. */
+  /**
+   * For a command that is submitted now. It may have waited before the node has read it, for up to half of its time. Some time
+   * remains after its deadline, so that the end of a long pipeline runs too.
+   */
   get timeoutMs(): number {
-    return Math.max(this.requestTimeoutMs - this.waitedMs, this.requestTimeoutMs / 20)
+    const { requestTimeoutMs: wholeMs, waitedMs, node } = this
+    return Math.max(wholeMs - waitedMs - Math.floor(Math.min(node.heldUpMs, wholeMs / 2)), wholeMs / 20)
   }
 
   /** Whether a command is refused at once: its time is over, and it would wait in vain. */

@@ -9,10 +9,12 @@ async function withoutMajority(requestTimeoutMs: number) {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs } })
   await Promise.all([cluster.kill(2), cluster.kill(3)])
   const { server } = cluster.node(1)
+  // Whatever else runs on this machine.
+  const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs', 'get').mockReturnValue(0)
   const submit = vi.spyOn(server.partitions!.node, 'submit')
   const transact = vi.spyOn(server.partitions!.node, 'transact')
   const timeouts = () => [...submit.mock.calls, ...transact.mock.calls].map((call) => call.at(-1) as number)
-  return { server, ...(await redisClient(server)), timeouts, [Symbol.asyncDispose]: () => cluster.close() }
+  return { server, ...(await redisClient(server)), timeouts, heldUp, [Symbol.asyncDispose]: () => cluster.close() }
 }
 
 test.each([
@@ -85,5 +87,16 @@ test('after an error and a long WAIT, the rest of a pipeline has all its time', 
   const submit = vi.spyOn(server.partitions!.node, 'submit')
   const replies = await all(`EVAL return{err='TRYAGAIN\\32later'} 1 a`, 'WAIT 2 2300', 'SET a 2')
   expect(replies).toEqual(['-TRYAGAIN later', ':1', '+OK'])
-  expect(submit.mock.lastCall!.at(-1)).toBeGreaterThan(1000)
+  expect(submit.mock.lastCall!.at(-1)).toBeGreaterThanOrEqual(900)
+})
+
+test('a node that was held up gives commands less time, but half of it at least', async () => {
+  await using of = await withoutMajority(1000)
+  of.heldUp.mockRestore()
+  await of.last('PING')
+  of.raw.send('INCR a\r\n')
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)
+  await of.read(1)
+  expect(of.timeouts()[0]).toBeLessThanOrEqual(500)
+  expect(of.timeouts()[0]).toBeGreaterThan(250)
 })

@@ -28,6 +28,7 @@ import { openEtcd } from './etcd/open-etcd.js'
 import type { Founder } from './founding.js'
 import { askWhetherGivenUp, GivenUpNodes } from './given-up-nodes.js'
 import { HandshakeError } from './handshake.js'
+import { HoldUps } from './hold-ups.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
 import { type Address, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
@@ -142,6 +143,7 @@ export class RunningNode {
   /** By id: who waits for a change of the topology. */
   readonly #changes = new Map<number, (result: ChangeResult) => void>()
   #replaces: MemberNumber | undefined
+  readonly #holdUps = new HoldUps()
   #isTurnDue = false
   /** More input has arrived since `tick` was put off. */
   #hasMore = false
@@ -236,6 +238,11 @@ export class RunningNode {
 
   get now(): Now {
     return { monotonicMs: performance.now(), wallMs: this.#options.clock?.() ?? Date.now() }
+  }
+
+  /** See `HoldUps`. */
+  get heldUpMs(): number {
+    return this.#holdUps.heldUpMs(this.#submittedAt?.monotonicMs ?? performance.now())
   }
 
   // Opening
@@ -663,6 +670,7 @@ export class RunningNode {
     if (this.#earlyCommands.length > 0) this.#submitEarly(now)
     const earlyAtMs = this.#earlyCommands.length > 0 ? now.monotonicMs + earlyMs : Number.POSITIVE_INFINITY
     const wakeAtMs = Math.min(node?.wakeAtMs ?? Number.POSITIVE_INFINITY, earlyAtMs)
+    this.#holdUps.noteTurn(now.monotonicMs, wakeAtMs)
     if (wakeAtMs <= now.monotonicMs) this.#wake()
     else if (wakeAtMs < this.#timerAtMs) this.#sleepUntil(wakeAtMs)
   }
