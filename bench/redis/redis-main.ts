@@ -12,8 +12,8 @@ import { caskadePath, freePort, MeasuredServer } from './measured-server.js'
 
 const usage = `npm run -s bench:redis -- [options]
 
-Compares a Caskade node with redis-server (appendonly yes, appendfsync everysec). redis-benchmark puts load on one after
-the other: 50 clients, 100-byte values, 100,000 random keys, SET, GET, and EVAL of a rate limiter. Before that, it
+Compares a Caskade node with redis-server (appendonly yes, appendfsync everysec). redis-benchmark runs each test on one
+and then on the other: 50 clients, 100-byte values, 100,000 random keys, SET, GET, and EVAL of a rate limiter. Before that, it
 measures how long each server takes to start, and its memory after 10 seconds without clients.
 Needs redis-server and redis-benchmark on the PATH.
 

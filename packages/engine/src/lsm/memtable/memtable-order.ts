@@ -1,35 +1,63 @@
 import { align8, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { isRangeRecord, recordEnd, type SegmentBytes } from '../../log/segment-record.js'
-import { mergeRuns, sortRecords } from './memtable-sort.js'
+import { RunMerge, sortRecords } from './memtable-sort.js'
+
+/** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
+const [mergedPerCall, mergedPerRecord] = [512, 24]
 
 /**
  * The sorted order of a memtable, made only when somebody needs it. It consists of sorted runs of record offsets, the
  * largest first. New records become a run, and runs of similar size are merged (the logarithmic method, Bentley and
  * Saxe 1980). So puts cost nothing, and n records cost O(n log n) in all, however often the order is needed.
+ *
+ * Long merges are spread over many calls. Otherwise a short scan could hold up its thread for a tenth of a second.
  */
 export class MemtableOrder {
-  #runs: Uint32Array[] = []
+  readonly #parts: (Uint32Array | RunMerge)[] = []
   #upTo = framesStart
 
   get byteLength(): number {
-    return this.#runs.reduce((sum, run) => sum + run.byteLength, 0)
+    return this.#parts.reduce(
+      (sum, part) => sum + (part instanceof RunMerge ? 2 * part.merged.byteLength : part.byteLength),
+      0,
+    )
   }
 
   /** Returns sorted runs that together have every record before `end`, which must be the end of a frame. */
   runs(segment: SegmentBytes, end: number): readonly Uint32Array[] {
     const fresh = recordsBetween(segment, this.#upTo, end)
-    if (fresh.length > 0) this.#add(segment, Uint32Array.from(fresh))
     this.#upTo = end
-    return [...this.#runs]
+    if (fresh.length > 0) {
+      const run = Uint32Array.from(fresh)
+      sortRecords(segment, run)
+      this.#parts.push(run)
+    }
+    this.#merge(segment, mergedPerCall + mergedPerRecord * fresh.length)
+    const runs: Uint32Array[] = []
+    for (const part of this.#parts)
+      if (part instanceof RunMerge) runs.push(...part.inputs)
+      else runs.push(part)
+    return runs
   }
 
-  #add(segment: SegmentBytes, run: Uint32Array): void {
-    sortRecords(segment, run)
-    let merged = run
-    while (this.#runs.length > 0 && this.#runs.at(-1)!.length < 2 * merged.length) {
-      merged = mergeRuns(segment, this.#runs.pop()!, merged)
+  /** Merges up to so many records, those of the shortest runs first. */
+  #merge(segment: SegmentBytes, records: number): void {
+    const parts = this.#parts
+    for (let at = parts.length - 1, left = records; at >= 0 && left > 0; ) {
+      const part = parts[at]!
+      const before = at > 0 ? parts[at - 1] : undefined
+      if (part instanceof RunMerge) {
+        const count = Math.min(left, part.left)
+        part.step(segment, count)
+        left -= count
+        if (part.left > 0) return
+        parts[at] = part.merged
+        // The runs after it may have grown meanwhile.
+        at = parts.length - 1
+      } else if (before instanceof Uint32Array && before.length < 2 * part.length)
+        parts.splice(--at, 2, new RunMerge(before, part))
+      else at--
     }
-    this.#runs.push(merged)
   }
 }
 

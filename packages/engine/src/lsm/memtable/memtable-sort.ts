@@ -162,14 +162,34 @@ class RecordSort {
   }
 }
 
-/** Merges two runs of the same segment into one. */
-export function mergeRuns(segment: SegmentBytes, a: Uint32Array, b: Uint32Array): Uint32Array {
-  const merged = new Uint32Array(a.length + b.length)
-  let i = 0
-  let j = 0
-  for (let k = 0; k < merged.length; k++) {
-    const takeA = j === b.length || (i < a.length && compareRecords(segment, a[i]!, b[j]!) < 0)
-    merged[k] = takeA ? a[i++]! : b[j++]!
+/** Merges two runs of the same segment into one, in steps. */
+export class RunMerge {
+  readonly inputs: readonly [Uint32Array, Uint32Array]
+  readonly merged: Uint32Array
+  #i = 0
+  #j = 0
+
+  constructor(a: Uint32Array, b: Uint32Array) {
+    this.inputs = [a, b]
+    this.merged = new Uint32Array(a.length + b.length)
   }
-  return merged
+
+  /** Records that are not in `merged` yet. */
+  get left(): number {
+    return this.merged.length - this.#i - this.#j
+  }
+
+  /** `count` is at most `left`. */
+  step(segment: SegmentBytes, count: number): void {
+    const { merged } = this
+    const [a, b] = this.inputs
+    let i = this.#i
+    let j = this.#j
+    for (let k = i + j, end = k + count; k < end; k++) {
+      const takeA = j === b.length || (i < a.length && compareRecords(segment, a[i]!, b[j]!) < 0)
+      merged[k] = takeA ? a[i++]! : b[j++]!
+    }
+    this.#i = i
+    this.#j = j
+  }
 }

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
@@ -9,6 +9,7 @@ import { checkFramesOf, walkFrames } from '../../log/segment-frames.js'
 import { readRecord } from '../../log/segment-record.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
 import { Memtable } from './memtable.js'
+import { RunMerge } from './memtable-sort.js'
 
 const salt = 0xfeedbeef
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
@@ -268,4 +269,20 @@ test('a cursor gets to the next key past any number of older versions', () => {
   for (cursor.first(); cursor.valid; cursor.nextKey())
     newest.push(Number(text(cursor.valueBytes, cursor.valueStart, cursor.valueEnd)))
   expect(newest).toEqual(counts)
+})
+
+test('long merges of sorted runs are spread over many scans, which see all records meanwhile', () => {
+  const { memtable } = create(4 << 20)
+  const step = vi.spyOn(RunMerge.prototype, 'step')
+  onTestFinished(() => step.mockRestore())
+  for (let sequence = 1; sequence <= 9000; sequence++) {
+    put(memtable, bytes(`key${(sequence * 7919) % 5003}`), 'v', sequence)
+    if (sequence % 4 !== 0) continue
+    step.mockClear()
+    expect(memtable.cursors().length).toBeLessThan(20)
+    expect(step.mock.calls.reduce((merged, [, count]) => merged + count, 0)).toBeLessThan(1000)
+    // Just after 4096 and 8192, the longest merges are under way.
+    if (sequence % 4096 < 40 && sequence % 8 === 0)
+      expect(new Set(ordered(memtable).map(([, , each]) => each)).size).toBe(sequence)
+  }
 })
