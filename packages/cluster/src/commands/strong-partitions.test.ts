@@ -38,7 +38,10 @@ function member(nodes: number, leader: number, self = 1) {
       if (type === strongType.rows) proposers.add(to)
       return true
     },
-    propose: () => proposers.add(`node${self}`),
+    propose(_change, _deadlineMs, ended) {
+      proposers.add(`node${self}`)
+      ended({ status: 'ok', epoch: 1 }, now)
+    },
     event: () => {},
     now,
   })
@@ -95,4 +98,15 @@ test('a member that wishes another leader tells the voters one after the other, 
     turn()
   }
   expect([...proposers]).toEqual(['node1', 'node3', 'node4', 'node5', 'node7'])
+})
+
+test('a proposer with clients and few partitions proposes what can wait', () => {
+  const { partitions, asker, proposers, now, turn } = member(1, 1)
+  for (let i = 0; i < 5000; i++) {
+    partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
+    turn()
+    // The row is never settled here, so it is proposed again and again.
+    if (i === 3000) proposers.clear()
+  }
+  expect([...proposers]).toEqual(['node1'])
 })

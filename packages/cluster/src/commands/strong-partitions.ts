@@ -221,7 +221,8 @@ export class StrongPartitions implements ColdReceiver {
   #adoptRows(now: Now, before?: Topology): void {
     const { rows, target } = this.#topology
     for (let partition = 0; partition < rows.length; partition++)
-      if (before?.rows[partition] !== rows[partition]) this.#adoptPartition(partition, now)
+      if (before?.rows[partition] !== rows[partition] || this.#node.lacksRows(partition))
+        this.#adoptPartition(partition, now)
       else if (before!.target[partition] === target[partition]) continue
       else if (this.#pace.hasClients && rows[partition]!.at(-1)!.leader === this.self) this.#unadopted.add(partition)
       else this.#adoptPartition(partition, now)
@@ -296,7 +297,7 @@ export class StrongPartitions implements ColdReceiver {
     const steps = [...this.#wishes.values()]
     const proposer = isAsked ? this.#options.self : this.#proposer(now)
     // The wishes of the others will be here at the next look.
-    if (plans && proposer === this.#options.self && !steps.some(isUrgent)) return
+    if (!isAsked && proposer === this.#options.self && !steps.some(isUrgent)) return
     this.#wishes.clear()
     if (proposer === this.#options.self) this.#propose(steps, now)
     else this.#wish(proposer, steps)
@@ -305,7 +306,7 @@ export class StrongPartitions implements ColdReceiver {
   #setPace({ monotonicMs }: Now): void {
     const { commands, beats, beatsMs, visited } = this.#node
     const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
-    this.#pace.note(activity, lacksCopies(this.#topology, this.#view), monotonicMs)
+    this.#pace.note(activity, this.#node.isRepairing || lacksCopies(this.#topology, this.#view), monotonicMs)
     this.#node.passShare = this.#pace.share
   }
 

@@ -63,6 +63,11 @@ export class StorePass {
       this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
+  someReader(test: (partition: number) => boolean): boolean {
+    for (const { partition } of this.#readers.keys()) if (test(partition)) return true
+    return false
+  }
+
   /** When `work` has something to do. */
   get wakeAtMs(): number {
     if (this.#readers.size === 0) return Number.POSITIVE_INFINITY

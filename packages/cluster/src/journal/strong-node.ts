@@ -8,7 +8,7 @@ import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { Leading } from './leading.js'
 import { Leases } from './leases.js'
 import { hiddenKind, locksOf } from './locks.js'
-import type { Office } from './office.js'
+import type { Office, Progress } from './office.js'
 import { copyOf, Owner, type PartitionCopy } from './owner.js'
 import { OwnerData } from './owner-data.js'
 import { PartitionJournal } from './partition-journal.js'
@@ -276,6 +276,21 @@ export class StrongNode {
     const { promised: term, leader, office, commit: applied, whole, partial } = owner
     const appliedTime = this.appliedTime(partition)
     return { term, leader, leads: office !== undefined && serves(owner, office), applied, appliedTime, whole, partial }
+  }
+
+  /** A leader has sent something of this partition, but `adopt` was never called for it. */
+  lacksRows(partition: number): boolean {
+    return this.#owners[partition]?.rows.length === 0
+  }
+
+  /** Whether the pass works for an owner that lacks its records: for this node, or for a follower. */
+  get isRepairing(): boolean {
+    return this.#pass.someReader((partition) => {
+      const { isOwner, partial, office } = this.#owners[partition]!
+      const getsSnapshot = ({ member, snapshot }: Progress) =>
+        snapshot !== undefined && office!.row.owners.includes(member)
+      return isOwner && (partial || office?.progress.some(getsSnapshot) === true)
+    })
   }
 
   /** See `StorePass.visited`. */

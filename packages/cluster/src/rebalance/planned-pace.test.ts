@@ -49,6 +49,6 @@ test('it speeds up again if heartbeats stay late for minutes at the lowest pace'
   expect(pacedNode().pass(300, 3)).toBe(1)
 })
 
-test('missing copies are made at half the pace at least', () => {
-  expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1 / 2)
+test('missing copies are made at the full pace', () => {
+  expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1)
 })

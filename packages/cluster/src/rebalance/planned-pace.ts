@@ -2,8 +2,6 @@
 const stepsMax = 32
 /** The pace does not fall below this share, so that a cluster that is always slow gets done too. */
 const shareMin = 1 / 16
-/** The same while partitions have too few copies. */
-const urgentShareMin = 1 / 2
 /** With fewer commands in a second, a node counts as having no clients. */
 const commandsMin = 20
 /** The pace is set anew after so long. */
@@ -59,7 +57,7 @@ export class PlannedPace {
       this.#before = activity
       this.#beforeMs = nowMs
     }
-    this.share = this.hasClients ? Math.max(this.#allowed, lacksCopies ? urgentShareMin : 0) : 1
+    this.share = this.hasClients && !lacksCopies ? this.#allowed : 1
   }
 
   #adapt(ms: number, isMoving: boolean): void {

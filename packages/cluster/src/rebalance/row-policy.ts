@@ -56,7 +56,7 @@ export function nextRows(topology: Topology, view: RowView, plannedMax = Number.
 export function canWait({ rows }: Topology, view: RowView, step: RowStep): boolean {
   const known = rows[step.partition]
   if (known === undefined) return false
-  if ('settled' in step) return works(view, known[0]!)
+  if ('settled' in step) return works(view, known[0]!) && !view.refuses(known[0]!.leader)
   const { settled, leader, term } = known.at(-1)!
   const isUnable = view.refuses(leader) || (leader === view.self && view.hasRestarted(step.partition, term))
   return settled && !isUnable && works(view, known.at(-1)!)
