@@ -4,7 +4,7 @@ import { readRedisCommand } from '../partitions/passed-command-format.js'
 import { type Command, keyIndexes } from '../resp/command.js'
 import { CommandArguments } from '../resp/command-arguments.js'
 import { runOnKeys, storeFailure } from '../resp/command-run.js'
-import type { PartitionReplies } from '../resp/partition-replies.js'
+import { noAnswerCodes, type PartitionReplies } from '../resp/partition-replies.js'
 import { ReplyWriter } from '../resp/reply-writer.js'
 import type { RespNode } from '../resp/session.js'
 import { type Access, accessOf, bucketAt } from './command-policy.js'
@@ -54,18 +54,19 @@ export class MultiMasterCommand {
 
   /** `bytes`: from `encodeRedisCommand`. */
   constructor(node: RespNode, command: Command, bytes: Buffer, replies: PartitionReplies, place: number) {
-    const { buckets, multiMaster } = node.partitions!
+    const partitions = node.partitions!
     this.#node = node
     this.#command = command
     this.#bytes = bytes
     this.#replies = replies
     this.#place = place
-    this.#deadlineMs = multiMaster.deadlineMs
     readRedisCommand(bytes, args)
     this.#access = accessOf(command, args)!
     const indexes = keyIndexes(command, args)
+    const isHopeless = partitions.isHopeless(partitions.of(args.bytes, args.start(indexes[0]!), args.end(indexes[0]!)))
+    this.#deadlineMs = isHopeless ? performance.now() : partitions.multiMaster.deadlineMs
     this.#store = new FetchedStore(indexes.length > 1)
-    for (const index of indexes) this.#store.add(bucketAt(buckets!, args, index)!, args.view(index))
+    for (const index of indexes) this.#store.add(bucketAt(partitions.buckets!, args, index)!, args.view(index))
   }
 
   /** Begins when `earlier` has ended. */
@@ -153,6 +154,7 @@ export class MultiMasterCommand {
     else {
       out.error(storeFailure(this.#node, this.#command.fullName, errorOf(this.#hasWritten ? partly : this.#error)))
       this.#node.counters.errorReplies++
+      this.#replies.hasFailed ||= noAnswerCodes.includes(out.errorCode)
       this.#reply = takeReply()
     }
     this.#replies.answered(this.#place, 'ok', this.#reply!)

@@ -100,8 +100,8 @@ export class Partitions {
   /** Milliseconds since the epoch. */
   readonly clock: () => number
   readonly count: number
-  /** While a connection submits commands: for how long they have waited behind earlier ones. */
-  waitedMs = 0
+  /** While a connection submits commands: for how long they have waited since their arrival. */
+  waitedMs: number | undefined
   readonly requestTimeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
@@ -111,18 +111,20 @@ export class Partitions {
     this.requestTimeoutMs = timeoutMs
   }
 
-  /**
-   * For a command that is submitted now. It may have waited before the node has read it, for up to half of its time. Some time
-   * remains after its deadline, so that the end of a long pipeline runs too.
-   */
+  /** For how long a request that is read now may have waited already: at most half of its time. */
+  unreadMs(nowMs: number): number {
+    return Math.floor(Math.min(this.node.heldUpMs(nowMs), this.requestTimeoutMs / 2))
+  }
+
+  /** For a command that is submitted now. Some time remains after its deadline, so that the end of a long pipeline runs too. */
   get timeoutMs(): number {
-    const { requestTimeoutMs: wholeMs, waitedMs, node } = this
-    return Math.max(wholeMs - waitedMs - Math.floor(Math.min(node.heldUpMs, wholeMs / 2)), wholeMs / 20)
+    const waitedMs = this.waitedMs ?? this.unreadMs(performance.now())
+    return Math.max(this.requestTimeoutMs - waitedMs, this.requestTimeoutMs / 20)
   }
 
   /** Whether a command is refused at once: its time is over, and it would wait in vain. */
-  #isHopeless(partition: number): boolean {
-    return this.waitedMs >= this.requestTimeoutMs && this.node.strong?.works(partition) !== true
+  isHopeless(partition: number): boolean {
+    return (this.waitedMs ?? 0) >= this.requestTimeoutMs && this.node.strong?.works(partition) !== true
   }
 
   /** For the node: it has a new topology. */
@@ -150,7 +152,7 @@ export class Partitions {
   }
 
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    this.node.submit(asker, place, partition, command, writes, this.#isHopeless(partition) ? 0 : this.timeoutMs)
+    this.node.submit(asker, place, partition, command, writes, this.isHopeless(partition) ? 0 : this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `PartitionError`. */
@@ -161,7 +163,7 @@ export class Partitions {
   /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
     const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys
-    const isHopeless = keys.some(({ key }) => this.#isHopeless(this.of(key, 0, key.length)))
+    const isHopeless = keys.some(({ key }) => this.isHopeless(this.of(key, 0, key.length)))
     this.node.transact({ ...transaction, keys }, isHopeless ? 0 : this.timeoutMs)
   }
 

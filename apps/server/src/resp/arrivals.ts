@@ -1,5 +1,7 @@
 /** Bytes that arrive within so long count as having arrived together. */
 const togetherMs = 250
+/** About so long it takes to read and refuse what a socket can hold. */
+const backlogMs = 1000
 
 /**
  * When the commands have arrived that a connection has not run yet. Their deadlines count from then, also if they wait
@@ -35,11 +37,11 @@ export class Arrivals {
   }
 
   /**
-   * A command has got no answer from its leader. If the socket was not read meanwhile, nobody knows when its next bytes have
+   * A command has got no answer from its leader, and the socket was not read meanwhile. So nobody knows when its next bytes have
    * arrived. With a new deadline for each part of them, a long pipeline would wait again and again.
    */
-  failed(nowMs: number, isPaused: boolean): void {
-    if (isPaused || nowMs < this.#backlogUntilMs) this.#backlogUntilMs = nowMs + togetherMs
+  failedUnread(nowMs: number): void {
+    this.#backlogUntilMs = nowMs + backlogMs
   }
 
   /** The oldest group has no complete command left. Returns whether there is another one. */

@@ -10,7 +10,7 @@ async function withoutMajority(requestTimeoutMs: number) {
   await Promise.all([cluster.kill(2), cluster.kill(3)])
   const { server } = cluster.node(1)
   // Whatever else runs on this machine.
-  const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs', 'get').mockReturnValue(0)
+  const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
   const submit = vi.spyOn(server.partitions!.node, 'submit')
   const transact = vi.spyOn(server.partitions!.node, 'transact')
   const timeouts = () => [...submit.mock.calls, ...transact.mock.calls].map((call) => call.at(-1) as number)

@@ -106,10 +106,13 @@ describe('memory is bounded', () => {
   })
 
   test('a connection that does not authenticate is closed', async () => {
-    const { connect } = await start({ password: 'secret', limits: { frameTimeoutMs: 1500 } })
+    const { connect } = await start({ password: 'secret', limits: { frameTimeoutMs: 4500 } })
     const [known, stranger] = [await connect(), await connect()]
     await known.call('AUTH', 'secret')
     expect(await stranger.untilClosed()).toBe('')
+    await known.call('RESET')
+    await new Promise((resolve) => setTimeout(resolve, 1100))
+    await known.call('AUTH', 'secret')
     expect(await known.call('PING')).toBe('+PONG\r\n')
   })
 

@@ -50,7 +50,8 @@ export class RespConnection implements SessionLink, Replier {
   readonly #parser: RespParser
   readonly #received = new ReceiveBuffer()
   readonly #arrivals = new Arrivals()
-  readonly #openedAt: number
+  /** When it was opened, or last seen authenticated (`monotonic`). */
+  #trustedAt: number
   #receivedCounted = 0
   #waiting = false
   /** No more commands will run. */
@@ -76,7 +77,7 @@ export class RespConnection implements SessionLink, Replier {
     this.#node = node
     this.#socket = socket
     this.#out = out
-    this.#openedAt = node.monotonic()
+    this.#trustedAt = node.monotonic()
     this.#parser = new RespParser({
       argumentsMax: node.limits.argumentsMax,
       bulkBytesMax: node.valueBytesMax,
@@ -138,9 +139,10 @@ export class RespConnection implements SessionLink, Replier {
     const { limits, counters } = this.#node
     // If only few bytes wait, the socket sends them without emitting 'drain'.
     if (this.#unsentCounted !== 0) this.#recountUnsent()
+    if (this.session.authenticated) this.#trustedAt = now
     if (this.#waiting || this.#ended) return
     const silence = now - this.session.lastSeenAt
-    if (!this.session.authenticated && now - this.#openedAt > limits.frameTimeoutMs) {
+    if (now - this.#trustedAt > limits.frameTimeoutMs) {
       counters.idleClosed++
       this.kill()
     } else if (this.#frameSince !== 0) {
@@ -165,8 +167,10 @@ export class RespConnection implements SessionLink, Replier {
     this.#node.mark = now
     this.session.lastSeenAt = now
     this.session.redirects?.noteChunk(length, !this.#waiting && this.#received.end === 0)
-    if (this.#waiting && this.#received.end > 0) this.#arrivals.add(length, now)
-    else this.#arrivals.begin(now)
+    const { partitions } = this.#node
+    const arrivedAt = partitions?.areShared === true ? now - partitions.unreadMs(now) : now
+    if (this.#waiting && this.#received.end > 0) this.#arrivals.add(length, arrivedAt)
+    else this.#arrivals.begin(arrivedAt)
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
     // After a full read more bytes are ready. They would be read before those of other connections.
@@ -214,7 +218,7 @@ export class RespConnection implements SessionLink, Replier {
       this.#out.release()
       this.kill()
     }
-    if (partitions !== undefined) partitions.waitedMs = 0
+    if (partitions !== undefined) partitions.waitedMs = undefined
     if (hasOwnMemory) batch.release()
   }
 
@@ -362,7 +366,7 @@ export class RespConnection implements SessionLink, Replier {
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
     if (this.#node.traffic.isWatched) this.#noteWait(replies.count - this.#submittedWrites, this.#submittedWrites)
-    if (replies.hasFailed) this.#arrivals.failed(this.#node.monotonic(), this.#socket.isPaused())
+    if (replies.hasFailed && this.#socket.isPaused()) this.#arrivals.failedUnread(this.#node.monotonic())
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
     // A few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
@@ -396,8 +400,8 @@ export class RespConnection implements SessionLink, Replier {
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     const { errors } = this.#out
     reply(this.#out)
-    if (this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode))
-      this.#arrivals.failed(this.#node.mark, this.#socket.isPaused())
+    if (this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode) && this.#socket.isPaused())
+      this.#arrivals.failedUnread(this.#node.mark)
     // The client has asked for this pause, so it does not count for the deadlines of later commands.
     if (this.session.lastCommand?.name.startsWith('wait')) this.#arrivals.begin(this.#node.mark)
     await this.#emit()
@@ -432,7 +436,7 @@ export class RespConnection implements SessionLink, Replier {
       this.#end()
       return
     }
-    if (this.#received.end <= receivedAheadMax) this.#resume()
+    if (this.#received.end <= receivedAheadMax && !this.isClosing) this.#resume()
     if (this.#received.end > 0) {
       this.#node.mark = this.#node.monotonic()
       this.#process(false)
@@ -562,7 +566,8 @@ export class RespConnection implements SessionLink, Replier {
   #untilDrained(): Promise<void> {
     const { limits } = this.#node
     if (this.#socket.destroyed) return Promise.resolve()
-    // 'timeout' fires when the client has read nothing for so long.
+    // 'timeout' fires when the client has read nothing for so long. What it sends must not put that off.
+    this.#socket.pause()
     this.#socket.setTimeout(limits.slowReaderMs)
     return new Promise((resolve) => {
       this.#onDrain = resolve

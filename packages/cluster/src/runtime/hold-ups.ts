@@ -1,11 +1,11 @@
-/** A turn that is late by less is on time. */
-const lateMsMin = 20
 /** So that a long pause is soon forgotten. */
-const heldUpMsMax = 3000
+const heldUpMsMax = 2500
+/** In each millisecond, so much of a delay is forgotten. */
+const forgottenPerMs = 0.5
 
 /**
- * For how long requests may have waited in the kernel, because this process had no core, was paused, or was busy. That is the
- * sum of the delays of its turns, less the time for which they have been on time since.
+ * For how long requests may have waited in the kernel, because this process had no core, was paused, or was busy: the longest
+ * recent delay of a turn.
  */
 export class HoldUps {
   #heldUpMs = 0
@@ -13,9 +13,8 @@ export class HoldUps {
   #dueAtMs = Number.POSITIVE_INFINITY
 
   heldUpMs(nowMs: number): number {
-    const lateMs = nowMs - this.#dueAtMs
-    if (lateMs >= lateMsMin) return Math.min(heldUpMsMax, this.#heldUpMs + lateMs)
-    return Math.max(0, this.#heldUpMs - (nowMs - this.#turnAtMs))
+    const earlierMs = this.#heldUpMs - (nowMs - this.#turnAtMs) * forgottenPerMs
+    return Math.min(heldUpMsMax, Math.max(0, earlierMs, nowMs - this.#dueAtMs))
   }
 
   /** A turn has begun at `nowMs`, and the next one should begin at `wakeAtMs`. */

@@ -241,8 +241,8 @@ export class RunningNode {
   }
 
   /** See `HoldUps`. */
-  get heldUpMs(): number {
-    return this.#holdUps.heldUpMs(this.#submittedAt?.monotonicMs ?? performance.now())
+  heldUpMs(nowMs: number): number {
+    return this.#holdUps.heldUpMs(nowMs)
   }
 
   // Opening
