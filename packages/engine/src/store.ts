@@ -209,7 +209,7 @@ export interface Store extends AsyncDisposable {
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined
 
   /**
-   * Hot path: touches the memory that lookups of the first `count` keys will need, so that their cache misses overlap.
+   * Hot path: prepares `borrow` for the first `count` keys, in this order, so that their cache misses overlap.
    * `bounds` has the start and end of each key in `source`. It has no other effect, and never throws.
    */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void

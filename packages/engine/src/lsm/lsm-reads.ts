@@ -23,6 +23,7 @@ import { lendInTurn, VisibleScan } from './merge/visible-scan.js'
 import { ReadView } from './read-view.js'
 import type { RecordCursor } from './record-cursor.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
+import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
 import type { Tree } from './tree.js'
 import type { Version } from './version/version.js'
 
@@ -43,6 +44,12 @@ export class LsmReads {
   #closed = false
   readonly #found = new FoundRecord()
   readonly #borrowed = newBorrowed()
+  readonly #prefetched = new PrefetchedKeys()
+  readonly #tablePrefetch = new TablePrefetch()
+  /** Since the last `prefetch`. */
+  #tableReads = 0
+  /** While the log has this sequence, no memtable has a key that `#tablePrefetch` has found. */
+  #prefetchedSequence = -1
 
   /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
   constructor(log: MemtableLog, tree: Tree, sequences: SnapshotSequences, clock: () => number, onRelease: () => void) {
@@ -58,8 +65,42 @@ export class LsmReads {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
+    const found = this.#tablePrefetch.take(this.#tree.version, source, start, end)
+    if (found !== undefined && !this.#isOverwritten(source, start, end)) {
+      this.#countTableRead()
+      return this.#isVisible(found, false, Infinity) ? found.lend(this.#borrowed) : undefined
+    }
     if (!this.#find(source, start, end, Infinity)) return undefined
     return this.#found.lend(this.#borrowed)
+  }
+
+  /** Of a key that was prefetched from the tables. */
+  #isOverwritten(source: Uint8Array, start: number, end: number): boolean {
+    if (this.#log.sequence === this.#prefetchedSequence) return false
+    return this.#log.find(hashKey(source, start, end), source, start, end, Infinity, this.#found)
+  }
+
+  #countTableRead(): void {
+    this.#tableReads = (this.#tableReads + 1) & 0xffff
+  }
+
+  /** As `Store.prefetch`, for up to 64 keys. */
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
+    const keys = this.#prefetched
+    const { hashes, numbers } = keys
+    keys.count = Math.min(count, hashes.length)
+    for (let i = 0; i < keys.count; i++) {
+      hashes[i] = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
+      numbers[i] = i
+    }
+    this.#log.prefetch(keys)
+    // Most writes need nothing from the tables. The keys before these tell whether it is likely that these do.
+    if (keys.count > 1 && 2 * this.#tableReads >= keys.count) {
+      this.#tablePrefetch.run(this.#tree.version, keys, source, bounds)
+      // The sequences of a batch that is taken back are used again.
+      this.#prefetchedSequence = this.#log.inAtomic ? -1 : this.#log.sequence
+    }
+    this.#tableReads = 0
   }
 
   getSync(key: Uint8Array, options: ReadOptions | undefined): Uint8Array | undefined {
@@ -111,7 +152,7 @@ export class LsmReads {
     for (const key of keys) {
       const hash = hashKey(key, 0, key.length)
       if (this.#log.find(hash, key, 0, key.length, Infinity, this.#found)) continue
-      const fetched = version.fetch(hash, key, 0, key.length)
+      const fetched = version.likelyTable(hash, key, 0, key.length)?.fetch(key, 0, key.length)
       if (fetched === undefined || pending.push(fetched) < fetchesMax) continue
       await Promise.allSettled(pending.splice(0))
       if (this.#closed) return
@@ -127,15 +168,18 @@ export class LsmReads {
     const version = this.#tree.version
     const inMemory = this.#log.find(hash, source, start, end, sequenceMax, found)
     if (!inMemory && !this.#findInTables(version, hash, source, start, end, sequenceMax)) return false
+    return this.#isVisible(found, inMemory, sequenceMax)
+  }
+
+  /** False if the record is deleted or has expired. */
+  #isVisible(found: FoundRecord, inMemory: boolean, sequenceMax: number): boolean {
     if (found.kind !== kindPut || (found.expiresAt !== 0 && found.expiresAt <= this.#clock())) return false
+    const { keyBytes, keyStart, keyEnd, sequence } = found
     const { ranges } = this.#log
-    if (!ranges.isEmpty && ranges.newestCovering(source, start, end, sequenceMax) > found.sequence) return false
+    if (!ranges.isEmpty && ranges.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence) return false
     // Deleted ranges in tables are older than all records in memory.
-    return (
-      inMemory ||
-      version.ranges.isEmpty ||
-      version.ranges.newestCovering(source, start, end, sequenceMax) <= found.sequence
-    )
+    const older = this.#tree.version.ranges
+    return inMemory || older.isEmpty || older.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) <= sequence
   }
 
   #findInTables(
@@ -146,6 +190,7 @@ export class LsmReads {
     end: number,
     sequenceMax: number,
   ): boolean {
+    this.#countTableRead()
     try {
       return version.find(hash, source, start, end, sequenceMax, this.#found)
     } catch (error) {

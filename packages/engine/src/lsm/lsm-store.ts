@@ -181,7 +181,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   // Reading
 
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
-    if (!this.isClosed) this.log.prefetch(source, bounds, count)
+    if (!this.isClosed) this.#reads.prefetch(source, bounds, count)
   }
 
   get #open(): LsmReads {

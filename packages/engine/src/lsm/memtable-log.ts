@@ -9,6 +9,7 @@ import type { Memtable } from './memtable/memtable.js'
 import type { EmptyRanges } from './merge/empty-ranges.js'
 import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
+import type { PrefetchedKeys } from './table-prefetch.js'
 
 /**
  * The log of an LSM store. Its segments are the memtables: the active one, and sealed ones that wait for their flush.
@@ -16,9 +17,6 @@ import type { SnapshotSequences } from './snapshot-sequences.js'
 export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #ranges: RangeTombstones
-  /** The hashes of the keys that are being prefetched. */
-  readonly #hashes = new Uint32Array(64)
-  readonly #offsets = new Uint32Array(this.#hashes.length)
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
 
@@ -161,19 +159,11 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return false
   }
 
-  /**
-   * As `Store.prefetch`, for up to 64 keys. Reads the index cells of all keys first, then for each key the record in
-   * the newest memtable that may have it. No branch depends on a cell before all of them are requested: a mispredicted
-   * branch that waits for memory would delay the reads after it.
-   */
-  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
-    const hashes = this.#hashes
-    const most = Math.min(count, hashes.length)
-    for (let i = 0; i < most; i++) hashes[i] = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
-    let missing = this.active.prefetch(hashes, most, this.#offsets)
+  /** Prefetches for each key the record in the newest memtable that may have it. The other keys remain in `keys`. */
+  prefetch(keys: PrefetchedKeys): void {
+    this.active.prefetch(keys)
     const { sealed } = this
-    for (let i = sealed.length - 1; i >= 0 && missing > 0; i--)
-      missing = sealed[i]!.prefetch(hashes, missing, this.#offsets)
+    for (let i = sealed.length - 1; i >= 0 && keys.count > 0; i--) sealed[i]!.prefetch(keys)
   }
 
   override drop(memtables: readonly Memtable[]): void {

@@ -16,6 +16,7 @@ import {
 import { SegmentWriter } from '../../log/segment-writer.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import type { PrefetchedKeys } from '../table-prefetch.js'
 import { MemtableIndex, newestOffsets } from './memtable-index.js'
 import { MemtableOrder } from './memtable-order.js'
 import { sortRecords } from './memtable-sort.js'
@@ -137,12 +138,13 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Brings what lookups of the first `count` hashes would read into the processor's cache. Moves those that it does not
-   * have to the front, and returns their number. `offsets` is overwritten.
+   * Brings what lookups of these keys would read into the processor's cache. Those that it does not have remain in `keys`.
    *
-   * The loops that miss the cache do nothing else, so that the processor waits for many misses at the same time.
+   * The loops that miss the cache do nothing else, so that the processor waits for many misses at the same time. A
+   * mispredicted branch that waits for memory would delay the reads after it.
    */
-  prefetch(hashes: Uint32Array, count: number, offsets: Uint32Array): number {
+  prefetch(keys: PrefetchedKeys): void {
+    const { count, hashes, numbers, offsets } = keys
     const { bytes } = this
     const index = this.#index
     let read = 0
@@ -150,8 +152,11 @@ export class Memtable extends SegmentWriter {
     let found = 0
     for (let i = 0; i < count; i++) {
       const cell = index.probe(hashes[i]!)
-      if (cell < 0) hashes[i - found] = hashes[i]!
-      else offsets[found++] = index.offsetAt(cell)
+      if (cell >= 0) offsets[found++] = index.offsetAt(cell)
+      else {
+        hashes[i - found] = hashes[i]!
+        numbers[i - found] = numbers[i]!
+      }
     }
     const last = this.end - 1
     for (let i = 0; i < found; i++) {
@@ -160,7 +165,7 @@ export class Memtable extends SegmentWriter {
     }
     // The result is stored, or else the compiler would remove the reads.
     this.#prefetched ^= read
-    return count - found
+    keys.count = count - found
   }
 
   #cellOf(hash: number, source: Uint8Array, start: number, end: number): number {

@@ -1,4 +1,5 @@
 import { kindDelete, type RecordFields } from '../../log/record.js'
+import type { BlockPlace } from './block-memory.js'
 
 /**
  * The layout of a data block; docs/engine/table-format.md has a drawing. Records are not delta-coded, so any of them
@@ -248,6 +249,14 @@ export function findFingerprint(
     if (zeros !== 0) return i + ((31 - Math.clz32(zeros & -zeros)) >>> 3)
   }
   return count
+}
+
+/** The offset, from the block's start, of its first record that may have a key with this hash. 0: there is none. */
+export function recordWithFingerprint({ bytes, view, start }: BlockPlace, hash: number): number {
+  const count = bytes[start]! | (bytes[start + 1]! << 8)
+  const fingerprints = start + blockHeaderBytes
+  const entry = findFingerprint(view, fingerprints, count, 0, fingerprintOf(hash))
+  return entry < count ? offsetAt(bytes, fingerprints + count, bytes[start + 2]!, entry) : 0
 }
 
 export function putVarint(bytes: Uint8Array, at: number, value: number): number {

@@ -99,6 +99,13 @@ export class TableBlocks {
     place.length = content.length
   }
 
+  /** Tells where the block is, without reading it. False: it is not mapped, or not checked yet. */
+  peek(block: number, place: BlockPlace): boolean {
+    if (this.#mapping === undefined || !hasFlag(this.#entries, block, checked)) return false
+    this.#readInPlace(block, this.#mapping, place)
+    return true
+  }
+
   /**
    * Call ahead of `read` for a block that may have to come from the disk. Resolves when it is in the cache. Returns
    * `undefined` if there is nothing to wait for: it is in the cache already, or (mapped) the kernel has been told to

@@ -9,7 +9,7 @@ import type { RecordCursor } from '../record-cursor.js'
 import type { BlockCache } from './block-cache.js'
 import { BlockIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
-import { newPlace } from './block-memory.js'
+import { type BlockPlace, newPlace } from './block-memory.js'
 import { filterMayContain } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
@@ -71,14 +71,20 @@ export class TableReader {
     return this.#sections.properties.ranges
   }
 
-  /**
-   * Call ahead of `find` for a key whose block may have to come from the disk. `absent`: the filter excludes the key.
-   * `ready`: there is nothing to wait for.
-   */
-  fetch(hash: number, source: Uint8Array, start: number, end: number): 'absent' | 'ready' | Promise<void> {
+  /** False if the filter excludes keys with this hash. */
+  mayHave(hash: number): boolean {
     if (this.#closed) throw this.#closedError()
-    if (this.#filterProbes !== 0 && !filterMayContain(this.#filter, this.#filterProbes, hash)) return 'absent'
-    return this.#blocks.fetch(this.#index.locate(source, start, end)) ?? 'ready'
+    return this.#filterProbes === 0 || filterMayContain(this.#filter, this.#filterProbes, hash)
+  }
+
+  /** Call ahead of `find` for a key whose block may have to come from the disk. `undefined`: there is nothing to wait for. */
+  fetch(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
+    return this.#blocks.fetch(this.#index.locate(source, start, end))
+  }
+
+  /** See `TableBlocks.peek`, for the block that may have this key. */
+  peek(source: Uint8Array, start: number, end: number, place: BlockPlace): boolean {
+    return this.#blocks.peek(this.#index.locate(source, start, end), place)
   }
 
   /** Whether reads may often wait for the disk. */
@@ -104,44 +110,52 @@ export class TableReader {
     maxSequence: number,
     target: RecordFields,
   ): boolean {
-    if (this.#closed) throw this.#closedError()
-    if (this.#filterProbes !== 0 && !filterMayContain(this.#filter, this.#filterProbes, hash)) return false
+    if (!this.mayHave(hash)) return false
     let block = this.#index.locate(source, start, end)
     const place = this.#place
-    const fingerprint = fingerprintOf(hash)
     do {
       this.#blocks.read(block, place)
-      const { bytes, start: blockStart } = place
-      const count = bytes[blockStart]! | (bytes[blockStart + 1]! << 8)
-      const offsetBytes = bytes[blockStart + 2]!
-      const fingerprints = blockStart + blockHeaderBytes
-      const offsets = fingerprints + count
-      for (
-        let entry = findFingerprint(place.view, fingerprints, count, 0, fingerprint);
-        entry < count;
-        entry = findFingerprint(place.view, fingerprints, count, entry + 1, fingerprint)
-      ) {
-        const record = blockStart + offsetAt(bytes, offsets, offsetBytes, entry)
-        const size = decodeRecord(
-          bytes,
-          record,
-          getUint48(bytes, blockStart + 4) + this.#sequenceShift,
-          this.#baseStamp,
-          target,
-        )
-        if (target.sequence <= maxSequence && sameSlices(bytes, target.keyStart, target.keyEnd, source, start, end)) {
-          if (size !== 0) this.#decompress(block, target, size)
-          return true
-        }
-      }
+      const size = this.findInBlock(place, hash, source, start, end, maxSequence, target)
+      if (size > 0 && !this.decompress(place, target, size)) throw this.#blocks.damagedValue(block)
+      if (size >= 0) return true
       block++
     } while (this.#anyContinues && this.#index.continuesWith(block, source, start, end))
     return false
   }
 
-  #decompress(block: number, target: RecordFields, size: number): void {
+  /** As `find`, in one block. Returns -1 if it has no such record, and otherwise what `decodeRecord` does. */
+  findInBlock(
+    { bytes, view, start: blockStart }: BlockPlace,
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    maxSequence: number,
+    target: RecordFields,
+  ): number {
+    const fingerprint = fingerprintOf(hash)
+    const count = bytes[blockStart]! | (bytes[blockStart + 1]! << 8)
+    const offsetBytes = bytes[blockStart + 2]!
+    const fingerprints = blockStart + blockHeaderBytes
+    const offsets = fingerprints + count
+    const baseSequence = getUint48(bytes, blockStart + 4) + this.#sequenceShift
+    for (
+      let entry = findFingerprint(view, fingerprints, count, 0, fingerprint);
+      entry < count;
+      entry = findFingerprint(view, fingerprints, count, entry + 1, fingerprint)
+    ) {
+      const record = blockStart + offsetAt(bytes, offsets, offsetBytes, entry)
+      const size = decodeRecord(bytes, record, baseSequence, this.#baseStamp, target)
+      if (target.sequence <= maxSequence && sameSlices(bytes, target.keyStart, target.keyEnd, source, start, end))
+        return size
+    }
+    return -1
+  }
+
+  /** Replaces the compressed value of a record in this block. False: it is malformed. */
+  decompress({ view }: BlockPlace, target: RecordFields, size: number): boolean {
     this.#decoder ??= new ValueDecoder(this.#sections.dictionary)
-    if (!this.#decoder.lend(target, this.#place.view, size)) throw this.#blocks.damagedValue(block)
+    return this.#decoder.lend(target, view, size)
   }
 
   /** Cursors do not use the cache. */

@@ -133,18 +133,18 @@ export class Version {
     return false
   }
 
-  /**
-   * Call ahead of `find`, on a retained version. Loads the block that most likely has the key: in the first table whose
-   * filter does not exclude it. `undefined`: there is nothing to wait for.
-   */
-  fetch(hash: number, source: Uint8Array, start: number, end: number): Promise<void> | undefined {
-    let fetched: ReturnType<TableReader['fetch']> = 'absent'
-    const [level0, ...deeper] = this.levels
-    for (let i = 0; fetched === 'absent' && i < level0!.length; i++)
-      fetched = level0![i]!.reader.fetch(hash, source, start, end)
-    for (let i = 0; fetched === 'absent' && i < deeper.length; i++)
-      fetched = deeper[i]![tableFor(deeper[i]!, source, start, end)]?.reader.fetch(hash, source, start, end) ?? 'absent'
-    return typeof fetched === 'string' ? undefined : fetched
+  /** The table that most likely has the newest record of a key: the first one whose filter does not exclude it. */
+  likelyTable(hash: number, source: Uint8Array, start: number, end: number): TableReader | undefined {
+    const levels = this.levels
+    const level0 = levels[0]!
+    for (let i = 0; i < level0.length; i++) if (level0[i]!.reader.mayHave(hash)) return level0[i]!.reader
+    for (let level = 1; level < levels.length; level++) {
+      const tables = levels[level]!
+      if (tables.length === 0) continue
+      const table = tables[tableFor(tables, source, start, end)]
+      if (table?.reader.mayHave(hash)) return table.reader
+    }
+    return undefined
   }
 
   /** Bytes of the tables that hold the range, give or take a block at each of its ends in each table. */
