@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ReplyWriter } from './reply-writer.js'
 
-test('values of any length arrive whole, from one source or another, also after the buffer was replaced', () => {
-  const sources = [1, 7].map((step) => Buffer.from(Array.from({ length: 403 }, (_, i) => i * step)).subarray(3))
+test('values of any length arrive whole, from a short source or a long one, also after the buffer was replaced', () => {
+  const sources = [403, 200_003].map((length) => Buffer.from(Array.from({ length }, (_, i) => i * 7)).subarray(3))
   const out = new ReplyWriter(1 << 20)
   for (let round = 0; round < 2; round++) {
     let expected = ''

@@ -10,6 +10,19 @@ const bufferBytes = 128 * 1024
 /** Longer values are copied faster by Node. */
 const wideBytesMax = 256
 
+const views = new WeakMap<Uint8Array, DataView>()
+
+/** Most values come from a few memtables and mapped tables. For short memory, making a view costs more than it saves. */
+function viewOfLong(source: Uint8Array): DataView | undefined {
+  if (source.length < bufferBytes) return undefined
+  let view = views.get(source)
+  if (view === undefined) {
+    view = viewOf(source)
+    views.set(source, view)
+  }
+  return view
+}
+
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {
   override readonly name = 'ReplyTooLargeError'
@@ -30,9 +43,6 @@ export class ReplyWriter {
   errorCode = ''
   readonly #bytesMax: number
   #view = viewOf(this.bytes)
-  /** Where the last value came from. The values of a pipeline often come from the same memtable. */
-  #source: Uint8Array | undefined
-  #sourceView: DataView | undefined
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -47,9 +57,13 @@ export class ReplyWriter {
   /** Call it when the bytes are sent. */
   clear(): void {
     this.length = 0
-    this.#source = undefined
-    this.#sourceView = undefined
     if (this.bytes.length > 8 * bufferBytes) this.release()
+  }
+
+  /** Copies all bytes. Up to `wideBytes` after them may be overwritten. */
+  copyTo(target: Buffer, view: DataView, at: number): void {
+    if (this.length > wideBytesMax) this.bytes.copy(target, at, 0, this.length)
+    else copyWide(this.#view, this.bytes.length, 0, this.length, view, at)
   }
 
   /** Removes the bytes from `start` on, and returns a copy of them. */
@@ -148,14 +162,9 @@ export class ReplyWriter {
     this.#header(36, size)
     this.#reserve(size + 2)
     const { bytes, length } = this
-    if (source === this.#source && size <= wideBytesMax && length + size + wideBytes <= bytes.length) {
-      this.#sourceView ??= viewOf(source)
-      copyWide(this.#sourceView, source.length, start, end, this.#view, length)
-    } else {
-      copy.call(source, bytes, length, start, end)
-      this.#source = source
-      this.#sourceView = undefined
-    }
+    const view = size <= wideBytesMax && length + size + wideBytes <= bytes.length ? viewOfLong(source) : undefined
+    if (view === undefined) copy.call(source, bytes, length, start, end)
+    else copyWide(view, source.length, start, end, this.#view, length)
     bytes[length + size] = 13
     bytes[length + size + 1] = 10
     this.length = length + size + 2

@@ -504,7 +504,7 @@ export class RespConnection implements SessionLink, Replier {
     counters.writes++
     counters.bytesSent += out.length
     if (this.#socket.writableLength === 0) {
-      if (turn.add(this, out.bytes, out.length)) {
+      if (turn.add(this, out)) {
         out.clear()
         return
       }

@@ -1,3 +1,6 @@
+import { viewOf, wideBytes } from '@caskade/engine'
+import type { ReplyWriter } from './reply-writer.js'
+
 export interface Replier {
   /** The bytes are valid until it returns. */
   send(bytes: Buffer, start: number, end: number): void
@@ -13,17 +16,19 @@ const replyBytesMax = 16 * 1024
  * clients on one core with pipeline 16: 25 % more commands per second).
  */
 export class TurnReplies {
-  readonly #bytes = Buffer.allocUnsafeSlow(turnBytes)
+  readonly #bytes = Buffer.allocUnsafeSlow(turnBytes + wideBytes)
+  readonly #view = viewOf(this.#bytes)
   #end = 0
   #repliers: Replier[] = []
   #ends: number[] = []
 
-  /** Copies `bytes[0, length)`. False: they are too many; send them now. */
-  add(replier: Replier, bytes: Buffer, length: number): boolean {
+  /** Copies the replies. False: they are too long; send them now. */
+  add(replier: Replier, out: ReplyWriter): boolean {
+    const { length } = out
     if (length > replyBytesMax) return false
     if (this.#end + length > turnBytes) this.flush()
     if (this.#end === 0) setImmediate(() => this.flush())
-    bytes.copy(this.#bytes, this.#end, 0, length)
+    out.copyTo(this.#bytes, this.#view, this.#end)
     this.#end += length
     this.#repliers.push(replier)
     this.#ends.push(this.#end)
