@@ -166,11 +166,13 @@ const compared = benches.map((bench) => {
     const rates = of(bench, subject).map(({ opsPerSec }) => opsPerSec)
     return [Math.min(...rates), Math.max(...rates)].map((rate) => Math.round(rate / 1000)).join('-')
   }
+  // Two measurements of one repetition have met the same machine. Two medians may not have.
+  const ratios = of(bench, 'caskade').map(({ opsPerSec }, i) => opsPerSec / of(bench, 'redis')[i]!.opsPerSec)
   const comparison = {
     bench,
     subject: 'caskade',
     bestPeer: 'redis',
-    ratio: Number((ours.opsPerSec / redis.opsPerSec).toFixed(3)),
+    ratio: Number(ratios.sort((a, b) => a - b)[(ratios.length - 1) >> 1]!.toFixed(3)),
   }
   return { redis, ours, comparison, redisSpread: spread('redis'), ourSpread: spread('caskade') }
 })
@@ -233,7 +235,7 @@ else {
   ])
   const { cpu, cores, node } = machine()
   console.log(
-    `${cpu}, ${cores} cores, Node ${node}, commit ${commit()}; median of ${repetitions}, CPU of the server process\n`,
+    `${cpu}, ${cores} cores, Node ${node}, commit ${commit()}; each figure and each ratio is the median of ${repetitions}; CPU of the server process\n`,
   )
   console.log(textTable([header, ...rows]))
   const costRows = scriptCosts.map(({ bench, time, cpu }) => [bench, time.toFixed(1), cpu.toFixed(1)])
