@@ -245,6 +245,7 @@ describe('in a cluster', () => {
     const partitions = {
       areShared: true,
       topics: new Map(),
+      unreadMs: () => 0,
       of: () => 0,
       transact: () =>
         new Promise((resolve) => {
@@ -275,6 +276,7 @@ describe('in a cluster', () => {
       const partitions = {
         areShared: true,
         topics: new Map(),
+        unreadMs: () => 0,
         of: () => 0,
         ask: () => Promise.resolve({ reply: Buffer.from([0, 7]), version: 1 }),
         transact: () => Promise.reject(new PartitionError(outcome)),
