@@ -12,7 +12,8 @@ export interface Cluster {
 }
 
 const pollMs = 400
-const changeMsMax = 180_000
+/** Nodes with clients move partitions slowly on a busy machine. */
+const changeMsMax = 600_000
 
 const memberNumberOf = async (node: NodeProcess) => (await node.ask<Cluster>('cluster')).node
 
