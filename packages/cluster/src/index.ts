@@ -30,7 +30,7 @@ export {
   type Topology,
 } from './port/topology.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
-export { joinContexts } from './record/context-format.js'
+export { decodeContext, joinContexts } from './record/context-format.js'
 export { BucketRecords, type KeyPage } from './replication/bucket-records.js'
 export { clientKeyOf, storedKey } from './replication/stored-key.js'
 export { hiddenKeys, isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'

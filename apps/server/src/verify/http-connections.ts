@@ -19,7 +19,7 @@ export class HttpConnections {
     const { target, late } = this.#context
     const sentAtMs = performance.now()
     try {
-      return await this.of(node).ask({ accept, ...ask })
+      return await this.of(node).ask({ ...ask, accept: [...accept, ...(ask.accept ?? [])] })
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       if (performance.now() - sentAtMs > answerMsMax(target) - 10)

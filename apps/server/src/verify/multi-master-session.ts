@@ -1,6 +1,7 @@
+import { decodeContext } from '@caskade/cluster'
 import { answersNeeded, type Bucket, type Operation } from '@caskade/cluster/checking'
 import type { Answer, Ask } from '../cli/node-client.js'
-import { contextHeader } from '../http/context-text.js'
+import { contextFrom, contextHeader } from '../http/context-text.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 
@@ -28,6 +29,9 @@ interface Body {
   readonly siblings?: readonly { readonly value: string }[]
   readonly error?: { readonly code: string }
 }
+
+/** A node may refuse a context whose stamp is 5 seconds ahead of its clock: docs/cluster/context-format.md. */
+const aheadMs = 4000
 
 const methods = { get: 'GET', put: 'PUT', delete: 'DELETE' } as const
 
@@ -86,7 +90,10 @@ function requestOf(operation: Operation, known: Known): Ask {
   const context = kind !== 'get' ? known.context : level === 'session' ? known.sessionContexts.join() : undefined
   // Also a node that is cut off from all others takes such a write.
   const alone = level === 'eventual' && kind !== 'get' ? '&w=1' : ''
+  const isAhead =
+    kind !== 'get' && context !== undefined && decodeContext(contextFrom(context)).stampMs > Date.now() + aheadMs
   return {
+    ...(isAhead && { accept: [400] }),
     method: methods[kind],
     path: `/api/v1/kv/${encodeURIComponent(wholeKey(operation))}?consistency=${level}${alone}`,
     headers: {
@@ -99,7 +106,7 @@ function requestOf(operation: Operation, known: Known): Ask {
 
 function noteAnswer(operation: Operation, { status, headers, body }: Answer, known: Known): void {
   const { value = operation.value, timestamp, version, siblings, error }: Body = JSON.parse(body.toString())
-  const isOk = status <= 404
+  const isOk = status < 400 || status === 404
   operation.code = isOk ? '' : (error?.code ?? String(status))
   if (status === 500) return
   operation.endedAtMs = performance.now()
