@@ -30,8 +30,7 @@ export class Members {
   }
 
   get #dead(): number[] {
-    const { others = [], livingOthers = [] } = this.#partitions.node.strong ?? {}
-    return others.filter((node) => !livingOthers.includes(node))
+    return this.#partitions.node.strong?.dead ?? []
   }
 
   /** If one of the changes is not possible, none is made. */

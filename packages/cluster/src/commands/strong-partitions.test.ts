@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
+import { join } from '../coordination/member-changes.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import type { Verdict } from '../port/liveness.js'
 import { ModelJournalStorage, ModelStrongStore } from '../testing/model-journal.js'
@@ -46,6 +47,7 @@ function member(nodes: number, leader: number, self = 1) {
     now,
   })
   return {
+    created,
     events,
     now,
     partitions,
@@ -109,4 +111,10 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
     if (i === 3000) proposers.clear()
   }
   expect([...proposers]).toEqual(['node1'])
+})
+
+test('a member whose node has come back without its data counts as dead', () => {
+  const { partitions, created, now } = member(3, 2)
+  partitions.adopt(join(created, created.members[2]!, 'another life'), now)
+  expect(partitions.dead).toEqual([3])
 })

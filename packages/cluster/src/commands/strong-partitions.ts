@@ -206,6 +206,7 @@ export class StrongPartitions implements ColdReceiver {
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
     this.#changed(now)
+    // The constructor passes the topology that is already here.
     const isAllNew = this.#noteDead(now) || before === topology
     this.#adoptRows(now, isAllNew ? undefined : before)
     const leaderOf = (partition: number) => topology.rows[partition]!.at(-1)!.leader
@@ -555,6 +556,13 @@ export class StrongPartitions implements ColdReceiver {
   /** Those that are not considered dead. */
   get livingOthers(): MemberNumber[] {
     return this.others.filter((member) => !this.#deadSinceMs.has(member))
+  }
+
+  /** The members that are considered dead, and not removed yet. Also those whose node has come back without its data. */
+  get dead(): MemberNumber[] {
+    return this.#topology.members
+      .filter(({ number, state }) => state !== 'removed' && this.#deadSinceMs.has(number))
+      .map(({ number }) => number)
   }
 
   /** Asks another member for what only it can tell: see `StrongOptions.tell` and `StrongOptions.told`. */
