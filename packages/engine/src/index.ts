@@ -1,5 +1,5 @@
 export { checkKey, checkScan, expiryAfter } from './arguments.js'
-export { compareBytes, prefixSuccessor, viewOf } from './bytes/bytes.js'
+export { compareBytes, prefixSuccessor, sameSlices, viewOf } from './bytes/bytes.js'
 export { copyBytes, copyWide, ownedCopy, ownedMemory, wideBytes } from './bytes/copy-bytes.js'
 export {
   hybridTimeOf,

@@ -63,8 +63,10 @@ export class MultiMasterCommand {
     readRedisCommand(bytes, args)
     this.#access = accessOf(command, args)!
     const indexes = keyIndexes(command, args)
-    const isHopeless = partitions.isHopeless(partitions.of(args.bytes, args.start(indexes[0]!), args.end(indexes[0]!)))
-    this.#deadlineMs = isHopeless ? performance.now() : partitions.multiMaster.deadlineMs
+    const isRefused =
+      partitions.isOverdue &&
+      partitions.isDown(partitions.of(args.bytes, args.start(indexes[0]!), args.end(indexes[0]!)))
+    this.#deadlineMs = isRefused ? performance.now() : partitions.multiMaster.deadlineMs
     this.#store = new FetchedStore(indexes.length > 1)
     for (const index of indexes) this.#store.add(bucketAt(partitions.buckets!, args, index)!, args.view(index))
   }

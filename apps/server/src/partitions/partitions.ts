@@ -122,9 +122,14 @@ export class Partitions {
     return Math.max(this.requestTimeoutMs - waitedMs, this.requestTimeoutMs / 20)
   }
 
-  /** Whether a command is refused at once: its time is over, and it would wait in vain. */
-  isHopeless(partition: number): boolean {
-    return (this.waitedMs ?? 0) >= this.requestTimeoutMs && this.node.strong?.works(partition) !== true
+  /** The time of the command that is submitted now is over. */
+  get isOverdue(): boolean {
+    return (this.waitedMs ?? 0) >= this.requestTimeoutMs
+  }
+
+  /** Whether a command would wait in vain for this partition. If it is overdue, it is refused at once. */
+  isDown(partition: number): boolean {
+    return this.node.strong?.works(partition) !== true
   }
 
   /** For the node: it has a new topology. */
@@ -152,7 +157,8 @@ export class Partitions {
   }
 
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    this.node.submit(asker, place, partition, command, writes, this.isHopeless(partition) ? 0 : this.timeoutMs)
+    const isRefused = this.isOverdue && this.isDown(partition)
+    this.node.submit(asker, place, partition, command, writes, isRefused ? 0 : this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `PartitionError`. */
@@ -163,8 +169,8 @@ export class Partitions {
   /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
     const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys
-    const isHopeless = keys.some(({ key }) => this.isHopeless(this.of(key, 0, key.length)))
-    this.node.transact({ ...transaction, keys }, isHopeless ? 0 : this.timeoutMs)
+    const isRefused = this.isOverdue && keys.some(({ key }) => this.isDown(this.of(key, 0, key.length)))
+    this.node.transact({ ...transaction, keys }, isRefused ? 0 : this.timeoutMs)
   }
 
   /** The same with a promise, as `ask`. */

@@ -63,9 +63,9 @@ export class StorePass {
       this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
-  someReader(test: (partition: number) => boolean): boolean {
-    for (const { partition } of this.#readers.keys()) if (test(partition)) return true
-    return false
+  findReader(test: (reader: PassReader) => boolean): PassReader | undefined {
+    for (const reader of this.#readers.keys()) if (test(reader)) return reader
+    return undefined
   }
 
   /** When `work` has something to do. */
@@ -78,8 +78,9 @@ export class StorePass {
   /** Visits up to `limit` records, and about so many bytes. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     if (nowMs < this.wakeAtMs) return
-    for (this.#awaited of this.#readers.keys()) if (!this.#awaited.isReady) return
-    this.#awaited = undefined
+    this.#awaited = this.findReader(({ isReady }) => !isReady)
+    if (this.#awaited !== undefined) return
+    const spentMsMax = stepMs * Math.sqrt(this.share)
     const { round, after } = this.#place
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
@@ -92,7 +93,7 @@ export class StorePass {
       const length = keyEnd - keyStart + valueEnd - valueStart
       bytes += length
       spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
-      if (++visited < limit && bytes < bytesMax && spentMs < stepMs * Math.sqrt(this.share)) continue
+      if (++visited < limit && bytes < bytesMax && spentMs < spentMsMax) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }

@@ -285,12 +285,13 @@ export class StrongNode {
 
   /** Whether the pass works for an owner that lacks its records: for this node, or for a follower. */
   get isRepairing(): boolean {
-    return this.#pass.someReader((partition) => {
+    const reader = this.#pass.findReader(({ partition }) => {
       const { isOwner, partial, office } = this.#owners[partition]!
       const getsSnapshot = ({ member, snapshot }: Progress) =>
         snapshot !== undefined && office!.row.owners.includes(member)
       return isOwner && (partial || office?.progress.some(getsSnapshot) === true)
     })
+    return reader !== undefined
   }
 
   /** See `StorePass.visited`. */

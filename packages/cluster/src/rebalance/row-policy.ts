@@ -78,16 +78,13 @@ const layouts = new WeakMap<Topology, Layout>()
 function layoutOf(topology: Topology): Layout {
   const known = layouts.get(topology)
   if (known !== undefined) return known
-  const last: Row[] = []
-  const byMember: number[][] = []
-  for (const rows of topology.rows) {
-    const row = rows[rows.length - 1]!
-    for (const owner of row.owners) byMember[owner] ??= []
-    byMember[row.leader] ??= []
-    byMember[row.leader]!.push(last.push(row) - 1)
-  }
+  const last = topology.rows.map((each) => each.at(-1)!)
   const led = new Map<MemberNumber, number[]>()
-  byMember.forEach((partitions, member) => void led.set(member, partitions))
+  last.forEach(({ leader, owners }, partition) => {
+    for (const owner of owners) if (!led.has(owner)) led.set(owner, [])
+    if (!led.has(leader)) led.set(leader, [])
+    led.get(leader)!.push(partition)
+  })
   const hasFewerOwners = last.some(({ owners }, partition) => owners.length < topology.target[partition]!.length)
   const layout = { topology, last, wanted: wantedOwners(topology), led, hasFewerOwners }
   layouts.set(topology, layout)

@@ -1,3 +1,4 @@
+import { sameSlices } from '@caskade/engine'
 import { MalformedFrameError } from './malformed-frame-error.js'
 
 const nothing = new Uint8Array(0)
@@ -91,14 +92,9 @@ export class ByteReader {
 
   /** If the next bytes equal `other[start, end)`, skips them and returns true. */
   skipSame(other: Uint8Array, start: number, end: number): boolean {
-    const bytes = this.#bytes
     const size = end - start
-    const at = this.position
-    if (size > this.remaining) return false
-    // For few bytes a loop is faster than the native comparison.
-    if (size < 256) {
-      for (let i = 0; i < size; i++) if (bytes[at + i] !== other[start + i]) return false
-    } else if (Buffer.compare(bytes.subarray(at, at + size), other.subarray(start, end)) !== 0) return false
+    if (size > this.remaining || !sameSlices(this.#bytes, this.position, this.position + size, other, start, end))
+      return false
     this.position += size
     return true
   }
