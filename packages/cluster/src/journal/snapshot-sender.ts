@@ -105,6 +105,7 @@ export class SnapshotSender implements PassReader {
       while (this.#added < commit && this.#builder.length < this.#pieceBytes) {
         const { writes, time } = journal.entry(++this.#added)!
         this.#builder.addEntry(writes, time)
+        this.#pass.noteWritten(writes.length)
       }
       if (this.#isRead && this.#added === commit) {
         const entries = commit < appliedBefore ? journal.after(commit, Number.POSITIVE_INFINITY) : []

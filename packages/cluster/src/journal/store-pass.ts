@@ -25,6 +25,8 @@ const beginning = new Uint8Array()
 const recordOverheadBytes = 32
 /** A turn does no more than what the limit allows for so long. So the turns of a slow pass are short. */
 const stepMs = 4
+/** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
+const sentPerWritten = 25
 
 /**
  * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
@@ -43,6 +45,8 @@ export class StorePass {
   readonly #byPartition: PassReader[][] = []
   #place: Place = { round: 0, after: beginning }
   #pausesUntilMs = 0
+  /** Until it has sent so many bytes, the pass uses all of its limit. */
+  #owedBytes = 0
   /** A reader that was not ready. Asking all of them in each turn would take too long. */
   #awaited: PassReader | undefined
 
@@ -52,7 +56,10 @@ export class StorePass {
   }
 
   join(reader: PassReader): void {
-    if (this.#readers.size === 0) this.#place = { round: 0, after: beginning }
+    if (this.#readers.size === 0) {
+      this.#place = { round: 0, after: beginning }
+      this.#owedBytes = 0
+    }
     this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
@@ -61,6 +68,11 @@ export class StorePass {
   leave(reader: PassReader): void {
     if (this.#readers.delete(reader))
       this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
+  }
+
+  /** A snapshot has had to take writes of so many bytes along. */
+  noteWritten(bytes: number): void {
+    this.#owedBytes += sentPerWritten * bytes
   }
 
   findReader(test: (reader: PassReader) => boolean): PassReader | undefined {
@@ -80,7 +92,8 @@ export class StorePass {
     if (nowMs < this.wakeAtMs) return
     this.#awaited = this.findReader(({ isReady }) => !isReady)
     if (this.#awaited !== undefined) return
-    const spentMsMax = stepMs * Math.sqrt(this.share)
+    const share = this.#owedBytes > 0 ? 1 : this.share
+    const spentMsMax = stepMs * Math.sqrt(share)
     const { round, after } = this.#place
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
@@ -92,6 +105,7 @@ export class StorePass {
       if (readers !== undefined) for (const reader of readers) reader.visit(record)
       const length = keyEnd - keyStart + valueEnd - valueStart
       bytes += length
+      if (this.#owedBytes > 0) this.#owedBytes -= length * (readers?.length ?? 0)
       spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
       if (++visited < limit && bytes < bytesMax && spentMs < spentMsMax) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
@@ -100,7 +114,7 @@ export class StorePass {
     this.#place = next
     this.visited += visited
     // A timer that is a little late does not slow the pass down.
-    this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / this.share
+    this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
     for (const reader of this.#readers.keys()) reader.rest?.()
     for (const [reader, end] of this.#readers) {
       if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break
