@@ -11,15 +11,16 @@ export interface TestedNode {
   close(): Promise<void>
 }
 
-async function alone(): Promise<TestedNode> {
+/** `args`: more flags for `caskade server`. */
+async function alone(args: string[] = []): Promise<TestedNode> {
   const directory = new TemporaryDirectory()
-  let server = await ServerProcess.start({ directory: directory.path })
+  let server = await ServerProcess.start({ directory: directory.path, args })
   const { respPort } = server
   return {
     respPort,
     async restart() {
       await server.signal('SIGKILL')
-      server = await ServerProcess.start({ directory: directory.path, respPort })
+      server = await ServerProcess.start({ directory: directory.path, respPort, args })
     },
     async close() {
       expect(await server.signal('SIGTERM')).toBe(0)
@@ -44,6 +45,6 @@ async function leadingNothing(): Promise<TestedNode> {
 
 /** For `describe.each`: tests of clients run at both. */
 export const places = [
-  { where: 'at a node alone', start: alone },
-  { where: 'at a node that leads nothing', start: leadingNothing },
+  { where: 'at a node alone', start: alone, isAlone: true },
+  { where: 'at a node that leads nothing', start: leadingNothing, isAlone: false },
 ]

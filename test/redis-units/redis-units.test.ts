@@ -1,9 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { places, type TestedNode } from '../places.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
 
-/** With the number of tests that pass. */
+/** With the number of tests that pass at a node alone. */
 const units: [unit: string, passed: number][] = [
   ['type/string', 70],
   ['type/incr', 22],
@@ -12,23 +11,21 @@ const units: [unit: string, passed: number][] = [
   ['pubsub', 23],
 ]
 
-describe.skipIf(!canRunUnits)("Redis's own tests", () => {
-  const directory = new TemporaryDirectory()
-  let server: ServerProcess
+describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start, isAlone }) => {
+  let server: TestedNode
 
   beforeAll(async () => {
-    server = await ServerProcess.start({ directory: directory.path, args: ['--script-timeout-ms', '60000'] })
+    server = await start(['--script-timeout-ms', '60000'])
   })
 
-  afterAll(async () => {
-    expect(await server.signal('SIGTERM')).toBe(0)
-    directory[Symbol.dispose]()
-  })
+  afterAll(() => server.close())
 
   test.each(units)('%s', async (unit, count) => {
-    const { passed, skipped, failures } = await runUnit(unit, server.respPort)
+    const onlyAlone = isAlone ? [] : skippedTests(`${unit} in a cluster`)
+    const listed = [...skippedTests(unit), ...onlyAlone]
+    const { passed, skipped, failures } = await runUnit(unit, server.respPort, listed)
     expect.soft(failures).toBe('')
-    expect.soft(new Set(skipped)).toEqual(new Set(skippedTests(unit)))
-    expect(passed.length).toBe(count)
+    expect.soft(new Set(skipped)).toEqual(new Set(listed))
+    expect(passed.length).toBe(count - onlyAlone.length)
   })
 })

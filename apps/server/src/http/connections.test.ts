@@ -4,7 +4,9 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { rawExchange, temporaryDirectory, testNode } from '../testing/test-node.js'
+import type { Node } from '../node.js'
+import { redisClient } from '../testing/redis-client.js'
+import { places, rawExchange, temporaryDirectory } from '../testing/test-node.js'
 
 const value = Buffer.alloc(1024 * 1024, 'x')
 const getBig = 'GET /api/v1/kv/big HTTP/1.1\r\nhost: localhost\r\naccept: application/octet-stream\r\n\r\n'
@@ -32,160 +34,167 @@ async function metric(port: number, name: string): Promise<number> {
   return Number(text.match(new RegExp(`^${name} (\\S+)$`, 'm'))?.[1])
 }
 
-describe('a client that does not read its answers', () => {
-  test('has one answer in memory, however many it asked for, and others can write', async () => {
-    const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 8_000_000 } })
-    node.store.putSync(Buffer.from('big'), value)
-    stuckClient(node.http.port, getBig.repeat(500))
-    await sleep(200)
-    expect(await metric(node.http.port, 'caskade_http_answer_bytes')).toBeLessThan(4 * value.length)
-    const body = new Uint8Array(value.length)
-    const written = await fetch(`${url}/api/v1/kv/other`, {
-      method: 'PUT',
-      body,
-      headers: { 'content-type': 'application/octet-stream' },
+async function putBig({ resp }: Node, length: number): Promise<void> {
+  const { last } = await redisClient({ resp })
+  expect(await last(`SETRANGE big ${length - 1} x`)).toBe(`:${length}`)
+}
+
+describe.each(places)('$where', ({ testNode }) => {
+  describe('a client that does not read its answers', () => {
+    test('has one answer in memory, however many it asked for, and others can write', async () => {
+      const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 8_000_000 } })
+      await putBig(node, value.length)
+      stuckClient(node.http.port, getBig.repeat(500))
+      await sleep(200)
+      expect(await metric(node.http.port, 'caskade_http_answer_bytes')).toBeLessThan(4 * value.length)
+      const body = new Uint8Array(value.length)
+      const written = await fetch(`${url}/api/v1/kv/other`, {
+        method: 'PUT',
+        body,
+        headers: { 'content-type': 'application/octet-stream' },
+      })
+      expect(written.status).toBe(200)
     })
-    expect(written.status).toBe(200)
-  })
 
-  test('is disconnected after the idle timeout', async () => {
-    const { node } = await testNode({ httpLimits: { idleTimeoutMs: 200 } })
-    node.store.putSync(Buffer.from('big'), Buffer.alloc(8 * 1024 * 1024))
-    stuckClient(node.http.port, getBig)
-    while ((await metric(node.http.port, 'caskade_http_answer_bytes')) === 0) await sleep(5)
-    while ((await metric(node.http.port, 'caskade_http_answer_bytes')) > 0) await sleep(5)
-  })
-
-  test('is disconnected when the answers in memory reach the limit', async () => {
-    const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 8_000_000 } })
-    // More than the buffers of the operating system can take.
-    node.store.putSync(Buffer.from('big'), Buffer.alloc(6 * 1024 * 1024))
-    for (let i = 0; i < 4; i++) {
+    test('is disconnected after the idle timeout', async () => {
+      const { node } = await testNode({ httpLimits: { idleTimeoutMs: 200 } })
+      await putBig(node, 8 * 1024 * 1024)
       stuckClient(node.http.port, getBig)
-      await sleep(50)
+      while ((await metric(node.http.port, 'caskade_http_answer_bytes')) === 0) await sleep(5)
+      while ((await metric(node.http.port, 'caskade_http_answer_bytes')) > 0) await sleep(5)
+    })
+
+    test('is disconnected when the answers in memory reach the limit', async () => {
+      const { node, url } = await testNode({ valueBytesMax: 6 * 1024 * 1024, httpLimits: { bytesInFlightMax: 1 } })
+      // More than the buffers of the operating system can take.
+      await putBig(node, 6 * 1024 * 1024)
+      for (let i = 0; i < 10; i++) {
+        stuckClient(node.http.port, getBig)
+        await sleep(50)
+      }
+      const answer = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
+      expect((await answer.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
+      expect(await metric(node.http.port, 'caskade_http_clients_evicted_total')).toBeGreaterThan(0)
+    })
+  })
+
+  test('a node that stops finishes the answers it has begun, and starts no others', async () => {
+    const { node } = await testNode({ drainMs: 20_000 })
+    const length = 8 * 1024 * 1024
+    await putBig(node, length)
+    const slow = stuckClient(node.http.port, getBig + getBig)
+    while ((await metric(node.http.port, 'caskade_http_answer_bytes')) < length) await sleep(5)
+    const closed = node.close()
+    await sleep(50)
+    let received = 0
+    slow.on('data', (chunk) => {
+      received += chunk.length
+    })
+    slow.resume()
+    await once(slow, 'close')
+    await closed
+    expect(received).toBeGreaterThan(length)
+    expect(received).toBeLessThan(length + 1000)
+  })
+
+  test('when the bodies in memory reach the limit, slow ones are refused, not fast ones', async () => {
+    const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 1 } })
+    // The limit is at least twice the longest body: 2 × 2.4 MB.
+    const slow = Array.from({ length: 6 }, (_, i) => {
+      const socket = stuckClient(node.http.port, put(`slow${i}`, value.length))
+      socket.write(value.subarray(1))
+      return socket
+    })
+    await sleep(200)
+    for (let i = 0; i < 3; i++) {
+      const written = await fetch(`${url}/api/v1/kv/fast${i}`, {
+        method: 'PUT',
+        body: value,
+        headers: { 'content-type': 'application/octet-stream' },
+      })
+      expect(written.status).toBe(200)
     }
-    const answer = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
-    expect((await answer.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
-    expect(await metric(node.http.port, 'caskade_http_clients_evicted_total')).toBeGreaterThan(0)
-  })
-})
-
-test('a node that stops finishes the answers it has begun, and starts no others', async () => {
-  const { node } = await testNode({ drainMs: 20_000 })
-  const length = 8 * 1024 * 1024
-  node.store.putSync(Buffer.from('big'), Buffer.alloc(length))
-  const slow = stuckClient(node.http.port, getBig + getBig)
-  while ((await metric(node.http.port, 'caskade_http_answer_bytes')) < length) await sleep(5)
-  const closed = node.close()
-  await sleep(50)
-  let received = 0
-  slow.on('data', (chunk) => {
-    received += chunk.length
-  })
-  slow.resume()
-  await once(slow, 'close')
-  await closed
-  expect(received).toBeGreaterThan(length)
-  expect(received).toBeLessThan(length + 1000)
-})
-
-test('when the bodies in memory reach the limit, slow ones are refused, not fast ones', async () => {
-  const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 1 } })
-  // The limit is at least twice the longest body: 2 × 2.4 MB.
-  const slow = Array.from({ length: 6 }, (_, i) => {
-    const socket = stuckClient(node.http.port, put(`slow${i}`, value.length))
-    socket.write(value.subarray(1))
-    return socket
-  })
-  await sleep(200)
-  for (let i = 0; i < 3; i++) {
-    const written = await fetch(`${url}/api/v1/kv/fast${i}`, {
-      method: 'PUT',
-      body: value,
-      headers: { 'content-type': 'application/octet-stream' },
+    const answers = slow.map((socket) => {
+      let received = ''
+      socket.on('data', (chunk) => {
+        received += chunk
+      })
+      socket.resume()
+      return () => received
     })
-    expect(written.status).toBe(200)
-  }
-  const answers = slow.map((socket) => {
-    let received = ''
-    socket.on('data', (chunk) => {
-      received += chunk
-    })
-    socket.resume()
-    return () => received
-  })
-  while (answers.every((answer) => answer() === '')) await sleep(5)
-  for (const answer of answers.map((received) => received()).filter((received) => received !== ''))
-    expect(answer).toMatch(/^HTTP\/1.1 503 [\s\S]*retry-after: 1[\s\S]*CASKADE_OVERLOADED/)
-})
-
-describe('pipelined requests', () => {
-  test('run one after another and are answered in order', async () => {
-    const { node } = await testNode()
-    const write = (text: string) => `${put('a', text.length)}${text}`
-    const read = 'GET /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\naccept: application/octet-stream\r\n\r\n'
-    const received = await rawExchange(
-      node.http.port,
-      write('first') + read + write('second') + read + read.repeat(300) + close,
-    )
-    expect(statuses(received)).toEqual(Array.from({ length: 305 }, () => 200))
-    expect(received.match(/first|second/g)).toEqual(['first', ...Array.from({ length: 301 }, () => 'second')])
+    while (answers.every((answer) => answer() === '')) await sleep(5)
+    for (const answer of answers.map((received) => received()).filter((received) => received !== ''))
+      expect(answer).toMatch(/^HTTP\/1.1 503 [\s\S]*retry-after: 1[\s\S]*CASKADE_OVERLOADED/)
   })
 
-  test('are answered before a malformed one', async () => {
-    const { node } = await testNode()
-    expect(statuses(await rawExchange(node.http.port, `${livez}${livez}garbage\r\n\r\n`))).toEqual([200, 200, 400])
-  })
-})
-
-describe('the host of a request', () => {
-  test.each([
-    ['two hosts', 'GET /livez HTTP/1.1\r\nhost: localhost\r\nhost: localhost\r\n\r\n', 400],
-    ['an unknown transfer encoding without a host', 'GET /livez HTTP/1.1\r\ntransfer-encoding: pigeons\r\n\r\n', 400],
-    ['an absolute URL of another host', 'GET http://evil.example/livez HTTP/1.1\r\nhost: localhost\r\n\r\n', 403],
-    ['an absolute URL of this host', 'GET http://localhost:1/livez HTTP/1.1\r\nhost: evil.example\r\n\r\n', 200],
-  ])('%s: %#', async (_what, request, status) => {
-    const { node } = await testNode()
-    const received = await rawExchange(node.http.port, request.replace(/\r\n\r\n$/, '\r\nconnection: close\r\n\r\n'))
-    expect(statuses(received)).toEqual([status])
-  })
-})
-
-describe('"Expect: 100-continue"', () => {
-  const expecting = 'expect: 100-continue\r\nconnection: close\r\n'
-  test('is answered if the body will be read', async () => {
-    const { node } = await testNode()
-    const received = await rawExchange(node.http.port, put('a', 1, expecting), '1')
-    expect(statuses(received)).toEqual([100, 200])
-  })
-
-  test.each([
-    ['too large a body', put('a', 1_000_000_000, expecting), {}, 413],
-    ['a missing password', put('a', 1, expecting), { password: 'secret' }, 401],
-    ['another expectation', put('a', 1, 'expect: pigeons\r\nconnection: close\r\n'), {}, 417],
-  ])('is not answered with %s', async (_what, request, config, status) => {
-    const { node } = await testNode(config)
-    const received = await rawExchange(node.http.port, request)
-    expect(statuses(received)).toEqual([status])
-    expect(received).toContain('"error":{"code":"CASKADE_')
-  })
-})
-
-test('unknown methods are refused after authentication and not logged', async () => {
-  const logFile = join(await temporaryDirectory(), 'log')
-  const { node } = await testNode({ password: 'secret', logFile, logLevel: 'info' })
-  const ask = async (method: string, protocol: string, more: string) =>
-    statuses(
-      await rawExchange(
+  describe('pipelined requests', () => {
+    test('run one after another and are answered in order', async () => {
+      const { node } = await testNode()
+      const write = (text: string) => `${put('a', text.length)}${text}`
+      const read = 'GET /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\naccept: application/octet-stream\r\n\r\n'
+      const received = await rawExchange(
         node.http.port,
-        `${method} /api/v1/kv/a ${protocol}\r\nhost: localhost\r\n${more}connection: close\r\n\r\n`,
-      ),
-    )
-  const before = await readFile(logFile, 'utf8')
-  for (const method of ['QUERY', 'PROPFIND', 'TRACE', 'POST']) {
-    expect([method, await ask(method, 'HTTP/1.1', '')]).toEqual([method, [401]])
-    expect([method, await ask(method, 'HTTP/1.1', 'authorization: Bearer secret\r\n')]).toEqual([method, [405]])
-  }
-  expect(await ask('ANNOUNCE', 'RTSP/1.0', '')).toEqual([400])
-  expect(await readFile(logFile, 'utf8')).toBe(before)
+        write('first') + read + write('second') + read + read.repeat(300) + close,
+      )
+      expect(statuses(received)).toEqual(Array.from({ length: 305 }, () => 200))
+      expect(received.match(/first|second/g)).toEqual(['first', ...Array.from({ length: 301 }, () => 'second')])
+    })
+
+    test('are answered before a malformed one', async () => {
+      const { node } = await testNode()
+      expect(statuses(await rawExchange(node.http.port, `${livez}${livez}garbage\r\n\r\n`))).toEqual([200, 200, 400])
+    })
+  })
+
+  describe('the host of a request', () => {
+    test.each([
+      ['two hosts', 'GET /livez HTTP/1.1\r\nhost: localhost\r\nhost: localhost\r\n\r\n', 400],
+      ['an unknown transfer encoding without a host', 'GET /livez HTTP/1.1\r\ntransfer-encoding: pigeons\r\n\r\n', 400],
+      ['an absolute URL of another host', 'GET http://evil.example/livez HTTP/1.1\r\nhost: localhost\r\n\r\n', 403],
+      ['an absolute URL of this host', 'GET http://localhost:1/livez HTTP/1.1\r\nhost: evil.example\r\n\r\n', 200],
+    ])('%s: %#', async (_what, request, status) => {
+      const { node } = await testNode()
+      const received = await rawExchange(node.http.port, request.replace(/\r\n\r\n$/, '\r\nconnection: close\r\n\r\n'))
+      expect(statuses(received)).toEqual([status])
+    })
+  })
+
+  describe('"Expect: 100-continue"', () => {
+    const expecting = 'expect: 100-continue\r\nconnection: close\r\n'
+    test('is answered if the body will be read', async () => {
+      const { node } = await testNode()
+      const received = await rawExchange(node.http.port, put('a', 1, expecting), '1')
+      expect(statuses(received)).toEqual([100, 200])
+    })
+
+    test.each([
+      ['too large a body', put('a', 1_000_000_000, expecting), {}, 413],
+      ['a missing password', put('a', 1, expecting), { password: 'secret' }, 401],
+      ['another expectation', put('a', 1, 'expect: pigeons\r\nconnection: close\r\n'), {}, 417],
+    ])('is not answered with %s', async (_what, request, config, status) => {
+      const { node } = await testNode(config)
+      const received = await rawExchange(node.http.port, request)
+      expect(statuses(received)).toEqual([status])
+      expect(received).toContain('"error":{"code":"CASKADE_')
+    })
+  })
+
+  test('unknown methods are refused after authentication and not logged', async () => {
+    const logFile = join(await temporaryDirectory(), 'log')
+    const { node } = await testNode({ password: 'secret', logFile, logLevel: 'info' })
+    const ask = async (method: string, protocol: string, more: string) =>
+      statuses(
+        await rawExchange(
+          node.http.port,
+          `${method} /api/v1/kv/a ${protocol}\r\nhost: localhost\r\n${more}connection: close\r\n\r\n`,
+        ),
+      )
+    const before = await readFile(logFile, 'utf8')
+    for (const method of ['QUERY', 'PROPFIND', 'TRACE', 'POST']) {
+      expect([method, await ask(method, 'HTTP/1.1', '')]).toEqual([method, [401]])
+      expect([method, await ask(method, 'HTTP/1.1', 'authorization: Bearer secret\r\n')]).toEqual([method, [405]])
+    }
+    expect(await ask('ANNOUNCE', 'RTSP/1.0', '')).toEqual([400])
+    expect(await readFile(logFile, 'utf8')).toBe(before)
+  })
 })

@@ -2,13 +2,18 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
 import { describe, expect, test } from 'vitest'
-import { rawExchange, testNode } from '../testing/test-node.js'
+import type { Node } from '../node.js'
+import { places, rawExchange } from '../testing/test-node.js'
 
 const put = (path: string, type: string, length: number) =>
   `PUT ${path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: ${type}\r\ncontent-length: ${length}\r\n\r\n`
 const status = (answer: string) => answer.slice(0, 12)
 
-describe('sizes', () => {
+async function expectNothingWritten({ http }: Node): Promise<void> {
+  expect((await fetch(`http://127.0.0.1:${http.port}/api/v1/kv/a`)).status).toBe(404)
+}
+
+describe.each(places)('sizes $where', ({ testNode }) => {
   test('a body with too large a content-length is refused before it is sent', async () => {
     const { node } = await testNode({ valueBytesMax: 100_000 })
     const { port } = node.http
@@ -32,7 +37,7 @@ describe('sizes', () => {
       chunk.repeat(50),
     )
     expect(answer).toMatch(/^HTTP\/1.1 413 [\s\S]*CASKADE_TOO_LARGE/)
-    expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
+    await expectNothingWritten(node)
   })
 
   test('the longest key and the longest value are accepted, one byte more is not', async () => {
@@ -108,7 +113,7 @@ describe('sizes', () => {
   })
 })
 
-describe('time', () => {
+describe.each(places)('time $where', ({ testNode }) => {
   const httpLimits = { headersTimeoutMs: 150, requestTimeoutMs: 300, checkIntervalMs: 20, idleTimeoutMs: 1000 }
 
   test('slow headers, slow bodies and silent connections time out', async () => {
@@ -129,7 +134,7 @@ describe('time', () => {
     const drip = setInterval(() => socket.write('x'), 20)
     await new Promise((resolve) => socket.once('close', resolve))
     clearInterval(drip)
-    expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
+    await expectNothingWritten(node)
   })
 
   test('a connection that ends inside a body writes nothing', async () => {
@@ -139,7 +144,7 @@ describe('time', () => {
     await sleep(20)
     socket.destroy()
     expect((await fetch(`${url}/livez`)).status).toBe(200)
-    expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
+    await expectNothingWritten(node)
   })
 
   test('connections are bounded', async () => {
@@ -152,7 +157,7 @@ describe('time', () => {
   })
 })
 
-describe('malformed requests are refused once', () => {
+describe.each(places)('malformed requests are refused once $where', ({ testNode }) => {
   test.each([
     ['two lengths', 'PUT /api/v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\nx'],
     [
@@ -179,6 +184,6 @@ describe('malformed requests are refused once', () => {
     const answer = await rawExchange(node.http.port, request)
     expect(status(answer)).toBe('HTTP/1.1 400')
     expect(answer.match(/^HTTP\/1\.1 /gm)).toHaveLength(1)
-    expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
+    await expectNothingWritten(node)
   })
 })

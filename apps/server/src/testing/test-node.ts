@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { type Node, startNode } from '../node.js'
 import type { NodeConfig } from '../node-config.js'
+import { createTestCluster } from './test-cluster.js'
 
 /** Creates a directory that is removed after the test. */
 export async function temporaryDirectory(): Promise<string> {
@@ -30,6 +31,20 @@ export async function testNode(config: Partial<NodeConfig> = {}): Promise<TestNo
   onTestFinished(() => node.close())
   return { node, url: `http://127.0.0.1:${node.http.port}` }
 }
+
+/** As `testNode`, in a cluster of three. The node passes all commands on to the others. */
+async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<TestNode> {
+  const cluster = await createTestCluster(config)
+  onTestFinished(() => cluster.close())
+  const node = cluster.nodes[2]!
+  return { node, url: `http://127.0.0.1:${node.http.port}` }
+}
+
+/** For `describe.each`. */
+export const places = [
+  { where: 'at a node alone', testNode },
+  { where: 'at a node that leads nothing', testNode: nodeThatLeadsNothing },
+]
 
 /** Sends the pieces and resolves to everything that the node sends until it closes the connection. */
 export function rawExchange(port: number, ...pieces: (string | Buffer)[]): Promise<string> {
