@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { join } from '../coordination/member-changes.js'
+import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import type { Verdict } from '../port/liveness.js'
 import { ModelJournalStorage, ModelStrongStore } from '../testing/model-journal.js'
@@ -111,6 +112,22 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
     if (i === 3000) proposers.clear()
   }
   expect([...proposers]).toEqual(['node1'])
+})
+
+test('a member with clients copies slowly, but at the full pace for an owner that lacks its records', () => {
+  const { partitions, asker, now, turn } = member(1, 1)
+  const share = vi.spyOn(StrongNode.prototype, 'passShare', 'set')
+  const isRepairing = vi.spyOn(StrongNode.prototype, 'isRepairing', 'get')
+  onTestFinished(() => void vi.restoreAllMocks())
+  const shares = [false, true].map((value) => {
+    isRepairing.mockReturnValue(value)
+    for (let i = 0; i < 3000; i++) {
+      partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
+      turn()
+    }
+    return share.mock.lastCall![0]
+  })
+  expect(shares).toEqual([1 / 16, 1])
 })
 
 test('a member whose node has come back without its data counts as dead', () => {

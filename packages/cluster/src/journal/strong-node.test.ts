@@ -446,6 +446,22 @@ test('if the process ends during a turn, the journal has what the store has', ()
   expect(stored!.journal.last).toBeGreaterThanOrEqual(2)
 })
 
+test('a learner that is no longer needed removes its records and notes that, although nothing else happens', () => {
+  const history = new StrongHistory({ owners: [1], scannedPerTurn: 1 })
+  for (const key of 'abcdefgh') history.operate(history.member(1), key, true)
+  const learn = (...learners: number[]) => {
+    history.partition.learners = learners
+    for (const member of history.members) history.tell(member)
+    history.work(100, [1, 2])
+  }
+  learn(2)
+  const { node, store } = history.member(2)
+  expect(store.contents(1)).toHaveProperty('h')
+  learn()
+  expect(store.contents(1)).toEqual({})
+  expect(node.status(1)!.partial).toBe(false)
+})
+
 test('if the process ends while an owner gives up its records, it goes on with that', () => {
   const history = new StrongHistory({ keptBytes: 0, checkpointBytes: 0 })
   const { storage, store } = history.member(3)
