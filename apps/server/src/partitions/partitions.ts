@@ -102,6 +102,8 @@ export class Partitions {
   readonly count: number
   /** While a connection submits commands: for how long they have waited since their arrival. */
   waitedMs: number | undefined
+  /** While a connection submits commands: an overdue one before them has got more time, and still no answer. */
+  hasWaitedInVain = false
   readonly requestTimeoutMs: number
 
   /** A command without an answer after `timeoutMs` gets an error. */
@@ -116,10 +118,15 @@ export class Partitions {
     return Math.floor(Math.min(this.node.heldUpMs(nowMs), this.requestTimeoutMs / 2))
   }
 
-  /** For a command that is submitted now. Some time remains after its deadline, so that the end of a long pipeline runs too. */
+  /** So much time a command gets at least, so that the end of a long pipeline runs too. */
+  get timeoutMsMin(): number {
+    return this.requestTimeoutMs / 20
+  }
+
+  /** For a command that is submitted now. */
   get timeoutMs(): number {
     const waitedMs = this.waitedMs ?? this.unreadMs(performance.now())
-    return Math.max(this.requestTimeoutMs - waitedMs, this.requestTimeoutMs / 20)
+    return Math.max(this.requestTimeoutMs - waitedMs, this.timeoutMsMin)
   }
 
   /** The time of the command that is submitted now is over. */
@@ -129,7 +136,7 @@ export class Partitions {
 
   /** Whether a command would wait in vain for this partition. If it is overdue, it is refused at once. */
   isDown(partition: number): boolean {
-    return this.node.strong?.works(partition) !== true
+    return this.hasWaitedInVain || this.node.strong?.works(partition) !== true
   }
 
   /** For the node: it has a new topology. */

@@ -11,6 +11,8 @@ const backlogMs = 1000
 export class Arrivals {
   /** Of the oldest group. */
   oldestAtMs = 0
+  /** An overdue command of the oldest group has got more time, and still no answer. */
+  hasWaitedInVain = false
   /** The bytes of all other groups. */
   laterBytes = 0
   readonly #later: { readonly atMs: number; bytes: number }[] = []
@@ -21,6 +23,7 @@ export class Arrivals {
   begin(nowMs: number): void {
     if (nowMs < this.#backlogUntilMs) return
     this.oldestAtMs = nowMs
+    this.hasWaitedInVain = false
     if (this.laterBytes === 0) return
     this.laterBytes = 0
     this.#later.length = 0
@@ -49,6 +52,7 @@ export class Arrivals {
     const next = this.#later.shift()
     if (next === undefined) return false
     this.oldestAtMs = next.atMs
+    this.hasWaitedInVain = false
     this.laterBytes -= next.bytes
     return true
   }

@@ -16,6 +16,7 @@ import {
 } from './command.js'
 import type { CommandArguments } from './command-arguments.js'
 import { wrongArity } from './command-replies.js'
+import { countError } from './command-statistics.js'
 import { namedDatabase, targetDatabase } from './databases/database-argument.js'
 import { inDatabase, keyProblem } from './databases/database-store.js'
 import { WrongTypeError } from './record-type.js'
@@ -26,8 +27,6 @@ import type { RespNode, Session } from './session.js'
 const prefetchedMax = 64
 /** Estimated memory of a queued command besides its bytes. */
 const queuedCommandBytes = 300
-/** So many are counted. Scripts can answer with any code. */
-const errorCodesMax = 128
 const noAuth = 'NOAUTH Authentication required.'
 
 /**
@@ -128,20 +127,13 @@ export function refuse(session: Session, command: Command | undefined, message: 
     if (transaction !== undefined) transaction.broken = true
     out.error(message)
   }
-  countError(session.node, out)
-}
-
-function countError({ counters, errorCounts }: RespNode, out: ReplyWriter): void {
-  counters.errorReplies++
-  const count = errorCounts.get(out.errorCode)
-  if (count !== undefined) errorCounts.set(out.errorCode, count + 1)
-  else if (errorCounts.size < errorCodesMax && /^[\w-]{1,32}$/.test(out.errorCode)) errorCounts.set(out.errorCode, 1)
+  countError(node, out.errorCode)
 }
 
 /** The command has run, and its reply is an error. */
 function countFailure(node: RespNode, command: Command, out: ReplyWriter): void {
   node.statistics.failed[command.number]!++
-  countError(node, out)
+  countError(node, out.errorCode)
 }
 
 function enqueue(session: Session, command: Command, args: CommandArguments, out: ReplyWriter): void {

@@ -5,7 +5,13 @@ import { RespCounters } from './resp-counters.js'
 import { defaultLimits } from './resp-limits.js'
 
 function start() {
-  const node = { clientBytes: 0, limits: defaultLimits, counters: new RespCounters(), evict() {} }
+  const node = {
+    clientBytes: 0,
+    limits: defaultLimits,
+    counters: new RespCounters(),
+    errorCounts: new Map(),
+    evict() {},
+  }
   let complete = 0
   const replies = new PartitionReplies(1, node, () => complete++)
   const answer = (place: number, reply: string) => replies.answered(place, 'ok', Buffer.from(reply))

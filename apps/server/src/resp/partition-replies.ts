@@ -1,5 +1,6 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
 import type { MultiMasterCommand } from '../buckets/multi-master-command.js'
+import { countError } from './command-statistics.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespNode } from './session.js'
 
@@ -33,7 +34,7 @@ const none = new Uint8Array()
 /** The replies to commands of one connection, which come in any order and are sent in that of the commands. */
 export class PartitionReplies implements Asker {
   readonly client: number
-  readonly #node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters'>
+  readonly #node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters' | 'errorCounts'>
   readonly #complete: () => void
   /** Of commands and replies; a part of the node's `clientBytes`. */
   #bytes = 0
@@ -55,7 +56,7 @@ export class PartitionReplies implements Asker {
   /** `client`: the number of the connection. `complete` is called when no reply is missing any more. */
   constructor(
     client: number,
-    node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters'>,
+    node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters' | 'errorCounts'>,
     complete: () => void,
   ) {
     this.client = client
@@ -128,7 +129,7 @@ export class PartitionReplies implements Asker {
   answered(place: number, outcome: CommandOutcome, reply: Uint8Array): void {
     // The connection has been closed meanwhile.
     if (this.#missing === 0) return
-    if (outcome !== 'ok') this.#node.counters.errorReplies++
+    if (outcome !== 'ok') countError(this.#node, failures[outcome].slice(1, failures[outcome].indexOf(' ')))
     this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
     const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes

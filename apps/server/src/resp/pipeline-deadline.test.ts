@@ -32,6 +32,26 @@ test.each([
   expect(of.timeouts().at(-1)).toBe(400)
 })
 
+test.each([[['INCR a', 'PING']], [['MULTI', 'INCR a', 'INCR b', 'EXEC']]])(
+  'a pipeline that repeats %j gets more time only once, if its partitions seem to work and do not answer',
+  async (commands) => {
+    await using of = await withoutMajority(1000)
+    vi.spyOn(of.server.partitions!.node.strong!, 'works').mockReturnValue(true)
+    await of.all(...Array.from({ length: 20 }, () => commands).flat())
+    const [first, ...others] = of.timeouts()
+    expect(first).toBe(1000)
+    expect(others.reduce((sum, each) => sum + each)).toBeLessThanOrEqual(100)
+    await of.all(...commands)
+    expect(of.timeouts().at(-1)).toBe(1000)
+  },
+)
+
+test('INFO counts the errors of commands that have got no answer', async () => {
+  await using of = await withoutMajority(100)
+  await of.all('GET a', 'GET b')
+  expect(await of.last('INFO errorstats')).toContain('errorstat_TRYAGAIN:count=2')
+})
+
 test('a command that waits behind another one has its own deadline, whatever arrives later', async () => {
   await using of = await withoutMajority(3000)
   const { resp } = of.server

@@ -292,6 +292,7 @@ export class RespConnection implements SessionLink, Replier {
     const partitions = this.#node.partitions!
     const { now } = partitions
     partitions.waitedMs = Math.floor(this.#node.mark - arrivals.oldestAtMs)
+    partitions.hasWaitedInVain = arrivals.hasWaitedInVain
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
@@ -366,7 +367,7 @@ export class RespConnection implements SessionLink, Replier {
     if (this.#ended || replies.count === 0 || !replies.areComplete) return
     out.protocol = this.session.protocol
     if (this.#node.traffic.isWatched) this.#noteWait(replies.count - this.#submittedWrites, this.#submittedWrites)
-    if (replies.hasFailed && this.#socket.isPaused()) this.#arrivals.failedUnread(this.#node.monotonic())
+    if (replies.hasFailed) this.#noteNoAnswer()
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
     // A few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
@@ -377,6 +378,17 @@ export class RespConnection implements SessionLink, Replier {
     wait = this.#emit() ?? wait ?? (this.#yields ? nextTurn() : undefined)
     if (wait !== undefined) this.#wait(wait)
     else this.#goOn()
+  }
+
+  /** A command has got no answer from its leader. Those behind it must not wait again and again. */
+  #noteNoAnswer(): void {
+    const { partitions, monotonic } = this.#node
+    if (partitions === undefined) return
+    const arrivals = this.#arrivals
+    const nowMs = monotonic()
+    const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
+    arrivals.hasWaitedInVain ||= nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
+    if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 
   /** Commands that were submitted together are answered together. */
@@ -400,8 +412,7 @@ export class RespConnection implements SessionLink, Replier {
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     const { errors } = this.#out
     reply(this.#out)
-    if (this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode) && this.#socket.isPaused())
-      this.#arrivals.failedUnread(this.#node.mark)
+    if (this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode)) this.#noteNoAnswer()
     // The client has asked for this pause, so it does not count for the deadlines of later commands.
     if (this.session.lastCommand?.name.startsWith('wait')) this.#arrivals.begin(this.#node.mark)
     await this.#emit()
