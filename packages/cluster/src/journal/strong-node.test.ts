@@ -446,18 +446,21 @@ test('if the process ends during a turn, the journal has what the store has', ()
   expect(stored!.journal.last).toBeGreaterThanOrEqual(2)
 })
 
-test('a learner that is no longer needed removes its records and notes that, although nothing else happens', () => {
-  const history = new StrongHistory({ owners: [1], scannedPerTurn: 1 })
+test.each(['after', 'during'])('a learner that is no longer needed %s its snapshot removes its records', (when) => {
+  const small = { keptBytes: 0, checkpointBytes: 0, messageBytes: 1, scannedPerTurn: 1 }
+  const history = new StrongHistory({ owners: [1], ...small })
   for (const key of 'abcdefgh') history.operate(history.member(1), key, true)
+  history.work(20, [1])
   const learn = (...learners: number[]) => {
     history.partition.learners = learners
     for (const member of history.members) history.tell(member)
-    history.work(100, [1, 2])
   }
   learn(2)
   const { node, store } = history.member(2)
-  expect(store.contents(1)).toHaveProperty('h')
+  for (let ms = 0; ms < 300 && (when === 'after' || store.contents(1).b === undefined); ms++) history.work(1, [1, 2])
+  expect([store.contents(1).b !== undefined, node.status(1)!.partial]).toEqual([true, when === 'during'])
   learn()
+  history.work(100, [1, 2])
   expect(store.contents(1)).toEqual({})
   expect(node.status(1)!.partial).toBe(false)
 })

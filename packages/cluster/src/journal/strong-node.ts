@@ -193,6 +193,9 @@ export class StrongNode {
     owner.rows = rows
     owner.row = row
     owner.isOwner = row.owners.includes(self)
+    const isDropped = owner.learners.includes(self) && !learners.includes(self) && !owner.isOwner
+    // The rest of its snapshot will not come.
+    if (isDropped && owner.receipt !== undefined && !owner.receipt.complete) this.#following.erase(owner)
     owner.learners = learners
     const { office } = owner
     if (office !== undefined && office.term < row.term && !(office.leads && row.leader === self)) this.#leave(owner)
