@@ -59,8 +59,7 @@ export class GivenUpNodes {
 
 /** Shakes hands with these members. If one has given this node up, the sink of the transport hears it. */
 export async function askWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
-  // A connection for bulk does not make them think that this node takes commands.
-  const answers = Promise.allSettled(members.map((address) => transport.ask(address, { isBulk: true })))
+  const answers = Promise.allSettled(members.map((address) => transport.ask(address)))
   const ended = new AbortController()
   await Promise.race([answers, sleep(askMs, undefined, { signal: ended.signal })])
   ended.abort()

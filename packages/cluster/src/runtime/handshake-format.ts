@@ -4,7 +4,7 @@ import type { NodeId } from '../port/identity.js'
 /*
  * docs/cluster/handshake-format.md
  *
- * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 bulk | u8 0 | 8 bytes cluster | 8 bytes node |
+ * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 purpose | u8 0 | 8 bytes cluster | 8 bytes node |
  * u32 run | 16 random bytes
  */
 const magic = 0x31485043
@@ -16,8 +16,8 @@ const runAt = 24
 const randomAt = 28
 
 /** Versions of the protocol between nodes that this program speaks. Raise the lowest one release after the highest. */
-const lowestVersion = 3
-export const highestVersion = 3
+const lowestVersion = 4
+export const highestVersion = 4
 
 /** What the called node says in the end. */
 export const verdicts = [
@@ -32,6 +32,10 @@ export const verdicts = [
 ] as const
 export type Verdict = (typeof verdicts)[number]
 
+/** What the caller wants the connection for. After a question it ends with the handshake. */
+const purposes = ['commands', 'bulk', 'question'] as const
+export type Purpose = (typeof purposes)[number]
+
 export interface Hello {
   readonly lowest: number
   readonly highest: number
@@ -40,20 +44,19 @@ export interface Hello {
   readonly id: NodeId
   /** Chosen at random when the process starts. */
   readonly run: number
-  /** The caller opens the connection for bulk. */
-  readonly isBulk?: boolean
+  readonly purpose?: Purpose
 }
 
 /** `random`: 16 bytes that were never used before. */
 export function encodeHello(
-  { clusterId = '0'.repeat(16), id, run, isBulk }: Omit<Hello, 'lowest' | 'highest'>,
+  { clusterId = '0'.repeat(16), id, run, purpose = 'commands' }: Omit<Hello, 'lowest' | 'highest'>,
   random: Uint8Array,
 ): Uint8Array {
   const hello = Buffer.alloc(helloBytes)
   hello.writeUInt32LE(magic, 0)
   hello[4] = lowestVersion
   hello[5] = highestVersion
-  hello[6] = isBulk ? 1 : 0
+  hello[6] = purposes.indexOf(purpose)
   hello.write(clusterId, clusterAt, 'hex')
   hello.write(id, idAt, 'hex')
   hello.writeUInt32LE(run, runAt)
@@ -68,7 +71,7 @@ export function decodeHello(bytes: Buffer): Hello | undefined {
   return {
     lowest: bytes[4]!,
     highest: bytes[5]!,
-    isBulk: bytes[6] === 1,
+    purpose: purposes[bytes[6]!] ?? 'question',
     clusterId: /^0+$/.test(clusterId) ? undefined : clusterId,
     id: bytes.toString('hex', idAt, runAt),
     run: bytes.readUInt32LE(runAt),
@@ -79,7 +82,10 @@ export function decodeHello(bytes: Buffer): Hello | undefined {
 export const hasCommonVersion = ({ lowest, highest }: Hello): boolean =>
   Math.min(highest, highestVersion) >= Math.max(lowest, lowestVersion)
 
-/** Shows that a node knows the secret. Both hellos are part of it, so it is of no use for another connection. */
-export function proofOf(secret: string, by: 'caller' | 'called', hello: Uint8Array, answer: Uint8Array): Uint8Array {
-  return createHmac('sha256', secret).update(by).update(hello).update(answer).digest()
+/**
+ * Shows that a node knows the secret. `said`: both hellos, so that it is of no use for another connection, and the verdict
+ * of the called node, so that nobody can change it.
+ */
+export function proofOf(secret: string, by: 'caller' | 'called', ...said: Uint8Array[]): Uint8Array {
+  return createHmac('sha256', secret).update(by).update(Buffer.concat(said)).digest()
 }

@@ -7,6 +7,7 @@ import {
   type Hello,
   hasCommonVersion,
   helloBytes,
+  type Purpose,
   proofBytes,
   proofOf,
   type Verdict,
@@ -70,18 +71,21 @@ async function takeHello(socket: Socket): Promise<{ readonly received: Buffer; r
   return { received, hello }
 }
 
-/** The part of the node that has opened the connection. Returns what the other one says of itself. */
-export async function call(socket: Socket, own: OwnHello, isBulk: boolean): Promise<Hello> {
-  const sent = encodeHello({ ...own, isBulk }, randomBytes(16))
+/** The part of the node that has opened the connection, to the node `wanted`. Returns what the other one says of itself. */
+export async function call(socket: Socket, own: OwnHello, purpose: Purpose, wanted?: NodeId): Promise<Hello> {
+  const sent = encodeHello({ ...own, purpose }, randomBytes(16))
   socket.write(sent)
   const { received, hello } = await takeHello(socket)
+  // Before the proof: whoever listens at the address could pass it on to another member, and then speak in this node's name.
+  if (purpose !== 'question' && hello.id !== wanted) throw new HandshakeError(`node ${hello.id} is at its address`)
   socket.write(proofOf(own.secret, 'caller', sent, received))
   const end = await take(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
-  if (verdict !== 'welcome' && verdict !== 'given up') throw notWelcome(verdict ?? 'no common version')
-  if (!timingSafeEqual(end.subarray(1), proofOf(own.secret, 'called', sent, received))) throw notWelcome('other secret')
-  // Only after the proof, because it ends this node for good.
-  if (verdict === 'given up') throw notWelcome(verdict)
+  // Another version may have another proof.
+  if (verdict === undefined || verdict === 'no common version') throw notWelcome('no common version')
+  const proof = proofOf(own.secret, 'called', sent, received, end.subarray(0, 1))
+  if (!timingSafeEqual(end.subarray(1), proof)) throw notWelcome('other secret')
+  if (verdict !== 'welcome') throw notWelcome(verdict)
   return hello
 }
 
@@ -95,8 +99,9 @@ export async function answer(socket: Socket, own: OwnHello, judge: (hello: Hello
   socket.write(sent)
   const isKnown = timingSafeEqual(await take(socket, proofBytes), proofOf(own.secret, 'caller', received, sent))
   const verdict = isKnown ? (verdictOf(own, hello) ?? judge(hello)) : 'other secret'
-  const proof = isKnown ? proofOf(own.secret, 'called', received, sent) : Buffer.alloc(proofBytes)
-  socket.write(Buffer.concat([Buffer.of(verdicts.indexOf(verdict)), proof]))
+  const said = Buffer.of(verdicts.indexOf(verdict))
+  const proof = isKnown ? proofOf(own.secret, 'called', received, sent, said) : Buffer.alloc(proofBytes)
+  socket.write(Buffer.concat([said, proof]))
   if (verdict !== 'welcome') throw notWelcome(verdict)
   return hello
 }

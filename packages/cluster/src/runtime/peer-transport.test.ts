@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeHello, helloBytes, highestVersion, proofBytes, proofOf, verdicts } from './handshake-format.js'
 import { type Address, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
@@ -37,6 +37,7 @@ class TestNode {
         },
         absent: (id) => node.absent.add(id),
         present: (id) => node.absent.delete(id),
+        givenUp: () => node.events.push(['given up', {}]),
         writable: () => {},
         event: (name, details) => node.events.push([name, details]),
       },
@@ -121,6 +122,47 @@ test.each([
   expect(a.heard).toEqual([])
 })
 
+/**
+ * Somebody without the secret, who passes calls on to a node. `change` gets the verdict and the proof that come back. After
+ * them, it sends a frame of its own.
+ */
+async function relayTo(node: TestNode, change: (end: Buffer) => void = () => {}) {
+  const closed: Socket[] = []
+  const relay = createServer((caller) => {
+    const called = connect(node.address)
+    for (const socket of [caller, called]) socket.on('error', () => {})
+    caller.on('data', (bytes) => called.write(bytes)).on('close', () => called.end())
+    called.on('close', () => closed.push(called))
+    called.on('data', (bytes: Buffer) => {
+      if (bytes.length === 1 + proofBytes) {
+        change(bytes)
+        called.write(Buffer.from('\x06\0\0\0forged'))
+      }
+      caller.write(bytes)
+    })
+  })
+  await new Promise<void>((resolve) => relay.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void relay.close())
+  return { address: { host: '127.0.0.1', port: (relay.address() as AddressInfo).port }, closed }
+}
+
+test.each(['call', 'question'])('who passes a %s on to another node cannot send frames there', async (what) => {
+  const [a, b, stopped] = [await TestNode.start(1), await TestNode.start(2), await TestNode.start(3)]
+  const { address, closed } = await relayTo(b)
+  addresses.set(stopped.id, address)
+  if (what === 'call') a.say(stopped, 'hello')
+  else await a.transport.ask(address)
+  await vi.waitFor(() => expect(closed).not.toEqual([]))
+  expect(b.heard).toEqual([])
+})
+
+test('a verdict that was changed on its way does not count', async () => {
+  const a = await TestNode.start(1)
+  const { address } = await relayTo(a, (end) => end.writeUInt8(verdicts.indexOf('given up')))
+  await expect(a.transport.ask(address)).rejects.toThrow('the nodes do not have the same secret')
+  expect(a.events).toEqual([])
+})
+
 /** Calls as a node whose release speaks these versions. Returns the verdict, and the connection. */
 async function callWithVersions(to: TestNode, lowest: number, highest: number) {
   const socket = connect(to.address).on('error', () => {})
@@ -145,6 +187,8 @@ test('a node of the next release is let in if it still speaks this version', asy
     await callWithVersions(a, highestVersion + 1, highestVersion + 2),
   ]
   expect([next.verdict, later.verdict]).toEqual(['welcome', 'no common version'])
+  next.socket.write(Buffer.from('\x02\0\0\0hi'))
+  await vi.waitFor(() => expect(a.heard).toEqual(['9: hi']))
   for (const { socket } of [next, later]) socket.destroy()
 })
 

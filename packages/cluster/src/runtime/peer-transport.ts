@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import type { NodeId } from '../port/identity.js'
 import { answer, call, HandshakeError, type OwnHello } from './handshake.js'
-import type { Hello, Verdict } from './handshake-format.js'
+import type { Hello, Purpose, Verdict } from './handshake-format.js'
 import { PeerLink } from './peer-link.js'
 
 export interface Address {
@@ -192,13 +192,10 @@ export class PeerTransport {
     try {
       const address = this.#options.addressOf(id)
       if (address === undefined) throw new Error('its address is not known')
-      const [socket, hello] = await this.#meet(address, isBulk)
-      if (hello.id !== id) {
-        socket.destroy()
-        throw new Error(`node ${hello.id} is at its address`)
-      }
+      const purpose = isBulk ? 'bulk' : 'commands'
+      const [socket, hello] = await this.#meet(address, this.#own, purpose, id)
       peer.isCalling = false
-      this.#connected(socket, { ...hello, isBulk })
+      this.#connected(socket, { ...hello, purpose })
       return
     } catch (error) {
       // The other node is calling this one.
@@ -226,9 +223,9 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  async #meet({ host, port }: Address, isBulk: boolean, own = this.#own): Promise<[Socket, Hello]> {
+  async #meet({ host, port }: Address, own: OwnHello, purpose: Purpose, wanted?: NodeId): Promise<[Socket, Hello]> {
     const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
-    const handshake = once(socket, 'connect').then(() => call(socket, own, isBulk))
+    const handshake = once(socket, 'connect').then(() => call(socket, own, purpose, wanted))
     try {
       return [socket, await this.#within(socket, handshake)]
     } catch (error) {
@@ -238,11 +235,9 @@ export class PeerTransport {
   }
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
-  async ask(address: Address, { ofAnyCluster = false, isBulk = false } = {}): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address, isBulk, {
-      ...this.#own,
-      ...(ofAnyCluster && { clusterId: undefined }),
-    })
+  async ask(address: Address, { ofAnyCluster = false } = {}): Promise<Hello> {
+    const own = { ...this.#own, ...(ofAnyCluster && { clusterId: undefined }) }
+    const [socket, hello] = await this.#meet(address, own, 'question')
     socket.destroy()
     return hello
   }
@@ -257,7 +252,9 @@ export class PeerTransport {
     this.#strangers.add(socket)
     try {
       const handshake = answer(socket, this.#own, (hello) => this.#judge(hello))
-      this.#connected(socket, await this.#within(socket, handshake))
+      const hello = await this.#within(socket, handshake)
+      if (hello.purpose === 'question') socket.destroySoon()
+      else this.#connected(socket, hello)
     } catch (error) {
       if (!(error instanceof HandshakeError)) throw error
       if (error.verdict !== 'connected') this.#options.sink.event('peer-refused', { address, reason: error.message })
@@ -266,11 +263,11 @@ export class PeerTransport {
     }
   }
 
-  #judge({ id, run, isBulk }: Hello): Verdict {
-    const peer = (isBulk ? this.#bulkPeers : this.#peers).get(id)
+  #judge({ id, run, purpose }: Hello): Verdict {
+    const peer = (purpose === 'bulk' ? this.#bulkPeers : this.#peers).get(id)
     if (id === this.#options.id) return run === this.#options.run ? 'connected' : 'other process'
     if (this.#options.isGivenUp?.(id) === true) return 'given up'
-    if (peer === undefined) return 'welcome'
+    if (peer === undefined || purpose === 'question') return 'welcome'
     const { link, isCalling } = peer
     const isAlive = link !== undefined && link.run === run && performance.now() - link.receivedAtMs < quietMs
     return isAlive || (isCalling && this.#options.id < id) ? 'connected' : 'welcome'
@@ -297,7 +294,8 @@ export class PeerTransport {
     }
   }
 
-  #connected(socket: Socket, { id, run, isBulk = false }: Hello): void {
+  #connected(socket: Socket, { id, run, purpose }: Hello): void {
+    const isBulk = purpose === 'bulk'
     const peer = this.#peerOf(id, isBulk)
     const { sink } = this.#options
     const before = peer.link
