@@ -21,6 +21,22 @@ test.for([
   expect(waiting()).toEqual([])
 })
 
+test.for([3, 5])('of %i nodes that were all cut off a moment ago, others lead just as soon', (nodes) => {
+  const { cluster, rows } = settledCluster(nodes)
+  for (const cut of [1, 2, 1, 2]) {
+    // Each node takes itself for slow, because its probes fail.
+    cluster.link = () => false
+    cluster.run(9000)
+    cluster.link = () => true
+    const waiting = () => rows().filter(({ leader, settled }) => leader === cut || !settled)
+    for (let ms = 0; ms < 3000 || (ms < 20_000 && waiting().length === 0); ms += 100) cluster.run(100)
+    expect(waiting()).not.toEqual([])
+    cluster.link = (from, to) => from !== cut && to !== cut
+    cluster.run(4500)
+    expect(waiting()).toEqual([])
+  }
+})
+
 test('two nodes that reach all but each other keep their partitions', () => {
   const { cluster, rows } = settledCluster(3)
   const before = rows()

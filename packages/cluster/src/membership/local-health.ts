@@ -24,6 +24,11 @@ export class LocalHealth {
     return this.score + 1
   }
 
+  /** By the delay of the event loop alone. */
+  get loopMultiplier(): number {
+    return this.#loopScore + 1
+  }
+
   /** A probe was answered in time. */
   better(): void {
     if (this.#score > 0) this.#score--

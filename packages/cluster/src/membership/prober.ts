@@ -18,6 +18,7 @@ export interface ProberSink {
 interface Probe {
   readonly target: NodeId
   readonly sequence: number
+  readonly isUrgent: boolean
   timeoutAtMs: number
   endsAtMs: number
   /** How many helpers were asked; 0 before the timeout. */
@@ -49,6 +50,8 @@ export class Prober {
   #sequence = 0
   #probe: Probe | undefined
   #nextAtMs: number
+  /** So many of the next probes are urgent. */
+  #urgent = 0
 
   constructor(config: MembershipConfig, health: LocalHealth, firstAtMs: number, sink: ProberSink) {
     this.#config = config
@@ -103,9 +106,15 @@ export class Prober {
     this.#sink.ping(target, sequence)
   }
 
-  /** Begins the next probe now, unless one is running. */
+  /**
+   * The next probe is urgent. It replaces a running one that is not, and only a slow event loop makes it wait longer: for
+   * many seconds after a network partition, the score of all nodes is high, although none is slow.
+   */
   hurry(nowMs: number): void {
-    if (this.#probe === undefined) this.#nextAtMs = Math.min(this.#nextAtMs, nowMs)
+    this.#urgent++
+    if (this.#probe?.isUrgent === true) return
+    this.#probe = undefined
+    this.#nextAtMs = Math.min(this.#nextAtMs, nowMs)
   }
 
   /** Extends the running probe by a time in which this node did not read its messages. */
@@ -118,7 +127,9 @@ export class Prober {
 
   #begin(nowMs: number): void {
     const { probeTimeoutMs, probeIntervalMs } = this.#config
-    const { multiplier } = this.#health
+    const isUrgent = this.#urgent > 0
+    if (isUrgent) this.#urgent--
+    const multiplier = isUrgent ? this.#health.loopMultiplier : this.#health.multiplier
     const endsAtMs = nowMs + probeIntervalMs * multiplier
     this.#nextAtMs = endsAtMs
     const target = this.#sink.next()
@@ -127,6 +138,7 @@ export class Prober {
     this.#probe = {
       target,
       sequence,
+      isUrgent,
       timeoutAtMs: nowMs + probeTimeoutMs * multiplier,
       endsAtMs,
       helpers: 0,
