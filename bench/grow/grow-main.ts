@@ -20,7 +20,7 @@ latency before and meanwhile. At the end the directory of each node must have th
 
   --keys N       with values of 100 bytes, default 1000000
   --sizes N,…    numbers of nodes, default 3,5,10,3. The last is at most 3, so that each node has all keys
-  --rate N       operations per second, default 1000
+  --rate N       operations per second, default 1000. 0: as many as 32 clients get that each wait for their reply
   --move RATE    move-bytes-per-second of the nodes
   --save         writes bench/results/grow-KEYS.json
 `
@@ -36,7 +36,7 @@ const { values } = parseArgs({
   },
 })
 const [keys, rate, sizes] = [Number(values.keys), Number(values.rate), values.sizes.split(',').map(Number)]
-if (values.help || ![keys, rate, ...sizes].every((each) => each >= 1) || sizes.at(-1)! > 3) {
+if (values.help || ![keys, rate + 1, ...sizes].every((each) => each >= 1) || sizes.at(-1)! > 3) {
   process.stdout.write(usage)
   process.exit(values.help ? 0 : 2)
 }
@@ -148,5 +148,6 @@ const differing: number[] = []
 for (const { number } of nodes) if ((await digestOf(number)) !== digest) differing.push(number)
 print({ bench: 'grow-digest', keys, digest, nodes: nodes.length, differing })
 const command = `npm run -s bench:grow -- ${process.argv.slice(2).join(' ')}`
-if (values.save) saveResults(`grow-${keys}`, { command, settings: { keys, rate, sizes }, lines })
+if (values.save)
+  saveResults(`grow-${keys}${rate === 0 ? '-full-load' : ''}`, { command, settings: { keys, rate, sizes }, lines })
 process.exit(differing.length === 0 ? 0 : 1)

@@ -2,10 +2,13 @@ import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 
 const connections = 32
 
-/** Sends commands at a fixed rate, whether earlier ones have been answered or not. */
+/**
+ * Sends commands at a fixed rate, whether earlier ones have been answered or not. With the rate 0, each connection sends
+ * its next command when it has the last reply.
+ */
 export class SteadyLoad implements Disposable {
   readonly #lines: { client: RespClient; sentAtMs: number[] }[]
-  readonly #timer: NodeJS.Timeout
+  readonly #timer: NodeJS.Timeout | undefined
   #latenciesMs: number[] = []
   #errors = 0
 
@@ -16,7 +19,9 @@ export class SteadyLoad implements Disposable {
 
   private constructor(clients: RespClient[], perSecond: number, next: () => string[]) {
     this.#lines = clients.map((client) => ({ client, sentAtMs: [] }))
-    for (const { client, sentAtMs } of this.#lines) void this.#receive(client, sentAtMs)
+    for (const { client, sentAtMs } of this.#lines)
+      void this.#receive(client, sentAtMs, perSecond === 0 ? next : undefined)
+    if (perSecond === 0) return
     let dueAtMs = performance.now()
     let sent = 0
     this.#timer = setInterval(() => {
@@ -28,8 +33,12 @@ export class SteadyLoad implements Disposable {
     }, 1)
   }
 
-  async #receive(client: RespClient, sentAtMs: number[]): Promise<void> {
+  async #receive(client: RespClient, sentAtMs: number[], next?: () => string[]): Promise<void> {
     while (!client.closed) {
+      if (next !== undefined) {
+        sentAtMs.push(performance.now())
+        client.send(encodeCommand(next()))
+      }
       const [reply = '-closed'] = await client.replies(1)
       // Only keys that exist are read.
       if (reply.startsWith('-') || reply.startsWith('$-1')) this.#errors++
