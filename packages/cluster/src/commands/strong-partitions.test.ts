@@ -127,7 +127,7 @@ test('a member with clients copies slowly, but at the full pace for an owner tha
     }
     return share.mock.lastCall![0]
   })
-  expect(shares).toEqual([1 / 16, 1])
+  expect(shares).toEqual([1 / 32, 1])
 })
 
 test('a member whose node has come back without its data counts as dead', () => {

@@ -276,6 +276,7 @@ export class StrongPartitions implements ColdReceiver {
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
     this.#setPace(now)
+    this.#node.gathersErasers = isSoon && this.#pace.share < 1
     if (this.#isProposing) return
     const plans = now.monotonicMs >= this.#plansAtMs
     if (plans) {

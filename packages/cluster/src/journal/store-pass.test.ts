@@ -1,7 +1,7 @@
 import { type BorrowedEntry, MemoryStore } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import type { StrongStore } from './journal-storage.js'
-import { type PassReader, StorePass } from './store-pass.js'
+import { Eraser, type PassReader, StorePass } from './store-pass.js'
 
 class Reader implements PassReader {
   readonly partition: number
@@ -69,4 +69,27 @@ test('the pass reads and hands out no more bytes per second than it may', () => 
   pass.join(new Reader(0))
   for (let nowMs = 0; nowMs < 3000; nowMs++) pass.work(10, 1e6, nowMs)
   expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])
+})
+
+test('erasers that are gathered share one round, and do not hold up other readers', () => {
+  const pass = passOverHundred(Number.POSITIVE_INFINITY)
+  const work = () => {
+    for (let i = 0; i < 50; i++) pass.work(10, 1e6, 0)
+  }
+  let ended = 0
+  const erase = (partition: number) => pass.join(new Eraser(partition, {} as StrongStore, () => ended++))
+  pass.gathersErasers = true
+  for (const partition of [1, 2, 3]) {
+    erase(partition)
+    work()
+  }
+  expect([ended, pass.visited]).toEqual([0, 0])
+  pass.gathersErasers = false
+  work()
+  expect([ended, pass.visited]).toEqual([3, 100])
+  pass.gathersErasers = true
+  erase(4)
+  pass.join(new Reader(0))
+  work()
+  expect([ended, pass.visited]).toEqual([4, 200])
 })

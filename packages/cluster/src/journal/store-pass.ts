@@ -26,7 +26,7 @@ const recordOverheadBytes = 32
 /** A turn does no more than what the limit allows for so long. So the turns of a slow pass are short. */
 const stepMs = 4
 /** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
-const sentPerWritten = 25
+const sentPerWritten = 15
 
 /**
  * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
@@ -38,12 +38,15 @@ export class StorePass {
   visited = 0
   /** The part of its limit that the pass uses. With less, its steps are both shorter and more seldom. */
   share = 1
+  /** More erasers are expected. The pass does not run for erasers alone, so that one round will serve them all. */
+  gathersErasers = false
   readonly #store: StrongStore
   readonly #bytesPerMs: number
   /** Oldest first, with the place at which each has seen everything. */
   readonly #readers = new Map<PassReader, Place>()
   readonly #byPartition: PassReader[][] = []
   #place: Place = { round: 0, after: beginning }
+  #erasers = 0
   #pausesUntilMs = 0
   /** Until it has sent so many bytes, the pass uses all of its limit. */
   #owedBytes = 0
@@ -60,14 +63,16 @@ export class StorePass {
       this.#place = { round: 0, after: beginning }
       this.#owedBytes = 0
     }
+    if (reader instanceof Eraser) this.#erasers++
     this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
 
   /** The reader needs no more records. */
   leave(reader: PassReader): void {
-    if (this.#readers.delete(reader))
-      this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
+    if (!this.#readers.delete(reader)) return
+    if (reader instanceof Eraser) this.#erasers--
+    this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
   /** A snapshot has had to take writes of so many bytes along. */
@@ -82,7 +87,7 @@ export class StorePass {
 
   /** When `work` has something to do. */
   get wakeAtMs(): number {
-    if (this.#readers.size === 0) return Number.POSITIVE_INFINITY
+    if (this.#readers.size === (this.gathersErasers ? this.#erasers : 0)) return Number.POSITIVE_INFINITY
     const awaited = this.#awaited
     return awaited?.isReady === false && this.#readers.has(awaited) ? Number.POSITIVE_INFINITY : this.#pausesUntilMs
   }
@@ -93,7 +98,7 @@ export class StorePass {
     this.#awaited = this.findReader(({ isReady }) => !isReady)
     if (this.#awaited !== undefined) return
     const share = this.#owedBytes > 0 ? 1 : this.share
-    const spentMsMax = stepMs * Math.sqrt(share)
+    const spentMsMax = stepMs * Math.sqrt(this.share)
     const { round, after } = this.#place
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0

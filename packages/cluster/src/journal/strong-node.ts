@@ -307,6 +307,11 @@ export class StrongNode {
     this.#pass.share = share
   }
 
+  /** See `StorePass.gathersErasers`. */
+  set gathersErasers(gathers: boolean) {
+    this.#pass.gathersErasers = gathers
+  }
+
   get ownCopies(): PartitionCopy[] {
     return Array.from(this.#present(), (owner) => copyOf(this.#parts.self, owner))
   }

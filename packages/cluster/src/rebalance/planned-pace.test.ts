@@ -33,7 +33,7 @@ test('a node with hardly any clients moves at the full pace, and begins all chan
 
 test('a node with clients begins slowly, and reaches the full pace if heartbeats are as fast as before', () => {
   const { pace, pass } = pacedNode()
-  expect(pace).toMatchObject({ share: 1 / 16, steps: 8, stretch: 4 })
+  expect(pace).toMatchObject({ share: 1 / 32, steps: 8, stretch: 8 })
   pass(20, 1.1)
   expect(pace).toMatchObject({ share: 1, steps: 32, stretch: 1 })
 })
@@ -42,7 +42,7 @@ test('it slows down when heartbeats are late, but does not stop', () => {
   const { pass } = pacedNode()
   pass(20, 1)
   expect(pass(1, 3)).toBeLessThan(1)
-  expect(pass(20, 3)).toBe(1 / 16)
+  expect(pass(20, 3)).toBe(1 / 32)
 })
 
 test('it speeds up again if heartbeats stay late for minutes at the lowest pace', () => {

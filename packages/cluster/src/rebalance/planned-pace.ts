@@ -1,7 +1,7 @@
 /** At the full pace, a leader with clients changes so many partitions at a time. */
 const stepsMax = 32
 /** The pace does not fall below this share, so that a cluster that is always slow gets done too. */
-const shareMin = 1 / 16
+const shareMin = 1 / 32
 /** With fewer commands in a second, a node counts as having no clients. */
 const commandsMin = 20
 /** The pace is set anew after so long. */
