@@ -1,8 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand } from '@caskade/loadgen/testing'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
 import { redisClient } from '../testing/redis-client.js'
+import { Arrivals } from './arrivals.js'
 
 /** A client of a node whose cluster has lost its majority, and the times that its commands are given. */
 async function withoutMajority(requestTimeoutMs: number) {
@@ -46,10 +47,21 @@ test.each([[['INCR a', 'PING']], [['MULTI', 'INCR a', 'INCR b', 'EXEC']]])(
   },
 )
 
+test('commands that are refused at once do not make those behind them count as old', async () => {
+  await using of = await withoutMajority(400)
+  vi.spyOn(of.server.partitions!.node.strong!, 'works').mockReturnValue(true)
+  const failedUnread = vi.spyOn(Arrivals.prototype, 'failedUnread')
+  onTestFinished(() => failedUnread.mockRestore())
+  // Half of them wait for the reply before them.
+  of.raw.send(Buffer.from(`SET a ${'x'.repeat(1000)}\r\nPING\r\n`.repeat(500)))
+  await of.read(1000)
+  expect(failedUnread.mock.calls.length).toBeLessThan(10)
+})
+
 test('INFO counts the errors of commands that have got no answer', async () => {
   await using of = await withoutMajority(100)
-  await of.all('GET a', 'GET b')
-  expect(await of.last('INFO errorstats')).toContain('errorstat_TRYAGAIN:count=2')
+  const [, code] = /^-(TRYAGAIN|UNCERTAIN) /.exec(await of.last('INCR a'))!
+  expect(await of.last('INFO errorstats')).toContain(`errorstat_${code}:count=1`)
 })
 
 test('a command that waits behind another one has its own deadline, whatever arrives later', async () => {

@@ -383,11 +383,12 @@ export class RespConnection implements SessionLink, Replier {
   /** A command has got no answer from its leader. Those behind it must not wait again and again. */
   #noteNoAnswer(): void {
     const { partitions, monotonic } = this.#node
-    if (partitions === undefined) return
     const arrivals = this.#arrivals
+    // These were refused at once. If that counted, a client that never pauses would be refused for ever.
+    if (partitions === undefined || arrivals.hasWaitedInVain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
-    arrivals.hasWaitedInVain ||= nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
+    arrivals.hasWaitedInVain = nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
     if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 
