@@ -113,7 +113,7 @@ export class Membership implements Liveness {
   probeSoon(id: NodeId, now: Now): void {
     if (this.#nodes.get(id)?.rumour.verdict !== 'alive') return
     this.#order.prefer(id)
-    this.#prober.hurry(now.monotonicMs)
+    this.#prober.hurry(id, now.monotonicMs)
     this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#prober.wakeAtMs)
   }
 

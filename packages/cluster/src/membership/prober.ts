@@ -50,8 +50,8 @@ export class Prober {
   #sequence = 0
   #probe: Probe | undefined
   #nextAtMs: number
-  /** So many of the next probes are urgent. */
-  #urgent = 0
+  /** The next probes of these nodes are urgent. */
+  readonly #urgent = new Set<NodeId>()
 
   constructor(config: MembershipConfig, health: LocalHealth, firstAtMs: number, sink: ProberSink) {
     this.#config = config
@@ -107,11 +107,11 @@ export class Prober {
   }
 
   /**
-   * The next probe is urgent. It replaces a running one that is not, and only a slow event loop makes it wait longer: for
+   * The next probe of the target is urgent. It replaces a running one that is not, and only a slow event loop makes it wait longer: for
    * many seconds after a network partition, the score of all nodes is high, although none is slow.
    */
-  hurry(nowMs: number): void {
-    this.#urgent++
+  hurry(target: NodeId, nowMs: number): void {
+    this.#urgent.add(target)
     if (this.#probe?.isUrgent === true) return
     this.#probe = undefined
     this.#nextAtMs = Math.min(this.#nextAtMs, nowMs)
@@ -127,12 +127,11 @@ export class Prober {
 
   #begin(nowMs: number): void {
     const { probeTimeoutMs, probeIntervalMs } = this.#config
-    const isUrgent = this.#urgent > 0
-    if (isUrgent) this.#urgent--
+    const target = this.#sink.next()
+    const isUrgent = target !== undefined && this.#urgent.delete(target)
     const multiplier = isUrgent ? this.#health.loopMultiplier : this.#health.multiplier
     const endsAtMs = nowMs + probeIntervalMs * multiplier
     this.#nextAtMs = endsAtMs
-    const target = this.#sink.next()
     if (target === undefined) return
     const sequence = this.#nextSequence()
     this.#probe = {
