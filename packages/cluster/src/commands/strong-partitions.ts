@@ -112,6 +112,7 @@ export class StrongPartitions implements ColdReceiver {
   #looksAtMs = 0
   #plansAtMs = 0
   #changedAtMs = 0
+  #adoptedAtMs = 0
   #isProposing = false
   #snapshotBytes = 0
   /** By partition: changes that other members wish. */
@@ -202,6 +203,7 @@ export class StrongPartitions implements ColdReceiver {
   adopt(topology: Topology, now: Now): void {
     const before = this.#topology
     this.#topology = topology
+    this.#adoptedAtMs = now.monotonicMs
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
@@ -276,7 +278,6 @@ export class StrongPartitions implements ColdReceiver {
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
     this.#setPace(now)
-    this.#node.gathersErasers = isSoon && this.#pace.share < 1
     if (this.#isProposing) return
     const plans = now.monotonicMs >= this.#plansAtMs
     if (plans) {
@@ -310,6 +311,7 @@ export class StrongPartitions implements ColdReceiver {
     const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
     this.#pace.note(activity, this.#node.isRepairing || lacksCopies(this.#topology, this.#view), monotonicMs)
     this.#node.passShare = this.#pace.share
+    this.#node.gatherErasers(this.#pace.share < 1 && monotonicMs - this.#adoptedAtMs < soonMs)
   }
 
   /**

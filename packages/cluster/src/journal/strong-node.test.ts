@@ -465,6 +465,24 @@ test.each(['after', 'during'])('a learner that is no longer needed %s its snapsh
   expect(node.status(1)!.partial).toBe(false)
 })
 
+test('a node keeps the records that it has given away while it gathers erasers, unless it is to learn them again', () => {
+  const history = new StrongHistory({ owners: [1] })
+  const { node, store } = history.member(2)
+  const learn = (...learners: number[]) => {
+    history.partition.learners = learners
+    for (const member of history.members) history.tell(member)
+    node.gatherErasers(true)
+    history.work(300, [1, 2])
+  }
+  history.write(1)
+  learn(2)
+  learn()
+  expect([store.contents(1).a !== undefined, node.status(1)!.partial]).toEqual([true, true])
+  learn(2)
+  expect(node.status(1)!.partial).toBe(false)
+  expect(store.contents(1)).toEqual(history.member(1).store.contents(1))
+})
+
 test('if the process ends while an owner gives up its records, it goes on with that', () => {
   const history = new StrongHistory({ keptBytes: 0, checkpointBytes: 0 })
   const { storage, store } = history.member(3)

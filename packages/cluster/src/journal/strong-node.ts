@@ -12,7 +12,7 @@ import type { Office, Progress } from './office.js'
 import { copyOf, Owner, type PartitionCopy } from './owner.js'
 import { OwnerData } from './owner-data.js'
 import { PartitionJournal } from './partition-journal.js'
-import { StorePass } from './store-pass.js'
+import { type PassReader, StorePass } from './store-pass.js'
 import type { Append, Appended, PartitionMessage, Release, StrongMessage } from './strong-message.js'
 import { judgingMs, type StrongConfig, type StrongParts, type StrongSink } from './strong-parts.js'
 import { serves, TakingOffice } from './taking-office.js'
@@ -307,9 +307,10 @@ export class StrongNode {
     this.#pass.share = share
   }
 
-  /** See `StorePass.gathersErasers`. */
-  set gathersErasers(gathers: boolean) {
-    this.#pass.gathersErasers = gathers
+  /** See `StorePass.gathersErasers`. Not while a snapshot for this node has to wait for one of them. */
+  gatherErasers(isWanted: boolean): void {
+    const isLearned = ({ partition }: PassReader) => this.#owners[partition]!.learners.includes(this.#parts.self)
+    this.#pass.gathersErasers = isWanted && this.#pass.findReader(isLearned) === undefined
   }
 
   get ownCopies(): PartitionCopy[] {
