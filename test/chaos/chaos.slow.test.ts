@@ -34,6 +34,14 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
     expect(report.writableAfterKillMs).not.toEqual([])
   })
 
+  test('a cluster grows to 5 and to 10 nodes and shrinks to 3 under load, and loses nothing', async ({ expect }) => {
+    const [[code], out, err] = await chaos('--plan resize --partitions 32 --records 2000 --seconds 1').ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(report).toMatchObject({ violations: 0, messages: [] })
+    expect(report.phases.map(({ name }) => name).slice(-3)).toEqual(['3 to 5', '5 to 10', '10 to 3'])
+  })
+
   test.runIf(process.platform === 'linux').for([
     ['in namespaces', {}, /^/],
     ['without their tools', { PATH: '' }, /^Left out: cut, split, .*disk: they need root/],
