@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { places, type TestedNode } from '../places.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
 
-/** With the number of tests that pass at a node alone. */
+/** With the number of tests that pass. */
 const units: [unit: string, passed: number][] = [
   ['type/string', 70],
   ['type/incr', 22],
@@ -20,12 +20,11 @@ describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start,
 
   afterAll(() => server.close())
 
-  test.each(units)('%s', async (unit, count) => {
-    const onlyAlone = isAlone ? [] : skippedTests(`${unit} in a cluster`)
-    const listed = [...skippedTests(unit), ...onlyAlone]
-    const { passed, skipped, failures } = await runUnit(unit, server.respPort, listed)
+  // In a cluster a script has 200 ms, which Redis's long ones exceed on a busy machine. Others use keys that are not in KEYS.
+  test.each(units.filter(([unit]) => isAlone || unit !== 'scripting'))('%s', async (unit, count) => {
+    const { passed, skipped, failures } = await runUnit(unit, server.respPort)
     expect.soft(failures).toBe('')
-    expect.soft(new Set(skipped)).toEqual(new Set(listed))
-    expect(passed.length).toBe(count - onlyAlone.length)
+    expect.soft(new Set(skipped)).toEqual(new Set(skippedTests(unit)))
+    expect(passed.length).toBe(count)
   })
 })

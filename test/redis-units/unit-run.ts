@@ -10,10 +10,10 @@ const skippedFile = new URL('../../redis-units/skipped.txt', import.meta.url)
 /** Debian's package tcl is installed, and `fetch.sh` has run. */
 export const canRunUnits = existsSync(source) && spawnSync('tclsh', { input: '' }).status === 0
 
-/** The names of the tests in a section of `skipped.txt`. */
-export function skippedTests(section: string): string[] {
+/** The names of the tests of a unit that `skipped.txt` lists. */
+export function skippedTests(unit: string): string[] {
   const sections = readFileSync(skippedFile, 'utf8').split(/^(?=\[)/m)
-  const lines = sections.find((each) => each.startsWith(`[${section}]`))?.split('\n') ?? []
+  const lines = sections.find((section) => section.startsWith(`[${unit}]`))?.split('\n') ?? []
   return lines.filter((line) => line.startsWith('  ')).map((line) => line.slice(2))
 }
 
@@ -32,7 +32,7 @@ function leaveOutScriptGroups(path: string): void {
 }
 
 /** Runs a unit such as `type/string` with Redis's own runner, against the server on a loopback port. */
-export async function runUnit(unit: string, port: number, skipped: readonly string[]): Promise<UnitResult> {
+export async function runUnit(unit: string, port: number): Promise<UnitResult> {
   // The runner writes into its directory.
   using directory = new TemporaryDirectory()
   cpSync(source, directory.path, { recursive: true })
@@ -43,7 +43,7 @@ export async function runUnit(unit: string, port: number, skipped: readonly stri
     ...['--baseport', String(basePort), '--clients', '1', '--timeout', '100', '--durable'],
     // Values are not stored as in Redis.
     ...['--ignore-encoding', '--ignore-digest'],
-    ...skipped.flatMap((name) => ['--skiptest', name]),
+    ...skippedTests(unit).flatMap((name) => ['--skiptest', name]),
   ]
   const options = { cwd: directory.path, env: { ...process.env, TERM: 'dumb' }, maxBuffer: 1 << 26 }
   return await new Promise<UnitResult>((resolve) => {

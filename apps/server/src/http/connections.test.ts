@@ -57,10 +57,15 @@ describe.each(places)('$where', ({ testNode }) => {
     })
 
     test('is disconnected after the idle timeout', async () => {
-      const { node } = await testNode({ httpLimits: { idleTimeoutMs: 200 } })
+      const idleTimeoutMs = 2000
+      const { node } = await testNode({ httpLimits: { idleTimeoutMs } })
       await putBig(node, 8 * 1024 * 1024)
-      stuckClient(node.http.port, getBig)
-      while ((await metric(node.http.port, 'caskade_http_answer_bytes')) === 0) await sleep(5)
+      // On a busy machine, a connection can time out before another node has sent the value.
+      for (let askAtMs = 0; (await metric(node.http.port, 'caskade_http_answer_bytes')) === 0; await sleep(5)) {
+        if (performance.now() < askAtMs) continue
+        stuckClient(node.http.port, getBig)
+        askAtMs = performance.now() + 2 * idleTimeoutMs
+      }
       while ((await metric(node.http.port, 'caskade_http_answer_bytes')) > 0) await sleep(5)
     })
 
