@@ -73,13 +73,14 @@ describe.each(places)('$where', ({ testNode }) => {
       const { node, url } = await testNode({ valueBytesMax: 6 * 1024 * 1024, httpLimits: { bytesInFlightMax: 1 } })
       // More than the buffers of the operating system can take.
       await putBig(node, 6 * 1024 * 1024)
-      for (let i = 0; i < 10; i++) {
+      const evicted = () => metric(node.http.port, 'caskade_http_clients_evicted_total')
+      for (let i = 0; i < 10 && (await evicted()) === 0; i++) {
         stuckClient(node.http.port, getBig)
         await sleep(50)
+        const answer = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
+        expect((await answer.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
       }
-      const answer = await fetch(`${url}/api/v1/kv/big`, { headers: { accept: 'application/octet-stream' } })
-      expect((await answer.arrayBuffer()).byteLength).toBe(6 * 1024 * 1024)
-      expect(await metric(node.http.port, 'caskade_http_clients_evicted_total')).toBeGreaterThan(0)
+      expect(await evicted()).toBeGreaterThan(0)
     })
   })
 
