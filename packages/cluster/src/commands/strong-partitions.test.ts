@@ -130,6 +130,22 @@ test('a member with clients copies slowly, but at the full pace for an owner tha
   expect(shares).toEqual([1 / 32, 1])
 })
 
+test('a member with clients gathers erasers only while new topologies come', () => {
+  const { partitions, asker, created, now, turn } = member(1, 1)
+  const gather = vi.spyOn(StrongNode.prototype, 'gatherErasers')
+  onTestFinished(() => gather.mockRestore())
+  const gathersAfter = (ms: number) => {
+    for (let i = 0; i < ms; i++) {
+      partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
+      turn()
+    }
+    return gather.mock.lastCall![0]
+  }
+  expect(gathersAfter(5000)).toBe(false)
+  partitions.adopt({ ...created, epoch: created.epoch + 1 }, now)
+  expect([gathersAfter(1000), gathersAfter(4000)]).toEqual([true, false])
+})
+
 test('a member whose node has come back without its data counts as dead', () => {
   const { partitions, created, now } = member(3, 2)
   partitions.adopt(join(created, created.members[2]!, 'another life'), now)
