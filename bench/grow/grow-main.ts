@@ -20,7 +20,7 @@ latency before and meanwhile. At the end the directory of each node must have th
 
   --keys N       with values of 100 bytes, default 1000000
   --sizes N,…    numbers of nodes, default 3,5,10,3. The last is at most 3, so that each node has all keys
-  --rate N       operations per second, default 1000. 0: as many as 32 clients get that each wait for their reply
+  --rate N       operations per second, default 1000. 0: 32 clients, each of which waits for its reply
   --move RATE    move-bytes-per-second of the nodes
   --save         writes bench/results/grow-KEYS.json
 `

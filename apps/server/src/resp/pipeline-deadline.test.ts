@@ -52,7 +52,7 @@ test('commands that are refused at once do not make those behind them count as o
   vi.spyOn(of.server.partitions!.node.strong!, 'works').mockReturnValue(true)
   const failedUnread = vi.spyOn(Arrivals.prototype, 'failedUnread')
   onTestFinished(() => failedUnread.mockRestore())
-  // Half of them wait for the reply before them.
+  // Each PING waits for the reply before it.
   of.raw.send(Buffer.from(`SET a ${'x'.repeat(1000)}\r\nPING\r\n`.repeat(500)))
   await of.read(1000)
   expect(failedUnread.mock.calls.length).toBeLessThan(10)

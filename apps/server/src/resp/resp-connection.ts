@@ -384,7 +384,7 @@ export class RespConnection implements SessionLink, Replier {
   #noteNoAnswer(): void {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
-    // These were refused at once. If that counted, a client that never pauses would be refused for ever.
+    // After `hasWaitedInVain`, commands are refused at once. If that extended the backlog, a busy client would never be served again.
     if (partitions === undefined || arrivals.hasWaitedInVain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)

@@ -146,7 +146,7 @@ async function relayTo(node: TestNode, change: (end: Buffer) => void = () => {})
   return { address: { host: '127.0.0.1', port: (relay.address() as AddressInfo).port }, closed }
 }
 
-test.each(['call', 'question'])('who passes a %s on to another node cannot send frames there', async (what) => {
+test.each(['call', 'question'])('a relayed %s does not let the relay send frames', async (what) => {
   const [a, b, stopped] = [await TestNode.start(1), await TestNode.start(2), await TestNode.start(3)]
   const { address, closed } = await relayTo(b)
   addresses.set(stopped.id, address)
