@@ -1,4 +1,5 @@
 import { constants as bufferConstants } from 'node:buffer'
+import { isMainThread } from 'node:worker_threads'
 import { checkRange, regularFileSize } from './call-arguments.js'
 import { detach } from './detach.js'
 import { errnoName, MmapError } from './mmap-error.js'
@@ -41,6 +42,20 @@ export interface MapOptions {
   length?: number
 }
 
+export interface CloseOptions {
+  /**
+   * `true` (default): arrays over `bytes` get length 0. But once a buffer was detached, V8 checks for that at every access
+   * to any typed array of the thread. `false` avoids this: the arrays read zeros instead, and must not be transferred.
+   * Workers always detach, because they may end before their garbage is collected.
+   */
+  detach?: boolean
+}
+
+/** Unmaps the zeros of a closed mapping when no array reaches them any more. */
+const unreachable = new FinalizationRegistry<[calls: Native, base: number, extent: number]>(([calls, base, extent]) =>
+  calls.munmap(base, extent),
+)
+
 /** A mapped range of a file. It exists until `close`, also after its descriptor is closed. */
 export class Mapping implements Disposable {
   readonly access: 'read' | 'write'
@@ -63,7 +78,7 @@ export class Mapping implements Disposable {
     this.#bytes = new Uint8Array(this.#buffer)
   }
 
-  /** The mapped memory. After `close` this throws, and arrays over it have length 0. */
+  /** The mapped memory. After `close` this throws; see `CloseOptions` for arrays over it. */
   get bytes(): Uint8Array {
     if (!this.#bytes) throw closedError('bytes')
     return this.#bytes
@@ -104,15 +119,17 @@ export class Mapping implements Disposable {
   }
 
   /**
-   * Unmaps the memory. Before, it sets the length of every array over it to 0. Calling it again does nothing. Do not
-   * call it while an asynchronous operation of Node (`fs.write`, `zlib.deflate`) uses `bytes` in another thread.
+   * Unmaps the file. Calling it again does nothing. Do not call it while an asynchronous operation of Node (`fs.write`,
+   * `zlib.deflate`) uses `bytes` in another thread.
    */
-  close(): void {
+  close(options?: CloseOptions): void {
     if (!this.#bytes) return
     this.#bytes = undefined
     // Length 0 means that the buffer was transferred. Then another buffer still reaches the memory.
     const moved = this.#buffer.byteLength === 0
-    if (!moved && detach(this.#buffer)) this.#calls.munmap(this.#base, this.#extent)
+    if (!moved && options?.detach === false && isMainThread && this.#replaceByZeros())
+      unreachable.register(this.#buffer, [this.#calls, this.#base, this.#extent])
+    else if (!moved && detach(this.#buffer)) this.#calls.munmap(this.#base, this.#extent)
     else this.#replaceByZeros()
   }
 
@@ -120,11 +137,11 @@ export class Mapping implements Disposable {
     this.close()
   }
 
-  /** Maps zeros in place of the file, so that a buffer that was transferred does not crash the process. */
-  #replaceByZeros(): void {
+  /** Maps zeros in place of the file, so that the arrays that remain do not crash the process. False: it failed. */
+  #replaceByZeros(): boolean {
     const { anonymous, noReserve } = this.#calls.constants
     const flags = mapPrivate | mapFixed | anonymous | noReserve
-    this.#calls.mmap(this.#base, this.#extent, protectionReadWrite, flags, -1, 0)
+    return this.#calls.mmap(this.#base, this.#extent, protectionReadWrite, flags, -1, 0) !== -1
   }
 
   #pages(syscall: string, start: number, length: number): [address: number, extent: number] {

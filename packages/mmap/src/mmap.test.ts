@@ -235,6 +235,17 @@ describe('in another process', () => {
     return JSON.parse(stdout)
   }
 
+  test.runIf(process.platform === 'linux')(
+    'after close without detaching, arrays read zeros, and their addresses are freed when they are gone',
+    async () => {
+      const read = [
+        [0, 7],
+        [0, 0],
+      ]
+      expect(await child('not-detached')).toEqual({ read, isFileMapped: false, freed: 2, file: 'xx' })
+    },
+  )
+
   test('after close, arrays are empty and calls throw', async () => {
     const expected = {
       lengths: [0, 0, 0, 0],

@@ -1,7 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { detach } from './detach.js'
 import { MmapError } from './mmap-error.js'
 
 /**
@@ -140,15 +139,10 @@ function probe(calls: Native): Native | string {
   const { pageSize, constants } = calls
   const address = calls.mmap(0, pageSize, protectionReadWrite, mapPrivate | constants.anonymous, -1, 0)
   if (address === -1) return 'this process is not allowed to map memory'
-  let buffer: ArrayBuffer
   try {
-    buffer = calls.view(address, pageSize)
-  } catch (error) {
+    calls.view(address, pageSize)
+  } finally {
     calls.munmap(address, pageSize)
-    throw error
   }
-  // Without detaching, `buffer` still reaches the page, so it must stay mapped.
-  if (!detach(buffer)) return 'this runtime cannot detach an ArrayBuffer'
-  calls.munmap(address, pageSize)
   return calls
 }

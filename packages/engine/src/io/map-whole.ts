@@ -20,3 +20,8 @@ export function mapWhole(
     throw error
   }
 }
+
+/** Arrays that remain read zeros. Detaching them would slow all typed arrays: docs/decisions/0033-no-detached-buffers.md. */
+export function unmap(mapping: Mapping): void {
+  mapping.close({ detach: false })
+}

@@ -3,7 +3,7 @@ import type { Mapping } from '@caskade/mmap'
 import { CaskadeError } from '../errors.js'
 import { Descriptor, endOfFile } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
-import { mapWhole } from './map-whole.js'
+import { mapWhole, unmap } from './map-whole.js'
 import type { ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
 
@@ -56,7 +56,7 @@ class MappedReadFile implements ReadFile {
 
   close(): void {
     this.#bytes = undefined
-    this.#mapping.close()
+    unmap(this.#mapping)
   }
 }
 

@@ -3,7 +3,7 @@ import type { Mapping } from '@caskade/mmap'
 import { CaskadeError } from '../errors.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
-import { mapWhole } from './map-whole.js'
+import { mapWhole, unmap } from './map-whole.js'
 import type { SegmentFile } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 
@@ -250,7 +250,7 @@ class NodeSegmentFile implements SegmentFile {
   close(): void {
     this.#closed = true
     this.#bytes = undefined
-    this.#mapping?.close()
+    if (this.#mapping !== undefined) unmap(this.#mapping)
     this.#mapping = undefined
     this.#file.close()
   }

@@ -1,6 +1,6 @@
 /** `node mapping-process.js <scenario> <file>`: runs a scenario that could crash the process, and prints its result. */
-import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
-import { setImmediate } from 'node:timers/promises'
+import { closeSync, openSync, readdirSync, readFileSync, truncateSync } from 'node:fs'
+import { setTimeout as delay, setImmediate } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { map } from '../index.js'
 
@@ -73,6 +73,35 @@ const scenarios: Record<string, () => unknown> = {
     }
     mapping.close()
     return moved[0]
+  },
+
+  /** Arrays of a mapping that was closed without detaching outlive a garbage collection; then they are dropped. */
+  async 'not-detached'() {
+    const addressSpace = () => Number(/VmSize:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))![1]) * 1024
+    const collectAll = async () => {
+      for (let i = 0; i < 3; i++) {
+        await delay(1)
+        collect()
+      }
+    }
+    const size = 2 ** 30
+    truncateSync(file, size)
+    const kept = [1, 2].map(() => {
+      const mapping = openMapping()
+      const part = mapping.bytes.subarray(0, 2)
+      mapping.close({ detach: false })
+      return part
+    })
+    await collectAll()
+    kept[0]![1] = 7
+    const read = kept.map((part) => [...part])
+    const isFileMapped = readFileSync('/proc/self/maps', 'latin1').includes(file)
+    const before = addressSpace()
+    kept.length = 0
+    await collectAll()
+    truncateSync(file, 2)
+    const freed = Math.round((before - addressSpace()) / size)
+    return { read, isFileMapped, freed, file: readFileSync(file, 'latin1') }
   },
 
   async collected() {
