@@ -84,17 +84,22 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   await expect(start('b', { dataDir: b.node.config.dataDir })).rejects.toThrow('the cluster has removed this node')
 })
 
-test('the first of two nodes goes on while the second is away, and copying goes on when it is back', async () => {
+test('the first of two nodes goes on while the second is away, and copying goes on where it was', async () => {
   const [a, b] = await Promise.all([start('a', { moveBytesPerSecond: 4 << 20 }), start('b')])
   await fill(a.redis, 5000)
   await a.ok(`node add ${b.url}`)
-  await expect.poll(() => b.node.store.stats().sequence, patiently).toBeGreaterThan(0)
+  await expect.poll(() => b.node.store.stats().sequence, { ...patiently, interval: 5 }).toBeGreaterThan(2500)
   await b.node.close()
-  expect(await a.redis.call('SET', 'meanwhile', 'yes')).toBe('+OK\r\n')
+  expect(await a.redis.call('SET', 'key:1', 'meanwhile')).toBe('+OK\r\n')
+  for (const key of ['key:0', 'key:999']) expect(await a.redis.call('DEL', key)).toBe(':1\r\n')
   await expect.poll(a.moves, patiently).toMatchObject({ done: false, waitsFor: [2] })
   const again = await start('b', { dataDir: b.node.config.dataDir })
   await a.ok(`node add ${again.url} --wait`)
-  expect([...again.node.store.borrowRange({})]).toHaveLength(5001)
+  const { store } = again.node
+  expect([...store.borrowRange({})]).toHaveLength(4998)
+  expect(String(store.getSync(Buffer.from('key:1')))).toBe('meanwhile')
+  // If it began again, it would be more than 1.5.
+  expect((await a.moves()).sentBytes / (5000 * 1020)).toBeLessThan(1.3)
 })
 
 test('what is not possible is refused with the reason, and changes nothing', async () => {

@@ -2,12 +2,14 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
+import { samePoint } from './resume-point.js'
 import { Eraser, type StorePass } from './store-pass.js'
 import type { Append, Piece } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
 /** A snapshot that replaces the records of an owner. */
 export interface Receipt {
+  /** 0: an earlier process has begun it. */
   readonly leader: MemberNumber
   readonly snapshot: number
   /** The index of the next piece. */
@@ -51,7 +53,8 @@ export class Following {
     if (before === 0 && receipt !== undefined && receipt.leader !== from && !receipt.complete) this.erase(owner)
     // What was applied was committed, so the leader has it too.
     if (owner.partial || (before >= owner.commit && journal.termAt(before) !== beforeTerm)) {
-      this.#parts.send(owner, from, { kind: 'lacks', partition, term, before, applied: owner.commit })
+      const { commit: applied, resume } = owner
+      this.#parts.send(owner, from, { kind: 'lacks', partition, term, before, applied, resume })
       return
     }
     const has = before + entries.length
@@ -124,6 +127,7 @@ export class Following {
   /** Removes what the store has of the partition. */
   erase(owner: Owner): void {
     const { store } = this.#parts
+    this.#data.setResume(owner, undefined)
     owner.receipt = undefined
     if (owner.eraser !== undefined) this.#pass.leave(owner.eraser)
     owner.eraser = new Eraser(owner.partition, store, () => {
@@ -149,18 +153,24 @@ export class Following {
       this.giveUp(owner)
     }
     if (owner.eraser !== undefined) return
-    const { receipt } = owner
-    if (receipt?.snapshot === piece.snapshot) this.#take(owner, receipt, piece)
-    else if (receipt !== undefined) this.erase(owner)
-    else if (piece.index === 0) {
+    const { receipt, resume } = owner
+    if (receipt?.leader === from && receipt.snapshot === piece.snapshot) this.#take(owner, receipt, piece)
+    // The leader gets no answer, and soon asks what this node has.
+    else if (piece.index > 0 || (receipt === undefined && piece.resume !== undefined)) return
+    else if (
+      receipt === undefined ||
+      (!receipt.complete && resume && piece.resume && samePoint(resume, piece.resume))
+    ) {
       owner.receipt = { leader: from, snapshot: piece.snapshot, next: 0, complete: undefined }
       this.#take(owner, owner.receipt, piece)
-    }
+    } else this.erase(owner)
   }
 
-  #take(owner: Owner, receipt: Receipt, { index, writes, end, entries, last, time, term, snapshot }: Piece): void {
+  #take(owner: Owner, receipt: Receipt, piece: Piece): void {
+    const { index, resume, writes, end, entries, last, time, term, snapshot } = piece
     const { store } = this.#parts
     if (index === receipt.next) {
+      this.#data.setResume(owner, resume)
       store.restore(writes)
       receipt.next++
       if (end !== undefined) {

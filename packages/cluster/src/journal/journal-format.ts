@@ -4,6 +4,7 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import type { Entry, EntryId } from './entry.js'
 import type { JournalReplay } from './journal-replay.js'
 import type { PartitionState } from './journal-storage.js'
+import { readPoint, writePoint } from './resume-point.js'
 
 /* docs/cluster/journal-format.md */
 
@@ -22,6 +23,7 @@ export function writeState(writer: ByteWriter, partition: number, state: Partiti
   writer.varint(state.commit)
   writer.varint(state.time)
   writer.varint(state.last)
+  if (state.resume !== undefined) writePoint(writer, state.resume)
 }
 
 export function writeEntry(
@@ -84,7 +86,8 @@ function readState(reader: ByteReader): PartitionState {
   const whole = (flags & flagWhole) !== 0
   const partial = (flags & flagPartial) !== 0
   const damaged = (flags & flagDamaged) !== 0
-  return { promised, whole, applied, commit, time, last, partial, damaged }
+  const resume = reader.remaining > 0 ? readPoint(reader) : undefined
+  return { promised, whole, applied, commit, time, last, partial, resume, damaged }
 }
 
 /** The entry of a record, with its own copy of the writes. */

@@ -1,6 +1,7 @@
 import type { Store } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { PartitionJournal } from './partition-journal.js'
+import type { ResumePoint } from './resume-point.js'
 
 /**
  * Where a node keeps the journals of its strong partitions, and what it must not forget of them. It is one log for all
@@ -68,6 +69,8 @@ export interface PartitionState {
   readonly last: number
   /** The store has some records of the partition, but not those of any entry: they must be removed first. */
   readonly partial: boolean
+  /** With it, these records may stay, unless the machine went down. */
+  readonly resume?: ResumePoint | undefined
   /** Parts of the journal were lost through damage. Nobody knows what the records include. */
   readonly damaged: boolean
 }

@@ -198,6 +198,7 @@ export class Leading {
         boot: 0,
         sentAtMs: Number.NEGATIVE_INFINITY,
         snapshot: undefined,
+        resume: undefined,
       }
       office.progress = office.progress.concat(known)
     }
@@ -230,10 +231,7 @@ export class Leading {
     }
     const isNewLearner = progress.next === 1 && commit > learnedEntriesMax && !office.row.owners.includes(member)
     if (progress.next <= journal.base || isNewLearner) {
-      progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 8, this.#pass, () =>
-        this.#touch(owner),
-      )
-      this.#touch(owner)
+      this.#beginSnapshot(owner, office, progress)
       return false
     }
     // A slow owner is not sent more than it can take. Each partition has its share, so that none waits for another one.
@@ -265,6 +263,16 @@ export class Leading {
     return false
   }
 
+  #beginSnapshot(owner: Owner, office: Office, progress: Progress): void {
+    const { member, resume } = progress
+    // Only then is it known whether the point can be used. An owner may be needed for that commit, so it cannot wait.
+    if (resume !== undefined && owner.commit < office.first && !office.row.owners.includes(member)) return
+    const wake = () => this.#touch(owner)
+    progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 8, this.#pass, resume, wake)
+    progress.resume = undefined
+    wake()
+  }
+
   /** From then on, what was sent last counts as lost. */
   #lostAtMs({ journal }: Owner, { has, sentAtMs, flow }: Progress): number {
     if (sentAtMs === Number.NEGATIVE_INFINITY) return sentAtMs
@@ -290,7 +298,7 @@ export class Leading {
     const { sending, queued, takenAtMs } = progress.flow
     const isQueued = snapshot.hasBegun && !sending.has(snapshot) && sending.size >= sharesMax
     const isStuck = now.monotonicMs - (isQueued ? takenAtMs : snapshot.waitsSinceMs) > snapshotPatience * config.retryMs
-    if (isStuck || !snapshot.follow(owner)) {
+    if (isStuck || !snapshot.follow()) {
       this.#endSnapshot(progress)
       // Asks what it has.
       progress.has = -1
@@ -330,12 +338,13 @@ export class Leading {
     return owner.commit < has || progress.next <= owner.journal.last
   }
 
-  onLacks(owner: Owner, from: MemberNumber, { term, before, applied }: Lacks): void {
+  onLacks(owner: Owner, from: MemberNumber, { term, before, applied, resume }: Lacks): void {
     const { office } = owner
     if (office === undefined || !office.leads || office.term !== term) return
     const progress = this.#progressOf(owner, office, from)
     if (progress.snapshot !== undefined || progress.next <= before) return
     progress.has = applied
+    progress.resume = resume
     progress.next = Math.min(applied, owner.journal.last) + 1
     progress.losses = 0
     setUnanswered(progress, 0)

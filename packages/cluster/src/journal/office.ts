@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { Row } from '../port/row.js'
 import { PendingWrites } from './pending-writes.js'
+import type { ResumePoint } from './resume-point.js'
 import type { SnapshotSender } from './snapshot-sender.js'
 import type { Promised } from './strong-message.js'
 
@@ -41,6 +42,8 @@ export interface Progress {
   sentAtMs: number
   /** The owner gets all records, because it lacks entries that the journal no longer has. */
   snapshot: SnapshotSender | undefined
+  /** What it has of an earlier snapshot, for the next one. */
+  resume: ResumePoint | undefined
 }
 
 /** The leadership of a partition in one term. It is only in memory. */

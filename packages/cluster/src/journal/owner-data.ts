@@ -3,10 +3,11 @@ import type { MemberNumber } from '../port/identity.js'
 import { type Entry, type EntryId, noEntry } from './entry.js'
 import type { Owner } from './owner.js'
 import { ReservedTimes } from './reserved-times.js'
+import type { ResumePoint } from './resume-point.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
 import { WriteListBuilder } from './write-list.js'
 
-type SavedFields = Pick<Owner, 'promised' | 'whole' | 'saved' | 'commit' | 'time' | 'partial' | 'damaged'>
+type SavedFields = Pick<Owner, 'promised' | 'whole' | 'saved' | 'commit' | 'time' | 'partial' | 'resume' | 'damaged'>
 
 /** Changes what an owner keeps: promises, journals and records. */
 export class OwnerData {
@@ -40,7 +41,8 @@ export class OwnerData {
       partial = owner.partial,
       damaged = owner.damaged,
     } = changes
-    const state = { promised, whole, applied, commit, time, last, partial, damaged }
+    const { resume } = 'resume' in changes ? changes : owner
+    const state = { promised, whole, applied, commit, time, last, partial, resume, damaged }
     this.#parts.storage.save(owner.partition, state)
     Object.assign(owner, changes)
   }
@@ -160,6 +162,13 @@ export class OwnerData {
     this.#begin(owner, noEntry, true)
   }
 
+  /** Call it before the records change. If the process ends then, the next one finds this point. */
+  setResume(owner: Owner, resume: ResumePoint | undefined): void {
+    if (resume === owner.resume) return
+    this.save(owner, { resume })
+    this.#parts.storage.commit()
+  }
+
   /** The store has all records after the entry `end` on disk. It may also have something of the next `entries`. */
   complete(owner: Owner, end: EntryId, entries: readonly Entry[] = []): void {
     this.#begin(owner, end, entries.length > 0)
@@ -200,7 +209,7 @@ export class OwnerData {
   }
 
   #begin(owner: Owner, end: EntryId, partial: boolean): void {
-    this.save(owner, { partial, damaged: false, commit: end.number, saved: end }, end.number)
+    this.save(owner, { partial, resume: undefined, damaged: false, commit: end.number, saved: end }, end.number)
     // Before the records change.
     this.#parts.storage.commit()
     owner.journal.reset(end)

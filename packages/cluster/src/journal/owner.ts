@@ -5,6 +5,7 @@ import type { Receipt } from './following.js'
 import type { Locks } from './locks.js'
 import type { Office } from './office.js'
 import type { PartitionJournal } from './partition-journal.js'
+import type { ResumePoint } from './resume-point.js'
 import type { Eraser } from './store-pass.js'
 
 /** What a node knows of one strong partition that it owns, owned or learns. */
@@ -33,6 +34,8 @@ export class Owner {
   whole = true
   /** The store has some records of the partition, but not those of any entry: they must be removed first. */
   partial = false
+  /** With it, these records may stay: a later snapshot brings the rest. */
+  resume: ResumePoint | undefined
   /** Parts of the journal were lost through damage. Then it is not whole, and given up as soon as another node leads. */
   damaged = false
   rows: Rows = []

@@ -1,11 +1,17 @@
-import type { BorrowedEntry } from '@caskade/engine'
+import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
+import { isWithin, type ResumePoint } from './resume-point.js'
 import type { PassReader, StorePass } from './store-pass.js'
 import { WriteListBuilder } from './write-list.js'
 
 /** So many pieces wait until the receiver has taken the one before them. */
 const piecesMax = 4
+
+interface BuiltPiece {
+  readonly writes: Uint8Array
+  readonly resume: ResumePoint | undefined
+}
 
 /**
  * Sends all records of a partition to an owner that lacks entries which the journal no longer has.
@@ -19,6 +25,8 @@ const piecesMax = 4
  *
  * After a start of this node, the store may have something of entries that are not known to be committed. The last piece
  * brings them too, for the journal of the receiver.
+ *
+ * Each piece tells what the receiver has before it. If the snapshot is interrupted, the next one leaves that out.
  */
 export class SnapshotSender implements PassReader {
   readonly partition: number
@@ -38,25 +46,39 @@ export class SnapshotSender implements PassReader {
   #nextBytes: number
   readonly #builder = new WriteListBuilder()
   /** The first one is on its way. */
-  readonly #pieces: Uint8Array[] = [new Uint8Array()]
+  readonly #pieces: BuiltPiece[]
   #index = 0
   #isRead = false
   /** The last entry in the pieces. */
   #added: number
+  readonly #owner: Owner
+  /** What the receiver has from earlier snapshots. */
+  readonly #resumed: ResumePoint | undefined
+  /** What it has after all pieces that were built. */
+  #reached: Omit<ResumePoint, 'newest'> | undefined
+  /** The key after which the reading began. */
+  #beganAfter: Uint8Array = new Uint8Array()
   #last: { readonly end: EntryId; readonly entries: readonly Entry[] } | undefined
 
+  /** `resume`: what the receiver says that it has. */
   constructor(
-    { partition, commit, journal }: Owner,
+    owner: Owner,
     id: number,
     pieceBytes: number,
     pass: StorePass,
+    resume: ResumePoint | undefined,
     wake: () => void,
   ) {
+    const { partition, commit, journal } = owner
+    this.#owner = owner
+    this.#resumed = resume !== undefined && canResume(owner, resume) ? resume : undefined
+    this.#reached = this.#resumed
+    this.#pieces = [{ writes: new Uint8Array(), resume: this.#resumed }]
     this.wake = wake
     this.partition = partition
     this.id = id
     this.from = { number: commit, term: journal.termAt(commit)! }
-    this.#added = commit
+    this.#added = this.#resumed?.added ?? commit
     this.#pieceBytes = pieceBytes
     // Partitions fill their pieces equally fast. With different first lengths they do not all send at the same moment.
     this.#nextBytes = Math.ceil((pieceBytes * (1 + (id % 61))) / 61)
@@ -82,15 +104,37 @@ export class SnapshotSender implements PassReader {
   }
 
   visit({ keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp }: BorrowedEntry): void {
+    const resumed = this.#resumed
+    if (resumed !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), resumed.after, resumed.upTo)) return
     this.#builder.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
     if (this.#builder.length < this.#nextBytes) return
-    this.#endPiece()
+    this.#endPiece(keyBytes.subarray(keyStart, keyEnd))
     this.wake()
   }
 
-  #endPiece(): void {
-    this.#pieces.push(this.#builder.take())
+  skipsTo(place: Uint8Array): Uint8Array | undefined {
+    if (this.#resumed === undefined) return undefined
+    const { after, upTo } = this.#resumed
+    const hasNext = compareBytes(place, upTo) < 0 && (compareBytes(place, after) === 0 || isWithin(place, after, upTo))
+    return hasNext ? upTo : undefined
+  }
+
+  /** `key`: of its last record, if it ends with one that was read. */
+  #endPiece(key?: Uint8Array): void {
+    const { commit, journal } = this.#owner
+    const reached = this.#reached
+    const resume = reached && { ...reached, newest: { number: commit, term: journal.termAt(commit)! } }
+    this.#pieces.push({ writes: this.#builder.take(), resume })
     this.#nextBytes = this.#pieceBytes
+    if (reached === undefined) return
+    const { after, upTo } = reached
+    // The keys of a point have no gap: the pass must have come by `upTo`.
+    const began = this.#beganAfter
+    const isNext =
+      key !== undefined &&
+      !isWithin(key, after, upTo) &&
+      (compareBytes(upTo, began) === 0 || isWithin(upTo, began, key))
+    this.#reached = { after, upTo: isNext ? new Uint8Array(key) : upTo, added: this.#added }
   }
 
   end(): void {
@@ -99,7 +143,8 @@ export class SnapshotSender implements PassReader {
   }
 
   /** Adds entries that followed. False: the journal does not have them any more. */
-  follow({ journal, commit, appliedBefore }: Owner): boolean {
+  follow(): boolean {
+    const { journal, commit } = this.#owner
     if (journal.base > this.#added) return false
     while (this.#last === undefined && this.isReady) {
       while (this.#added < commit && this.#builder.length < this.#pieceBytes) {
@@ -108,7 +153,7 @@ export class SnapshotSender implements PassReader {
         this.#pass.noteWritten(writes.length)
       }
       if (this.#isRead && this.#added === commit) {
-        const entries = commit < appliedBefore ? journal.after(commit, Number.POSITIVE_INFINITY) : []
+        const entries = isMixed(this.#owner) ? journal.after(commit, Number.POSITIVE_INFINITY) : []
         this.#last = { end: { number: commit, term: journal.termAt(commit)! }, entries }
       } else if (this.#builder.length < this.#pieceBytes) break
       this.#endPiece()
@@ -118,13 +163,13 @@ export class SnapshotSender implements PassReader {
 
   /** The piece to send now, if any: a new one, or the last one again after `retryMs`. */
   next(nowMs: number, retryMs: number) {
-    const [writes] = this.#pieces
-    if (writes === undefined || nowMs - this.#sentAtMs < retryMs) return undefined
+    const [piece] = this.#pieces
+    if (piece === undefined || nowMs - this.#sentAtMs < retryMs) return undefined
     this.#sentAtMs = nowMs
     this.waitsSinceMs = Math.min(this.waitsSinceMs, nowMs)
     const last = this.#pieces.length === 1 ? this.#last : undefined
     const { end, entries } = last ?? { end: undefined, entries: [] }
-    return { snapshot: this.id, index: this.#index, from: this.from, writes, end, entries }
+    return { snapshot: this.id, index: this.#index, from: this.from, ...piece, end, entries }
   }
 
   /** The receiver has taken the pieces before `next`. */
@@ -136,6 +181,18 @@ export class SnapshotSender implements PassReader {
     this.#sentAtMs = Number.NEGATIVE_INFINITY
     if (next > 1) return
     this.#visitedBefore = this.#pass.visited
-    this.#pass.join(this)
+    const after = this.#pass.join(this)
+    this.#beganAfter = after
+    if (!isMixed(this.#owner)) this.#reached ??= { after, upTo: after, added: this.#added }
   }
+}
+
+/** The records may have something of entries that are not known to be committed. */
+const isMixed = ({ commit, appliedBefore }: Owner) => commit < appliedBefore
+
+function canResume(owner: Owner, { added, newest }: ResumePoint): boolean {
+  const { journal, commit } = owner
+  return (
+    !isMixed(owner) && journal.base <= added && newest.number <= commit && journal.termAt(newest.number) === newest.term
+  )
 }

@@ -1,4 +1,4 @@
-import type { BorrowedEntry } from '@caskade/engine'
+import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import type { StrongStore } from './journal-storage.js'
 
 /** Somebody who needs all records of a partition. */
@@ -8,6 +8,8 @@ export interface PassReader {
   readonly isReady: boolean
   /** The record is borrowed: copy what is needed. The store must not be changed now, but in `rest`. */
   visit(record: BorrowedEntry): void
+  /** A later key, if it needs no record after `after` up to that one. */
+  skipsTo?(after: Uint8Array): Uint8Array | undefined
   /** The pass stops for this turn. */
   rest?(): void
   /** All records have been visited. */
@@ -58,7 +60,8 @@ export class StorePass {
     this.#bytesPerMs = bytesPerSecond / 1000
   }
 
-  join(reader: PassReader): void {
+  /** Returns the key after which the reader begins. */
+  join(reader: PassReader): Uint8Array {
     if (this.#readers.size === 0) {
       this.#place = { round: 0, after: beginning }
       this.#owedBytes = 0
@@ -66,6 +69,7 @@ export class StorePass {
     if (reader instanceof Eraser) this.#erasers++
     this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
+    return this.#place.after
   }
 
   /** The reader needs no more records. */
@@ -99,7 +103,8 @@ export class StorePass {
     if (this.#awaited !== undefined) return
     const share = this.#owedBytes > 0 ? 1 : this.share
     const spentMsMax = stepMs * Math.sqrt(this.share)
-    const { round, after } = this.#place
+    const { round } = this.#place
+    const after = this.#skip(this.#place.after)
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
     let bytes = 0
@@ -126,6 +131,17 @@ export class StorePass {
       this.leave(reader)
       reader.end()
     }
+  }
+
+  /** Leaves out records that no reader needs. */
+  #skip(after: Uint8Array): Uint8Array {
+    let first: Uint8Array | undefined
+    for (const reader of this.#readers.keys()) {
+      const key = reader.skipsTo?.(after)
+      if (key === undefined) return after
+      if (first === undefined || compareBytes(key, first) < 0) first = key
+    }
+    return first ?? after
   }
 }
 

@@ -13,10 +13,13 @@ const entries = [
 ]
 const about = { partition: 1023, term: 3 }
 
+const resume = { after: new Uint8Array(), upTo: Uint8Array.of(7, 8), added: 4, newest: { number: 5, term: 2 } }
+
 const messages: StrongMessage[] = [
   { kind: 'append', ...about, before: 300, beforeTerm: 2, entries, commit: 299, last: 500, toBoot: 7 },
   { kind: 'appended', ...about, has: 2 ** 40, applied: 0 },
   { kind: 'lacks', ...about, before: 9, applied: 8 },
+  { kind: 'lacks', ...about, before: 9, applied: 0, resume },
   { kind: 'ask', ...about },
   { kind: 'promised', ...about, last: { number: 5, term: 2 }, whole: false, damaged: false, time: 2 ** 52 },
   { kind: 'fetch', ...about, after: 5, afterTerm: 1 },
@@ -38,6 +41,7 @@ const messages: StrongMessage[] = [
     ...about,
     snapshot: 9,
     index: 2,
+    resume,
     from: { number: 1, term: 1 },
     last: 6,
     time: 4,

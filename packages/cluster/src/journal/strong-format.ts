@@ -2,6 +2,7 @@ import type { ByteReader } from '../wire/byte-reader.js'
 import type { ByteWriter } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import type { Entry, EntryId } from './entry.js'
+import { type ResumePoint, readPoint, writePoint } from './resume-point.js'
 import type { Append, Appended, Beaten, PartitionMessage, Piece, StrongMessage } from './strong-message.js'
 
 /* docs/cluster/strong-format.md */
@@ -81,6 +82,7 @@ function writeOfPartition(writer: ByteWriter, message: PartitionMessage): void {
     case 'lacks':
       writer.varint(message.before)
       writer.varint(message.applied)
+      writeResume(writer, message.resume)
       return
     case 'promised':
       writeId(writer, message.last)
@@ -110,10 +112,17 @@ function writeId(writer: ByteWriter, { number, term }: EntryId): void {
   writer.varint(term)
 }
 
-function writePiece(writer: ByteWriter, { snapshot, index, from, last, time, end, entries, writes }: Piece): void {
+function writeResume(writer: ByteWriter, resume: ResumePoint | undefined): void {
+  writer.u8(resume === undefined ? 0 : 1)
+  if (resume !== undefined) writePoint(writer, resume)
+}
+
+function writePiece(writer: ByteWriter, piece: Piece): void {
+  const { snapshot, index, from, resume, last, time, end, entries, writes } = piece
   writer.varint(snapshot)
   writer.varint(index)
   writeId(writer, from)
+  writeResume(writer, resume)
   writer.varint(last)
   writer.varint(time)
   writer.u8(end === undefined ? 0 : 1)
@@ -157,7 +166,7 @@ export function readStrong(reader: ByteReader): StrongMessage {
     case 'appended':
       return { kind, partition, term, has: reader.varint(), applied: reader.varint() }
     case 'lacks':
-      return { kind, partition, term, before: reader.varint(), applied: reader.varint() }
+      return { kind, partition, term, before: reader.varint(), applied: reader.varint(), resume: readResume(reader) }
     case 'promised': {
       const last = readId(reader)
       const flags = reader.u8()
@@ -196,13 +205,16 @@ function readPiece(reader: ByteReader, partition: number, term: number): Piece {
   const snapshot = reader.varint()
   const index = reader.varint()
   const from = readId(reader)
+  const resume = readResume(reader)
   const last = reader.varint()
   const time = reader.varint()
   const end = reader.u8() === 0 ? undefined : readId(reader)
   const entries = end === undefined ? [] : readEntries(reader)
   const writes = reader.bytes(reader.varint())
-  return { kind: 'piece', partition, term, snapshot, index, from, last, time, end, entries, writes }
+  return { kind: 'piece', partition, term, snapshot, index, from, resume, last, time, end, entries, writes }
 }
+
+const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : readPoint(reader))
 
 const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
 

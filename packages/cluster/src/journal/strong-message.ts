@@ -1,4 +1,5 @@
 import type { Entry, EntryId } from './entry.js'
+import type { ResumePoint } from './resume-point.js'
 
 /** A message about one partition, in a term that names the leader. */
 interface OfPartition {
@@ -63,6 +64,8 @@ export interface Lacks extends OfPartition {
   readonly kind: 'lacks'
   readonly before: number
   readonly applied: number
+  /** What it has of an unfinished snapshot. */
+  readonly resume?: ResumePoint | undefined
 }
 
 /** A part of a snapshot: some records of the partition. */
@@ -74,6 +77,8 @@ export interface Piece extends OfPartition {
   readonly index: number
   /** An entry that the snapshot contains. An owner that has it needs no snapshot. */
   readonly from: EntryId
+  /** What the owner has before this piece. In the first piece: it goes on from an earlier snapshot. */
+  readonly resume?: ResumePoint | undefined
   readonly writes: Uint8Array
   /** In the last piece: the records are those after this entry. */
   readonly end: EntryId | undefined

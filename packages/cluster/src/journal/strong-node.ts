@@ -151,6 +151,8 @@ export class StrongNode {
       owner.time = state.time
       owner.whole = state.whole && !(wentDown && config.durability === 'process')
       owner.partial = state.partial && !isDamaged
+      // After the end of the machine, the store may lack pieces that the log has noted.
+      owner.resume = owner.partial && !wentDown ? state.resume : undefined
       owner.damaged = state.damaged
       // After the end of the machine, the store may lack what was applied since. It is applied again.
       owner.commit = wentDown ? owner.saved.number : Math.max(owner.saved.number, commit)
@@ -165,7 +167,8 @@ export class StrongNode {
       owner.termTicket = storage.ticket
       this.#owners[partition] = owner
       this.#touch(owner)
-      if (owner.partial) this.#following.erase(owner)
+      if (owner.resume !== undefined) owner.receipt = { leader: 0, snapshot: 0, next: 0, complete: undefined }
+      else if (owner.partial) this.#following.erase(owner)
     }
   }
 
@@ -193,9 +196,11 @@ export class StrongNode {
     owner.rows = rows
     owner.row = row
     owner.isOwner = row.owners.includes(self)
-    const isDropped = owner.learners.includes(self) && !learners.includes(self) && !owner.isOwner
+    const { receipt } = owner
+    const hasLearned = owner.learners.includes(self) || receipt?.leader === 0
+    const isDropped = hasLearned && !learners.includes(self) && !owner.isOwner
     // The rest of its snapshot will not come.
-    if (isDropped && owner.receipt !== undefined && !owner.receipt.complete) this.#following.erase(owner)
+    if (isDropped && receipt !== undefined && !receipt.complete) this.#attempt(() => this.#following.erase(owner))
     owner.learners = learners
     const { office } = owner
     if (office !== undefined && office.term < row.term && !(office.leads && row.leader === self)) this.#leave(owner)

@@ -16,8 +16,8 @@ const runAt = 24
 const randomAt = 28
 
 /** Versions of the protocol between nodes that this program speaks. Raise the lowest one release after the highest. */
-const lowestVersion = 4
-export const highestVersion = 4
+const lowestVersion = 5
+export const highestVersion = 5
 
 /** What the called node says in the end. */
 export const verdicts = [
