@@ -155,15 +155,13 @@ export class Following {
     if (owner.eraser !== undefined) return
     const { receipt, resume } = owner
     if (receipt?.leader === from && receipt.snapshot === piece.snapshot) this.#take(owner, receipt, piece)
-    // The leader gets no answer, and soon asks what this node has.
-    else if (piece.index > 0 || (receipt === undefined && piece.resume !== undefined)) return
-    else if (
-      receipt === undefined ||
-      (!receipt.complete && resume && piece.resume && samePoint(resume, piece.resume))
-    ) {
+    else if (piece.index > 0) return
+    else if (receipt !== undefined && (receipt.complete || !resume || !piece.resume)) this.erase(owner)
+    // Otherwise the leader gets no answer, and soon asks what this node has.
+    else if (samePoint(resume, piece.resume)) {
       owner.receipt = { leader: from, snapshot: piece.snapshot, next: 0, complete: undefined }
       this.#take(owner, owner.receipt, piece)
-    } else this.erase(owner)
+    }
   }
 
   #take(owner: Owner, receipt: Receipt, piece: Piece): void {

@@ -265,8 +265,12 @@ export class Leading {
 
   #beginSnapshot(owner: Owner, office: Office, progress: Progress): void {
     const { member, resume } = progress
-    // Only then is it known whether the point can be used. An owner may be needed for that commit, so it cannot wait.
-    if (resume !== undefined && owner.commit < office.first && !office.row.owners.includes(member)) return
+    const { now, config } = this.#parts
+    // Resume points need the first entry to be committed. An owner may be needed for that, so it waits only a moment.
+    const mayWait =
+      !office.row.owners.includes(member) ||
+      (resume !== undefined && now.monotonicMs < office.askedAtMs + config.pieceRetryMs)
+    if (owner.commit < office.first && mayWait) return
     const wake = () => this.#touch(owner)
     progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 8, this.#pass, resume, wake)
     progress.resume = undefined

@@ -1,6 +1,7 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { StrongHistory, type StrongHistoryOptions } from '../testing/strong-history.js'
+import type { StrongMessage } from './strong-message.js'
 
 const keys = Array.from({ length: 200 }, (_, i) => `key${100 + i}`)
 
@@ -13,7 +14,10 @@ class Copy extends StrongHistory {
   constructor(options: StrongHistoryOptions = {}) {
     super({ rates: [1, 1, 1, 1, 1], owners: [1, 2, 3], messageBytes: 8192, scannedPerTurn: 1, retryMs: 2, ...options })
     for (const key of keys) this.operate(this.member(1), key, true)
-    this.work(50, [1, 2, 3])
+    for (let ms = 0; ms < 50; ms++) {
+      if (ms < 40) this.operate(this.member(1), keys[ms]!, true)
+      this.work(1, [1, 2, 3])
+    }
     this.learn(4)
   }
 
@@ -90,6 +94,31 @@ describe('an interrupted snapshot goes on where it was', () => {
     expect(costOf(interrupt)).toBeLessThan(1.15)
   })
 
+  test('if a piece arrives after the receiver has told its point', () => {
+    const interrupt = (copy: Copy) => {
+      const isPiece = ({ kind }: StrongMessage) => kind === 'piece'
+      copy.work(30, [1, 2, 3, 4], isPiece)
+      whileAway(copy)
+      copy.work(30, [1, 2, 3, 4], isPiece)
+      copy.deliver('piece', 1, 4, ({ index }) => index > 0)
+    }
+    expect(costOf(interrupt)).toBeLessThan(1.3)
+  })
+
+  test('for an owner, if it answers a new leader before the others do', () => {
+    const interrupt = (copy: Copy) => {
+      const isAppended = ({ kind }: StrongMessage) => kind === 'appended'
+      copy.appoint(1, [1, 2, 3, 4])
+      copy.run(10)
+      copy.restart(1)
+      copy.lead(1)
+      const { node } = copy.member(1)
+      for (let ms = 0; ms < 300 && !node.ownCopies[0]!.leads; ms++) copy.work(1, [1, 2, 3, 4], isAppended)
+      copy.work(8, [1, 2, 3, 4], isAppended)
+    }
+    expect(costOf(interrupt, { keptBytes: 20, checkpointBytes: 10 })).toBeLessThan(1.15)
+  })
+
   test('and does not read again what the receiver has', () => {
     const copy = new Copy()
     const firstMs = copy.until(150)
@@ -117,6 +146,23 @@ describe('an interrupted snapshot begins again', () => {
     const cost = costOf((copy) => whileAway(copy, () => write(copy)), { keptBytes: 0, checkpointBytes: 0 })
     expect(cost).toBeGreaterThan(1.7)
   })
+})
+
+test('a point counts no entry that its own piece brings', () => {
+  const copy = new Copy()
+  const points: number[] = []
+  // The answer to the first piece is late.
+  const work = (isLate: boolean) =>
+    copy.work(10, [1, 2, 3, 4], (message) => {
+      if (message.kind === 'piece' && message.resume !== undefined) points.push(message.resume.added)
+      return isLate && message.kind === 'taken'
+    })
+  work(true)
+  const { applied } = copy.member(1).node.status(1)!
+  copy.operate(copy.member(1), 'late', true)
+  work(true)
+  for (let i = 0; i < 5; i++) work(false)
+  expect(points[0]).toBe(applied)
 })
 
 test('a learner that was dropped while it did not run removes its half copy', () => {

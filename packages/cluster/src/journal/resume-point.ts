@@ -26,12 +26,11 @@ export function isWithin(key: Uint8Array, after: Uint8Array, upTo: Uint8Array): 
   return compareBytes(after, upTo) <= 0 ? isAfter && isUpTo : isAfter || isUpTo
 }
 
-export const samePoint = (a: ResumePoint, b: ResumePoint): boolean =>
-  a.added === b.added &&
-  a.newest.number === b.newest.number &&
-  a.newest.term === b.newest.term &&
-  compareBytes(a.after, b.after) === 0 &&
-  compareBytes(a.upTo, b.upTo) === 0
+export function samePoint(a: ResumePoint | undefined, b: ResumePoint | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  const haveSameEntries = a.added === b.added && a.newest.number === b.newest.number && a.newest.term === b.newest.term
+  return haveSameEntries && compareBytes(a.after, b.after) === 0 && compareBytes(a.upTo, b.upTo) === 0
+}
 
 export function writePoint(writer: ByteWriter, { after, upTo, added, newest }: ResumePoint): void {
   writer.varint(added)

@@ -183,7 +183,7 @@ export class SnapshotSender implements PassReader {
     this.#visitedBefore = this.#pass.visited
     const after = this.#pass.join(this)
     this.#beganAfter = after
-    if (!isMixed(this.#owner)) this.#reached ??= { after, upTo: after, added: this.#added }
+    if (!isMixed(this.#owner)) this.#reached ??= { after, upTo: after, added: this.from.number }
   }
 }
 

@@ -23,6 +23,10 @@ test('an owner that is only sent entries that it has forgotten gets later ones',
   expect(() => runStrongHistory({ seed: 483 })).not.toThrow()
 })
 
+test('an owner that stops while it notes the end of a snapshot does not go on without its records', () => {
+  expect(() => runStrongHistory({ seed: 101_901 })).not.toThrow()
+})
+
 test('after damage, an entry may have the number and the time of one that was lost', () => {
   expect(() => runStrongHistory({ seed: 501_126 })).not.toThrow()
 })

@@ -167,6 +167,8 @@ export class StrongNode {
       owner.termTicket = storage.ticket
       this.#owners[partition] = owner
       this.#touch(owner)
+      // The log has only a part of what ends a snapshot. Without the records, these entries must not count.
+      if (owner.partial && journal.last > 0) this.#data.giveUp(owner)
       if (owner.resume !== undefined) owner.receipt = { leader: 0, snapshot: 0, next: 0, complete: undefined }
       else if (owner.partial) this.#following.erase(owner)
     }
