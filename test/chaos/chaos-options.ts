@@ -4,8 +4,8 @@ import { plans } from './plans.js'
 
 export const usage = `npm run -s chaos -- [options]
 
-Starts a cluster, each node in a process of its own. The clients of "caskade verify" use it through all nodes, while a
-plan causes faults. The last line is a JSON object. If it counts violations, the exit code is 1.
+Starts a cluster, each node in a process of its own. The clients of "caskade verify" and the load generator use it through
+all nodes, while a plan causes faults. The last line is a JSON object. If it counts violations, the exit code is 1.
 
   --nodes N       at the beginning, default 3
   --seconds N     how long faults go on, or the time before a single change; default 60
@@ -14,6 +14,7 @@ plan causes faults. The last line is a JSON object. If it counts violations, the
   --faults A,B    only these: ${faultNames.join(',')}
   --partitions N  a power of two; default 1024 as in every cluster, but 128 in the plan mixed, which so takes less time
   --speed N       multiplies the requests per second: one for each partition, and about 200 more
+  --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
   --strong-only   no multi-master buckets
   --json          only the JSON line
@@ -38,6 +39,7 @@ export function chaosOptions(args: string[], hasMachines: boolean) {
       faults: text,
       partitions: text,
       speed: text,
+      rate: text,
       records: text,
       'strong-only': flag,
       json: flag,
@@ -66,6 +68,7 @@ export function chaosOptions(args: string[], hasMachines: boolean) {
     seconds: whole('seconds', 60, 1, 86_400),
     partitions,
     speed: whole('speed', 1, 1, 50),
+    rate: whole('rate', 50, 0, 1e6),
     records: whole('records', 0, 0, 1e9),
     multiMaster: values['strong-only'] !== true,
     json: values.json === true,

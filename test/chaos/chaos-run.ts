@@ -3,26 +3,29 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { type Verdict, Verification } from '@caskade/server/verify'
 import type { ChaosOptions } from './chaos-options.js'
 import { type ChaosReport, chaosReport } from './chaos-report.js'
+import { GeneratedRecords } from './load-generator.js'
 import type { Findings } from './loaded-cluster.js'
 import { Machines } from './machines.js'
 import { repairIntervalSeconds } from './node-process.js'
 import { NodeProcesses } from './node-processes.js'
 import { plans } from './plans.js'
 import { ResourceWatch } from './resource-watch.js'
-import { storedRecords } from './stored-records.js'
 
 /** The default of the nodes. */
 const requestTimeoutMs = 5000
 
 /** Starts a cluster in `directory`, and follows a plan while the clients of `caskade verify` use it. */
 export async function chaosRun(options: ChaosOptions, directory: string, isIsolated: boolean): Promise<ChaosReport> {
-  const { seconds, seed, speed, faults, records, partitions } = options
+  const { seconds, seed, speed, faults, records, rate, partitions } = options
   const print = (line: string) =>
     options.json || console.log(`${(performance.now() / 1000).toFixed(1).padStart(6)} s  ${line}`)
   process.env.CASKADE_TEST_PARTITIONS = String(partitions)
   const machines = isIsolated ? await Machines.create(directory, faults.includes('disk')) : undefined
   const nodes = await NodeProcesses.start(directory, options.nodes, machines)
-  await storedRecords('write', records, nodes.members[0]!, directory)
+  const write = (name: string, count: number, valueBytes: number) =>
+    GeneratedRecords.write(name, count, valueBytes, nodes.members[0]!, directory)
+  const stored = records > 0 ? await write('stored', records, 100) : undefined
+  const used = rate > 0 ? await write('used', 1000, 1000) : undefined
   const target = { nodes: () => nodes.members, partitions, requestTimeoutMs, repairIntervalSeconds }
   const clients = new Verification(target, { seed, speed })
   clients.partitions.phase = 'start'
@@ -35,21 +38,24 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     messages: [],
   }
   let verdict: Verdict | undefined
+  let endLoad: (() => Promise<void>) | undefined
   try {
     await nodes.join()
     await nodes.complete()
     if (options.multiMaster) await clients.addMultiMaster()
+    endLoad = used?.use(rate, nodes.members)
     const cluster = { nodes, machines, clients, findings, print }
     await plans[options.plan]!.run(cluster, { seconds, faults, random: new SeededRandom(seed) })
     await nodes.complete()
     print('reading and checking')
+    await Promise.all([clients.stop(), endLoad?.()])
     verdict = await clients.check()
-    await storedRecords('check', records, nodes.members[0]!, directory)
+    for (const each of [stored, used]) await each?.check(nodes.members[0]!)
     for (const node of nodes.all) node.throwIfCrashed()
   } catch (error) {
     findings.messages.push(String((error as Error).stack ?? error))
   }
-  await Promise.all([clients.close(), nodes.end()])
+  await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {})])
   // A node that is paused cannot answer.
   const late =
     verdict?.late.filter(

@@ -78,10 +78,11 @@ function verdict(
   const figures = failFigures(summary, (operation, percentile) => latencies.get(operation)?.percentileUs(percentile))
   const failed = final ? failures(settings.failIf, figures) : []
   for (const sentence of failed) output.note(output.paint.red(sentence))
+  if ((summary.verify?.violationCount ?? 0) > 0) return exitFailed
   if (summary.outcome === 'interrupted') return exitInterrupted
   if (summary.outcome === 'server-gone') return exitServerGone
   const unverified = summary.phase === 'verify' && summary.errorCount > 0
-  return failed.length > 0 || unverified || (summary.verify?.violationCount ?? 0) > 0 ? exitFailed : exitOk
+  return failed.length > 0 || unverified ? exitFailed : exitOk
 }
 
 function writeReports(settings: Settings, result: PhaseResult, summaries: PhaseSummary[]): void {
