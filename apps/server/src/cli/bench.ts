@@ -68,7 +68,7 @@ async function deleteRecords(client: NodeClient, records: number): Promise<void>
     const operations = Array.from({ length: count }, (_, i) => ({ type: 'delete', key: keys.keyOf(from + i) }))
     await client.ask({
       method: 'POST',
-      path: '/api/v1/kv/batch/write',
+      path: '/api/v1/kv/batch/write?atomic=false',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ operations }),
     })

@@ -6,14 +6,15 @@ import { gunzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { caskade, nodeWithCommands, startCaskade, startServer } from '../testing/caskade-process.js'
 import { redisClient } from '../testing/redis-client.js'
-import { temporaryDirectory } from '../testing/test-node.js'
+import { places, temporaryDirectory } from '../testing/test-node.js'
 import { version } from '../version.js'
 import { withCommand } from './main.js'
 
-describe('records', () => {
+describe.each(places)('records $where', ({ testNode }) => {
   test('are written, read, listed and deleted, as text and as JSON', async () => {
-    const server = await nodeWithCommands()
-    expect(await server.caskade('put', 'greeting', 'hello')).toMatchObject({
+    const server = await nodeWithCommands(testNode)
+    const stored = await server.caskade('put', 'greeting', 'hello')
+    expect(stored).toMatchObject({
       code: 0,
       out: expect.stringMatching(/^stored, version \d+\n$/),
       err: '',
@@ -47,7 +48,7 @@ describe('records', () => {
     expect((await server.caskade('put', 'brief', 'x', '--ttl-seconds', '1000')).code).toBe(0)
 
     const table = (await server.caskade('scan')).out.split('\n')
-    expect(table[0]).toMatch(/^KEY +VERSION {2}EXPIRES +VALUE$/)
+    expect(table[0]).toMatch(/^KEY +VERSION {2,}EXPIRES +VALUE$/)
     expect(table[1]).toMatch(/^\.\. +\d+ {2}never +base64 AP8K$/)
     expect(table[2]).toMatch(/^brief +\d+ {2}20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ {2}x$/)
     expect(table).toHaveLength(7)
@@ -65,8 +66,9 @@ describe('records', () => {
     expect((await server.caskade('put', 'greeting', 'x', '--if-not-exists')).code).toBe(1)
     const conflict = await server.caskade('put', 'greeting', 'x', '--if-version', '999')
     expect([conflict.code, conflict.err]).toEqual([1, expect.stringContaining('CASKADE_CONDITION_FAILED')])
-    expect((await server.caskade('put', 'greeting', 'x', '--if-version', '1')).code).toBe(0)
-    expect((await server.caskade('del', 'greeting', '--if-version', '1')).code).toBe(1)
+    const first = /\d+/.exec(stored.out)![0]
+    expect((await server.caskade('put', 'greeting', 'x', '--if-version', first)).code).toBe(0)
+    expect((await server.caskade('del', 'greeting', '--if-version', first)).code).toBe(1)
     expect(await server.caskade('del', 'greeting')).toEqual({ code: 0, out: 'deleted\n', err: '' })
     expect(await server.caskade('del', 'greeting')).toEqual({
       code: 1,
@@ -76,10 +78,10 @@ describe('records', () => {
   })
 
   test('status and bench', async () => {
-    const server = await nodeWithCommands()
+    const server = await nodeWithCommands(testNode)
     const status = await server.caskade('status')
     expect(status).toMatchObject({ code: 0, err: '' })
-    expect(status.out).toMatch(/^state +ready\nversion /)
+    expect(status.out).toMatch(/^state +ready\nversion /m)
     expect(JSON.parse((await server.caskade('status', '-o', 'json')).out)).toMatchObject({
       pid: process.pid,
       ready: true,
@@ -113,10 +115,10 @@ describe('records', () => {
   })
 })
 
-describe('files', () => {
+describe.each(places)('files $where', ({ testNode }) => {
   test('an export has all Redis databases, and an import restores them', async () => {
     const directory = await temporaryDirectory()
-    const server = await nodeWithCommands(join(directory, 'data'))
+    const server = await nodeWithCommands(testNode)
     const { all } = await redisClient({ resp: { port: server.respPort } })
     const file = join(directory, 'out.ndjson')
     await all('SET a 0', 'SELECT 9', 'SET a 9')
@@ -128,7 +130,7 @@ describe('files', () => {
 
   test('an export has the bytes of the import', async () => {
     const directory = await temporaryDirectory()
-    const server = await nodeWithCommands(join(directory, 'data'))
+    const server = await nodeWithCommands(testNode)
     const lines = Array.from(
       { length: 3000 },
       (_, i) =>
@@ -156,7 +158,7 @@ describe('files', () => {
     expect(resumed.err).toContain('after 1,234 lines')
     expect(await readFile(file, 'utf8')).toBe(text)
 
-    const other = await nodeWithCommands(join(directory, 'other'))
+    const other = await nodeWithCommands(testNode)
     expect((await other.caskade('import', `${file}.gz`)).code).toBe(0)
     expect(
       (await caskade(['import', '-', '--url', other.url], { input: lines.slice(1500).join('').trimEnd() })).code,
@@ -166,7 +168,7 @@ describe('files', () => {
 
   test('the message names a wrong line and how many lines are stored', async () => {
     const directory = await temporaryDirectory()
-    const server = await nodeWithCommands(join(directory, 'data'))
+    const server = await nodeWithCommands(testNode)
     const path = join(directory, 'in.ndjson')
     const lines = Array.from({ length: 100 }, (_, i) => `{"key":"${i}","value":${i}}`)
     lines[56] = '{"key":"57","value":01}'

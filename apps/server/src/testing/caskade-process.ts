@@ -63,8 +63,8 @@ const commandsFor =
     caskade([...words, '--url', url])
 
 /** A node in the process of the test, which starts much faster, and commands for it. */
-export async function nodeWithCommands(dataDir?: string) {
-  const { node, url } = await testNode(dataDir === undefined ? {} : { dataDir })
+export async function nodeWithCommands(start = testNode) {
+  const { node, url } = await start()
   return { url, respPort: node.resp.port, caskade: commandsFor(url) }
 }
 
