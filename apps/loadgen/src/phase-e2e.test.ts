@@ -156,6 +156,22 @@ test('an interrupt ends the run early, with a report', async () => {
   expect(code).toBe(130)
 })
 
+test('an interrupt does not hide a wrong answer', async () => {
+  await using server = await respTestServer()
+  const interrupt = new AbortController()
+  let reads = 0
+  server.lie = () => {
+    if (++reads === 100) interrupt.abort()
+    return undefined
+  }
+  const { code } = await runForTest(
+    server.port,
+    ['--records', 50, '-c', 2, '--duration', '20s', '--verify'],
+    interrupt.signal,
+  )
+  expect(code).toBe(1)
+})
+
 test('nothing answers: the message says what to do', async () => {
   const server = await respTestServer()
   await server.close()
