@@ -43,7 +43,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     await nodes.join()
     await nodes.complete()
     if (options.multiMaster) await clients.addMultiMaster()
-    endLoad = used?.use(rate, nodes.members)
+    endLoad = await used?.use(rate, nodes.members)
     const cluster = { nodes, machines, clients, findings, print }
     await plans[options.plan]!.run(cluster, { seconds, faults, random: new SeededRandom(seed) })
     await nodes.complete()
