@@ -47,8 +47,12 @@ test('haproxy sends plain clients to the nodes that are ready', async ({ skip })
     return found
   }
   const reached = async () => [...(await connections()).keys()].sort()
+  // During a failover, haproxy may take all nodes for down. A request of that moment can hang, so the test tries again.
   const get = (route: string) =>
-    fetch(`http://127.0.0.1:${httpPort}${route}`, { headers: { authorization: `Bearer ${password}` } })
+    fetch(`http://127.0.0.1:${httpPort}${route}`, {
+      headers: { authorization: `Bearer ${password}` },
+      signal: AbortSignal.timeout(3000),
+    })
 
   await until(async () => expect(await reached()).toEqual([1, 2, 3]))
   const before = await connections()
