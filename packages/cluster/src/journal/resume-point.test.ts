@@ -1,6 +1,7 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { StrongHistory, type StrongHistoryOptions } from '../testing/strong-history.js'
+import type { ResumePoint } from './resume-point.js'
 import type { StrongMessage } from './strong-message.js'
 
 const keys = Array.from({ length: 200 }, (_, i) => `key${100 + i}`)
@@ -127,11 +128,24 @@ describe('an interrupted snapshot goes on where it was', () => {
   })
 })
 
+const withLaterTerm = (point: ResumePoint) => ({ ...point, newest: { ...point.newest, term: point.newest.term + 1 } })
+
 describe('an interrupted snapshot begins again', () => {
   test('if the machine of the receiver went down', () => {
     const interrupt = (copy: Copy) => {
       copy.restartMachine(4, 1, 0.5)
       copy.learn(4)
+    }
+    expect(costOf(interrupt)).toBeGreaterThan(1.7)
+  })
+
+  test('if the leader has an entry of another term than the newest one in the point', () => {
+    const interrupt = (copy: Copy) => {
+      whileAway(copy)
+      copy.work(5, [1, 2, 3, 4], (message) => {
+        if (message.kind === 'lacks') Object.assign(message, { resume: withLaterTerm(message.resume!) })
+        return false
+      })
     }
     expect(costOf(interrupt)).toBeGreaterThan(1.7)
   })
