@@ -1,4 +1,4 @@
-// Program of a child process: verifies three nodes with a deliberate bug until a check fails, and prints the verdict.
+// Program of a child process: verifies three nodes with a deliberate bug in rounds, and prints the verdicts.
 import { register } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DeliberateBug } from './bug-hooks.js'
@@ -9,13 +9,15 @@ export interface BugRun {
   readonly cuts?: boolean
   readonly multiMaster?: boolean
   readonly roundsMax: number
+  /** A regular expression: the rounds end with a verdict that matches it. Another check may notice the bug earlier. */
+  readonly until?: string
 }
 
-const { bug, cuts, multiMaster, roundsMax }: BugRun = JSON.parse(process.argv[2]!)
+const { bug, cuts, multiMaster, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
 if (bug !== undefined) register('./bug-hooks.js', import.meta.url, { data: bug })
 const { createTestCluster } = await import('../test-cluster/index.js')
 const { Verification } = await import('../verify/verification.js')
-const { outcomeOf, verdictText } = await import('../verify/verdict-text.js')
+const { verdictText } = await import('../verify/verdict-text.js')
 
 const [partitions, requestTimeoutMs] = [8, 1000]
 const cluster = await createTestCluster({ nodes: 3, partitions, config: { requestTimeoutMs } })
@@ -33,9 +35,9 @@ for (let round = 1; round <= roundsMax; round++) {
     cluster.heal()
     await cluster.ready()
   }
-  const verdict = await verification.check()
+  const text = verdictText(await verification.check())
   await verification.close()
-  process.stdout.write(verdictText(verdict))
-  if (outcomeOf(verdict) === 'failed') break
+  process.stdout.write(text)
+  if (until !== undefined && new RegExp(until).test(text)) break
 }
 await cluster.close()

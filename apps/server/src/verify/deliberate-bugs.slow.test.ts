@@ -39,7 +39,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
 }
 
 test.for(Object.entries(bugs))('the clients find over TCP: %s', async ([, [run, said]], { expect }) => {
-  expect(await verdictOf({ ...run, roundsMax: 40 })).toMatch(said)
+  expect(await verdictOf({ ...run, roundsMax: 40, until: said.source })).toMatch(said)
 })
 
 test('without a bug, they find nothing in the same faults', async ({ expect }) => {
