@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
-import { setFlagsFromString } from 'node:v8'
 import { addressText } from '@caskade/cluster'
+import { adaptHeapGrowth } from '../heap-growth.js'
 import { defaultLogLevel } from '../log.js'
 import { type Node, startNode } from '../node.js'
 import { type NodeConfig, nodeConfigFrom } from '../node-config.js'
@@ -33,8 +33,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
   node = await startNode({ ...nodeConfig, killDemoNode: parent?.killDemoNode })
-  // V8 would collect a heap as small as this one every few seconds: docs/decisions/0003-gc-on-one-thread.md.
-  setFlagsFromString('--heap-growing-percent=200')
+  adaptHeapGrowth()
   if (logRenamed) node.reopenLog()
   out.write(
     startSummary({

@@ -1,0 +1,28 @@
+import { setFlagsFromString } from 'node:v8'
+
+/** How far the heap may grow after a full collection, in percent of what has survived it. */
+const [busyPercent, quietPercent] = [200, 50]
+/** A process is quiet if it has had no full collection for so long. */
+const quietAfterMs = 60_000
+
+const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percent=${percent}`)
+
+/**
+ * V8 would collect the small heap of a busy node every few seconds, so that may grow further. In a quiet node, it would then
+ * grow for a quarter of an hour, like a leak. See docs/decisions/0003-gc-on-one-thread.md.
+ */
+export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
+  const quiet = setTimeout(() => set(quietPercent), afterMs).unref()
+  // Only a full collection reports that a registered object is gone.
+  const onCollection = () => {
+    set(busyPercent)
+    quiet.refresh()
+    registry.register({}, undefined)
+  }
+  const registry = new FinalizationRegistry(onCollection)
+  registries.push(registry)
+  onCollection()
+}
+
+/** A registry that is collected itself reports nothing. */
+const registries: FinalizationRegistry<undefined>[] = []
