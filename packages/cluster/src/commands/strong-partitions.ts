@@ -73,6 +73,8 @@ const soonMs = 3000
 const planMsPerPartition = 0.25
 /** A leader with clients begins the snapshots of so many partitions at a time. Then they also end one after the other. */
 const learnersPerLook = 3
+/** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
+const handOversPerLook = 16
 /** Pieces of snapshots share a frame until it has so many bytes. */
 const bulkBytes = 64 << 10
 /** Deadline of a proposal. Afterwards it is made again. */
@@ -114,6 +116,7 @@ export class StrongPartitions implements ColdReceiver {
   #changedAtMs = 0
   #adoptedAtMs = 0
   #isProposing = false
+  #handOversMax = Number.POSITIVE_INFINITY
   #snapshotBytes = 0
   /** By partition: changes that other members wish. */
   readonly #wishes = new Map<number, RowStep>()
@@ -288,9 +291,8 @@ export class StrongPartitions implements ColdReceiver {
     if (isSoon)
       this.#looksAtMs = Math.min(this.#looksAtMs, Math.max(this.#plansAtMs, now.monotonicMs + lookEveryMs / 2))
     const isUrgent = (step: RowStep) => !this.#pace.hasClients || !canWait(this.#topology, this.#view, step)
-    const own = plans
-      ? nextRows(this.#topology, this.#view, this.#pace.steps)
-      : nextRows(this.#topology, this.#view, 0).filter(isUrgent)
+    const next = nextRows(this.#topology, this.#view, plans ? this.#pace.steps : 0, this.#handOversMax)
+    const own = plans ? next : next.filter(isUrgent)
     if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)
     else if (plans) this.#wishesSinceMs = Number.POSITIVE_INFINITY
     const isAsked = this.#wishes.size > 0
@@ -499,6 +501,11 @@ export class StrongPartitions implements ColdReceiver {
     return { ticket, isSynced }
   }
 
+  /** See `PlannedPace`. */
+  get stretch(): number {
+    return this.#pace.stretch
+  }
+
   get self(): MemberNumber {
     return this.#options.self
   }
@@ -533,9 +540,13 @@ export class StrongPartitions implements ColdReceiver {
     return { copied, sentBytes: this.#snapshotBytes }
   }
 
-  /** This node is about to stop, and others should lead. Call it until it returns true: there is nothing to wait for. */
-  handOver(now: Now): boolean {
+  /**
+   * This node is about to stop, and others should lead. Call it until it returns true: there is nothing to wait for.
+   * `hasTime`: if it has clients, it hands over a few partitions at a time.
+   */
+  handOver(now: Now, hasTime: boolean): boolean {
     this.#node.isStopping = true
+    this.#handOversMax = hasTime && this.#pace.hasClients ? handOversPerLook : Number.POSITIVE_INFINITY
     this.#changed(now)
     if (isHandingOver(this.#topology, this.#view)) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)

@@ -392,6 +392,7 @@ export class CoordinatedNode {
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
     this.#strong?.tick(now)
+    this.#node!.rebalance.stretch = this.#strong?.stretch ?? 1
   }
 
   /** If the disk is full, it is tried again later. */

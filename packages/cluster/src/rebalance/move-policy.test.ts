@@ -33,6 +33,11 @@ test('as many moves start as allowed, and only if all new owners are alive', () 
   expect(nextMoveStep(wanted, view({}, [4]))).toBeUndefined()
 })
 
+test('fewer moves start while they give way to clients', () => {
+  expect(nextMoveStep(wanted, view(), 256)).toEqual({ type: 'moves', step: 'start', partitions: [0] })
+  expect(nextMoveStep(after(wanted, view()), view(), 256)).toBeUndefined()
+})
+
 test('a move advances when all new owners are ready', () => {
   const moving = after(wanted, view())
   expect(nextMoveStep(moving, view({ 0: [1, 2], 1: [2, 3] }))).toBeUndefined()

@@ -21,12 +21,12 @@ export interface MoveView {
  * - finish, which removes the old owners: all owners, old and new, have the topology in which reads go to the new
  *   owners. Otherwise old owners could still answer a read alone, without the writes that only new owners have.
  * - advance, which directs reads to the new owners: each of them has fetched everything from the old owners.
- * - start: fewer moves than allowed are under way.
+ * - start: fewer moves than allowed are under way. `stretch` lowers that number: see `PlannedPace`.
  *
  * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
  * are lost with it.
  */
-export function nextMoveStep(topology: Topology, view: MoveView): TopologyChange | undefined {
+export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
   const aborted = moves.filter(({ partition, to }) => !sameMembers(to, target[partition]!))
   if (aborted.length > 0) return step('abort', aborted)
@@ -35,7 +35,7 @@ export function nextMoveStep(topology: Topology, view: MoveView): TopologyChange
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return step('advance', advanced)
   // The change of a bucket ends when no move is left.
-  const room = isAltering(topology) ? 0 : settings.movesMax - moves.length
+  const room = isAltering(topology) ? 0 : Math.ceil(settings.movesMax / stretch) - moves.length
   const wanted = movesWanted(topology)
     .filter((partition) => target[partition]!.every(view.isAlive))
     .slice(0, Math.max(0, room))

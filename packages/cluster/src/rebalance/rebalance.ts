@@ -45,6 +45,8 @@ export class Rebalance implements ColdReceiver {
   wakeAtMs = 0
   /** If absent, this node does not propose steps. */
   propose: Propose | undefined
+  /** See `PlannedPace`. */
+  stretch = 1
   readonly #parts: SharedParts
   readonly #pulls: Pulls
   readonly #send: SendCold
@@ -169,13 +171,17 @@ export class Rebalance implements ColdReceiver {
     if (this.propose === undefined || this.#proposing || !this.#parts.config.drivesMoves) return
     if (now.monotonicMs < this.#proposesAtMs) return
     const topology = this.#topology
-    const change = nextMoveStep(topology, {
-      isAlive: this.#isAlive,
-      ready: (partition) => {
-        const told = this.#told.get(partition)
-        return told?.since === this.#parts.routes.sinceOf(partition) ? told.members : new Set()
+    const change = nextMoveStep(
+      topology,
+      {
+        isAlive: this.#isAlive,
+        ready: (partition) => {
+          const told = this.#told.get(partition)
+          return told?.since === this.#parts.routes.sinceOf(partition) ? told.members : new Set()
+        },
       },
-    })
+      this.stretch,
+    )
     if (change === undefined) return
     this.#proposing = true
     this.propose(

@@ -353,10 +353,10 @@ test('only changes in a partition that works can wait for other steps', () => {
   expect(waits([{ ...row, owners: four }], { leader: 1, owners: [1, 2, 3] }, [3, 4])).toBe(false)
 })
 
-test('planned steps are limited, and urgent ones are not', () => {
+test('planned steps are limited, and hand-overs before a stop have a limit of their own', () => {
   const { topology } = new World({ seed: 1, members: 3, partitions: 16 })
   const rows = topology.rows.map(() => [{ term: 1, leader: 1, owners: [1, 2, 3], settled: true }])
-  const steps = (isStopping: boolean, plannedMax: number) => {
+  const steps = (isStopping: boolean, plannedMax: number, handOversMax?: number) => {
     const view: RowView = {
       self: 1,
       deadForMs: () => undefined,
@@ -366,8 +366,9 @@ test('planned steps are limited, and urgent ones are not', () => {
       isLevel: () => true,
       refuses: (member) => isStopping && member === 1,
     }
-    return nextRows({ ...topology, rows }, view, plannedMax).length
+    return nextRows({ ...topology, rows }, view, plannedMax, handOversMax).length
   }
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
+  expect(steps(true, 3, 5)).toBe(5)
 })

@@ -32,17 +32,23 @@ export interface RowView extends Alive {
  * The next changes of leaders and owners that this member wishes.
  *
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
- *   the other. A leader whose disk refuses writes proposes another one itself.
+ *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: for at most
+ *   `handOversMax` partitions that still work.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
  *   two kinds there are at most `plannedMax`.
  */
-export function nextRows(topology: Topology, view: RowView, plannedMax = Number.POSITIVE_INFINITY): RowStep[] {
+export function nextRows(
+  topology: Topology,
+  view: RowView,
+  plannedMax = Number.POSITIVE_INFINITY,
+  handOversMax = Number.POSITIVE_INFINITY,
+): RowStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
   const layout = layoutOf(topology)
-  const steps = [...restore(layout, view, rank * turnMs), ...settle(layout, view)]
+  const steps = [...restore(layout, view, rank * turnMs, handOversMax), ...settle(layout, view)]
   if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
   const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
@@ -134,19 +140,20 @@ export const works = (alive: Alive, { leader, owners }: Row) => isAlive(alive, l
 
 // Partitions that cannot work
 
-function restore(layout: Layout, view: RowView, patienceMs: number): RowStep[] {
+function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax: number): RowStep[] {
   const { topology, last, wanted, led } = layout
   const { self, deadForMs } = view
   const counts = countsOf(layout)
   const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
   const areAllAlive = [...led.keys()].every((owner) => isAlive(view, owner))
   const steps: RowStep[] = []
+  let handOvers = 0
   for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
     const row = last[partition]!
     const { term, leader, owners } = row
     const better = leader === self ? view.better(partition, term) : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
-    const givesWay = leader === self && !mayLead(self) && owners.some(mayLead)
+    const givesWay = leader === self && !mayLead(self) && owners.some(mayLead) && handOvers++ < handOversMax
     if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, row))) continue
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue

@@ -522,7 +522,8 @@ export class RunningNode {
   /** Has other nodes lead what this one leads, as far as that is possible in this time. For a node that is about to stop. */
   async handOver(timeoutMs: number): Promise<void> {
     const deadlineMs = this.now.monotonicMs + timeoutMs
-    while (this.strong?.handOver(this.now) === false && this.now.monotonicMs < deadlineMs) {
+    const leftMs = () => deadlineMs - this.now.monotonicMs
+    while (this.strong?.handOver(this.now, leftMs() > timeoutMs / 2) === false && leftMs() > 0) {
       this.#wake()
       await sleep(joinedMs)
     }
