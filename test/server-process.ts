@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
@@ -10,6 +11,9 @@ export const caskadePath = join(
   dirname(createRequire(import.meta.url).resolve('@caskade/server/package.json')),
   'dist/bin/caskade.js',
 )
+
+/** Those that its first line gives to Node. */
+export const nodeFlags: string[] = readFileSync(caskadePath, 'utf8').split('\n')[0]!.match(/--\S+/g)!
 
 export interface ServerOptions {
   directory: string

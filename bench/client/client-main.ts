@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { open } from 'caskade'
 import { Cluster, Redis } from 'ioredis'
 import { startCaskadeCluster } from '../cluster/caskade-cluster.js'
-import { caskadePath, freePort, MeasuredServer } from '../redis/measured-server.js'
+import { caskadePath, freePort, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 
@@ -49,7 +49,7 @@ process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
 async function startNode() {
   const [port, httpPort] = [await freePort(), await freePort()]
   const flags = [`--data-dir=${directory}`, `--resp-port=${port}`, `--http-port=${httpPort}`, '--peer-port=0']
-  const command = ['--single-threaded-gc', caskadePath, 'server', ...flags]
+  const command = [...nodeFlags, caskadePath, 'server', ...flags]
   const server = await MeasuredServer.start(port, process.execPath, command)
   return {
     port,

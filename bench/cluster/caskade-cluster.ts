@@ -5,6 +5,7 @@ import type { Profiler } from 'node:inspector'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { nodeFlags } from '../redis/measured-server.js'
 import { RespClient } from './cluster-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, sum } from './measured-cluster.js'
 import type { NodeFacts, Order } from './node-process-main.js'
@@ -24,7 +25,7 @@ export class NodeProcess {
 
   /** Also after `stop`. */
   async start(): Promise<this> {
-    this.#child = fork(entry, [...this.#args, `${this.ports.peers}`], { execArgv: ['--single-threaded-gc'] })
+    this.#child = fork(entry, [...this.#args, `${this.ports.peers}`], { execArgv: nodeFlags })
     const [ports] = await Promise.race([once(this.#child, 'message'), once(this.#child, 'exit')])
     if (typeof ports !== 'object') throw new Error('a node has ended')
     this.ports = ports

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { WriteListBuilder } from '@caskade/cluster'
 import { hybridTimeOf, openStore } from '@caskade/engine'
-import { caskadePath, freePort, MeasuredServer } from '../redis/measured-server.js'
+import { caskadePath, freePort, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 import { SteadyLoad } from './steady-load.js'
 
@@ -87,12 +87,7 @@ async function startNode() {
     '--peer-port=0',
   ]
   if (values.move !== undefined) flags.push(`--move-bytes-per-second=${values.move}`)
-  const server = await MeasuredServer.start(resp, process.execPath, [
-    '--single-threaded-gc',
-    caskadePath,
-    'server',
-    ...flags,
-  ])
+  const server = await MeasuredServer.start(resp, process.execPath, [...nodeFlags, caskadePath, 'server', ...flags])
   return { number, server, url: `http://127.0.0.1:${http}` }
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { RespClient } from '@caskade/loadgen/testing'
-import { caskadePath, freePort, MeasuredServer } from '../redis/measured-server.js'
+import { caskadePath, freePort, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 
 const usage = `npm run -s bench:page -- [options]
@@ -50,7 +50,7 @@ async function startLoadedNode() {
     '-c',
     '0',
     process.execPath,
-    '--single-threaded-gc',
+    ...nodeFlags,
     caskadePath,
     'server',
     ...flags,

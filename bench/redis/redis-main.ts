@@ -8,7 +8,7 @@ import { commit, machine } from '../machine.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 import { type BenchmarkResult, parseBenchmarkCsv } from './benchmark-csv.js'
-import { caskadePath, freePort, MeasuredServer } from './measured-server.js'
+import { caskadePath, freePort, MeasuredServer, nodeFlags } from './measured-server.js'
 
 const usage = `npm run -s bench:redis -- [options]
 
@@ -74,7 +74,7 @@ const subjects = {
     const [resp, http] = [await freePort(), await freePort()]
     const ports = ['--resp-port', String(resp), '--http-port', String(http)]
     return MeasuredServer.start(resp, process.execPath, [
-      '--single-threaded-gc',
+      ...nodeFlags,
       caskadePath,
       'server',
       '--data-dir',

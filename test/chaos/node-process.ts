@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Address } from '@caskade/cluster'
 import { NodeClient, type TargetNode } from '@caskade/server/verify'
-import { lastingPorts, type ServerOptions, ServerProcess } from '../server-process.js'
+import { lastingPorts, nodeFlags, type ServerOptions, ServerProcess } from '../server-process.js'
 import type { Machines } from './machines.js'
 
 /** The end of a run may have to wait for a repair. */
@@ -38,7 +38,7 @@ export class NodeProcess implements TargetNode {
     args.push('--repair-interval-seconds', String(repairIntervalSeconds))
     if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
     if (seeds.length > 0) args.push('--join', seeds.map(({ peerAddress }) => peerAddress).join())
-    const nodeArgs = ['--single-threaded-gc', '--import', new URL('wrong-clock-main.js', import.meta.url).href]
+    const nodeArgs = [...nodeFlags, '--import', new URL('wrong-clock-main.js', import.meta.url).href]
     const env = { CLOCK_ERROR_FILE: `${directory}.clock`, NODE_COMPILE_CACHE: join(parent, 'compiled') }
     return new NodeProcess(number, `${host}:${peerPort}`, {
       directory,

@@ -14,7 +14,7 @@ const outputCharsMax = 4000
 function nodeCommand(): { command: string; first: string[] } {
   const command = process.env.CASKADE_BIN ?? 'caskade'
   return /\.[cm]?js$/.test(command)
-    ? { command: process.execPath, first: ['--single-threaded-gc', command] }
+    ? { command: process.execPath, first: ['--single-threaded-gc', '--v8-pool-size=1', command] }
     : { command, first: [] }
 }
 

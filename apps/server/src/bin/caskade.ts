@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --single-threaded-gc
+#!/usr/bin/env -S node --single-threaded-gc --v8-pool-size=1
 import { main, withCommand } from '../cli/main.js'
 
 const args = withCommand(process.argv.slice(2))
