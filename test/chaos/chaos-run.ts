@@ -42,6 +42,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
   try {
     await nodes.join()
     await nodes.complete()
+    await clients.addStrongBucket()
     if (options.multiMaster) await clients.addMultiMaster()
     endLoad = await used?.use(rate, nodes.members)
     const cluster = { nodes, machines, clients, findings, print }

@@ -25,6 +25,12 @@ test('verify checks both kinds of bucket, runs the --chaos command, and leaves o
   expect(await run('bucket', 'list')).toMatchObject({ code: 0, out: expect.not.stringContaining('caskade-verify') })
 })
 
+test('the strong keys have a bucket of their own', async () => {
+  const file = join(cluster.directory, 'buckets')
+  await verify('--no-multi-master', '--chaos', `curl -s -u :secret -o '${file}' ${cluster.url}/api/v1/buckets`)
+  expect(readFileSync(file, 'utf8')).toMatch(/"caskade-verify:\w+:strong\/","kind":"strong"/)
+})
+
 test('there is no verdict if the --chaos command fails', async () => {
   const { code, out, err } = await verify('--no-multi-master', '--chaos', 'exit 7')
   expect([code, out]).toEqual([1, ''])

@@ -28,6 +28,7 @@ export const verify: Command = async (context) => {
   process.once('SIGINT', onInterrupt)
   const { length: nodes } = cluster.nodes()
   try {
+    if (nodes > 1) await verification.addStrongBucket()
     if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)
@@ -41,7 +42,7 @@ export const verify: Command = async (context) => {
   } finally {
     process.off('SIGINT', onInterrupt)
     if (!(await verification.deleteAll().finally(() => verification.close())))
-      err.write(`Some keys or buckets that begin with ${verification.context.prefix} could not be deleted.\n`)
+      err.write(`Some keys or buckets that begin with ${verification.prefix} could not be deleted.\n`)
   }
 }
 

@@ -32,7 +32,7 @@ export interface LateRequest {
 /** What all clients of a verification share. */
 export interface LoadContext {
   readonly target: Target
-  /** All keys begin with it. */
+  /** All keys outside of multi-master buckets begin with it. */
   readonly prefix: string
   readonly random: Random
   readonly pace: Pace

@@ -1,4 +1,3 @@
-import type { Bucket } from '@caskade/cluster/checking'
 import { Random } from '@caskade/loadgen'
 import { CliError, exitCode } from '../cli/exit-code.js'
 import { HotKeyLoad } from './hot-key-load.js'
@@ -44,6 +43,8 @@ const deletesPerPipeline = 500
 
 /** Clients use a cluster through all its nodes, from now until `stop`. Then `check` compares their answers with its promises. */
 export class Verification {
+  /** Of all keys and buckets. */
+  readonly prefix: string
   readonly context: LoadContext
   readonly partitions: PartitionLoad
   readonly transactions: TransactionLoad
@@ -52,11 +53,13 @@ export class Verification {
   readonly #loads: Load[]
   readonly #resp: RespConnections
   readonly #http: HttpConnections
-  readonly #buckets: Bucket[] = []
+  /** Their prefixes. */
+  readonly #buckets: string[] = []
   #stopped: Promise<unknown> | undefined
 
   constructor(target: Target, { seed, speed = 1 }: VerificationOptions) {
-    const prefix = `caskade-verify:${seed.toString(36)}:`
+    this.prefix = `caskade-verify:${seed.toString(36)}:`
+    const prefix = `${this.prefix}strong/`
     const context = { target, prefix, random: new Random(seed), pace: new Pace(paceMs / speed), late: [] }
     this.context = context
     this.#resp = new RespConnections(context)
@@ -68,16 +71,18 @@ export class Verification {
     this.#loads = [this.partitions, this.#hotKeys, this.transactions]
   }
 
+  /** Without it, the strong keys are in the default bucket. A node that is alone would become a cluster, and write journals. */
+  async addStrongBucket(): Promise<void> {
+    await this.#addBucket(this.context.prefix, { kind: 'strong' })
+  }
+
   /** Creates a multi-master bucket for each rule, and starts their clients. The cluster needs three nodes. */
   async addMultiMaster(): Promise<void> {
-    for (const rule of ['siblings', 'lww'] as const) {
-      const settings = { rule, n: 3, r: 2, w: 2 }
-      const bucket = { name: `${this.context.prefix}${rule}`, ...settings }
-      this.#buckets.push(bucket)
-      if (!(await this.#changeBucket('PUT', bucket, { kind: 'multi-master', ...settings })))
-        throw new CliError(exitCode.failed, `the bucket ${bucket.name}/ cannot be created: see "caskade status"`)
-    }
-    this.multiMaster = new MultiMasterLoad(this.context, this.#http, this.#buckets)
+    const rules = ['siblings', 'lww'] as const
+    const buckets = rules.map((rule) => ({ name: `${this.prefix}${rule}`, rule, n: 3, r: 2, w: 2 }))
+    for (const { name, ...settings } of buckets)
+      await this.#addBucket(`${name}/`, { kind: 'multi-master', ...settings })
+    this.multiMaster = new MultiMasterLoad(this.context, this.#http, buckets)
     this.#loads.push(this.multiMaster)
   }
 
@@ -132,10 +137,16 @@ export class Verification {
     this.#http.close()
   }
 
-  #changeBucket(method: 'PUT' | 'DELETE', { name }: Bucket, settings?: object): Promise<boolean> {
+  async #addBucket(prefix: string, settings: object): Promise<void> {
+    this.#buckets.push(prefix)
+    if (!(await this.#changeBucket('PUT', prefix, settings)))
+      throw new CliError(exitCode.failed, `the bucket ${prefix} cannot be created: see "caskade status"`)
+  }
+
+  #changeBucket(method: 'PUT' | 'DELETE', prefix: string, settings?: object): Promise<boolean> {
     const { random, target } = this.context
     return succeedsWithin(recoveryMsMax, async () => {
-      const path = `/api/v1/buckets/${encodeURIComponent(`${name}/`)}`
+      const path = `/api/v1/buckets/${encodeURIComponent(prefix)}`
       const body = settings && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(settings) }
       const answer = await this.#http.ask(random.pick(target.nodes()), { method, path, ...body })
       return answer !== 'uncertain' && (answer.status === 200 || (method === 'DELETE' && answer.status === 404))
