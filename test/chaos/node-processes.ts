@@ -112,6 +112,16 @@ export class NodeProcesses {
     await this.#until('the cluster is not complete', lack, timeoutMs)
   }
 
+  /** Resolves when the cluster is complete, and each node leads at least nine tenths of its share. */
+  async balanced(): Promise<void> {
+    await this.complete()
+    await this.#until('the leaders are not balanced', async () => {
+      const leads = (await this.members[0]!.ask<Cluster>('cluster')).nodes.map((node) => node.leads)
+      const share = leads.reduce((a, b) => a + b) / leads.length
+      return Math.min(...leads) >= 0.9 * share ? undefined : leads.join()
+    })
+  }
+
   /** Ends all processes. */
   async end(): Promise<void> {
     await Promise.all(this.all.map((node) => node.end()))

@@ -63,7 +63,7 @@ export const plans: Readonly<Record<string, Plan>> = {
       beginPhase(cluster, 'restarts')
       for (const node of cluster.nodes.members) {
         await cause(cluster, 'restart', { node, forMs: 0, isAlone: true, random })
-        await cluster.nodes.complete()
+        await cluster.nodes.balanced()
       }
     },
   },
@@ -93,6 +93,7 @@ function beginPhase({ clients, print }: LoadedCluster, name: string): void {
 
 /** The first half of the time is not measured: the nodes still compile their code. */
 async function measureBefore(cluster: LoadedCluster, seconds: number): Promise<void> {
+  await cluster.nodes.balanced()
   await delay(seconds * 500)
   beginPhase(cluster, 'before')
   await delay(seconds * 500)
