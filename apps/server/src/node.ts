@@ -26,6 +26,9 @@ import { RespServer } from './resp/resp-server.js'
 import { StoreClock } from './scripts/store-clock.js'
 import { version } from './version.js'
 
+/** A member that starts again opens its ports after so long, also if it has not caught up. */
+const catchUpMsMax = 2000
+
 export interface Node {
   readonly config: NodeConfig
   readonly store: Store
@@ -211,6 +214,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         clockOffsetMs,
       })
 
+    // Until then, clients get faster answers from the other nodes.
+    await partitions?.node.catchUp(catchUpMsMax)
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
     const respAddress = { host: config.respHost, port: (await resp.listen(config.respPort, config.respHost)).port }
     const httpAddress = { host: config.httpHost, port: (await http.listen(config.httpPort, config.httpHost)).port }
@@ -254,7 +259,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       removed,
       async handOver() {
         phase = 'draining'
-        await partitions?.node.handOver(Math.min(config.drainMs, config.requestTimeoutMs))
+        await partitions?.node.handOver(Math.min(config.drainMs, 2 * config.requestTimeoutMs))
       },
       close() {
         closed ??= close()

@@ -1,26 +1,30 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { join } from '../coordination/member-changes.js'
+import type { RowStep } from '../coordination/row-changes.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import type { Verdict } from '../port/liveness.js'
+import { PlannedPace } from '../rebalance/planned-pace.js'
 import { ModelJournalStorage, ModelStrongStore } from '../testing/model-journal.js'
 import { strongType } from './command-format.js'
 import { Command } from './command-router.js'
 import { StrongPartitions } from './strong-partitions.js'
 
-/** A member with one partition. What it sends to others is lost. */
-function member(nodes: number, leader: number, self = 1) {
+/** A member, by default with one partition. What it sends to others is lost. */
+function member(nodes: number, leader: number, self = 1, count = 1) {
   const now = { monotonicMs: 1000, wallMs: 1_800_000_000_000 }
   const events: string[] = []
   /** Who was to propose changes of the topology. */
   const proposers = new Set<string>()
+  /** What this member has proposed. */
+  const steps: RowStep[] = []
   /** Of the leader. */
   const verdict = { now: 'alive' as Verdict }
   const ids = Array.from({ length: nodes }, (_, i) => `node${i + 1}`)
   const created = createTopology({
     nodes: ids.map((id) => ({ id, host: id, zone: 'zone', address: id })),
-    partitions: 1,
+    partitions: count,
     strong: true,
   })
   const storage = new ModelJournalStorage()
@@ -40,7 +44,8 @@ function member(nodes: number, leader: number, self = 1) {
       if (type === strongType.rows) proposers.add(to)
       return true
     },
-    propose(_change, _deadlineMs, ended) {
+    propose(change, _deadlineMs, ended) {
+      if (change.type === 'rows') steps.push(...change.steps)
       proposers.add(`node${self}`)
       ended({ status: 'ok', epoch: 1 }, now)
     },
@@ -53,6 +58,7 @@ function member(nodes: number, leader: number, self = 1) {
     now,
     partitions,
     proposers,
+    steps,
     asker: { answered: (_: number, outcome: string) => events.push(outcome) },
     verdict,
     turn() {
@@ -144,6 +150,46 @@ test('a member with clients gathers erasers only while new topologies come', () 
   expect(gathersAfter(5000)).toBe(false)
   partitions.adopt({ ...created, epoch: created.epoch + 1 }, now)
   expect([gathersAfter(1000), gathersAfter(4000)]).toEqual([true, false])
+})
+
+/** Member 1 of three leads 64 partitions, in which the others are level. */
+function busyLeader(hasClients: boolean) {
+  vi.spyOn(StrongNode.prototype, 'isLevel').mockReturnValue(true)
+  vi.spyOn(PlannedPace.prototype, 'note').mockImplementation(function (this: PlannedPace) {
+    this.hasClients = hasClients
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+  const { partitions, created, steps, now, turn } = member(3, 1, 1, 64)
+  const rows = created.rows.map(([row]) => [{ ...row!, leader: 1, settled: true }])
+  /** By partition: the leaders that it proposes in this time. */
+  const proposedIn = (ms: number) => {
+    steps.length = 0
+    // Without a new topology, it would soon leave its proposals to another member.
+    partitions.adopt({ ...created, rows }, now)
+    for (let i = 0; i < ms; i++) turn()
+    return new Map(steps.flatMap((step) => ('leader' in step ? [[step.partition, step.leader]] : [])))
+  }
+  proposedIn(100)
+  return { partitions, now, proposedIn }
+}
+
+test.for([
+  { hasClients: true, hasTime: true, handOvers: 16 },
+  { hasClients: true, hasTime: false, handOvers: 64 },
+  { hasClients: false, hasTime: true, handOvers: 64 },
+])('before a stop, $handOvers partitions are handed over at once (clients: $hasClients, time: $hasTime)', (each) => {
+  const { partitions, now, proposedIn } = busyLeader(each.hasClients)
+  partitions.handOver(now, each.hasTime)
+  expect(proposedIn(500).size).toBe(each.handOvers)
+})
+
+test('a member with clients gives no partitions to one that has been back for less than three seconds', () => {
+  const { partitions, proposedIn } = busyLeader(true)
+  partitions.absent('node2')
+  proposedIn(100)
+  partitions.present('node2')
+  const successors = [1450, 1450, 1450].map((ms) => [...new Set(proposedIn(ms).values())].sort())
+  expect(successors).toEqual([[3], [3], [2, 3]])
 })
 
 test('a member whose node has come back without its data counts as dead', () => {

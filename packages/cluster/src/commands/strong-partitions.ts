@@ -75,6 +75,8 @@ const planMsPerPartition = 0.25
 const learnersPerLook = 3
 /** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
 const handOversPerLook = 16
+/** A member that is back takes no partitions over for so long: it can promise nothing for a lease, and still compiles its code. */
+const returnMs = 3000
 /** Pieces of snapshots share a frame until it has so many bytes. */
 const bulkBytes = 64 << 10
 /** Deadline of a proposal. Afterwards it is made again. */
@@ -101,6 +103,8 @@ export class StrongPartitions implements ColdReceiver {
   readonly #ids = new Map<MemberNumber, NodeId>()
   /** Since when a member is considered dead. */
   readonly #deadSinceMs = new Map<MemberNumber, number>()
+  /** When a member that was considered dead has come back. */
+  readonly #backAtMs = new Map<MemberNumber, number>()
   /** By partition: the term in which this node has taken office. */
   readonly #settled = new Map<number, number>()
   /** By partition: the term in which this node cannot lead, and who can. */
@@ -143,7 +147,7 @@ export class StrongPartitions implements ColdReceiver {
         return unfit?.term === term ? unfit.better : undefined
       },
       hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
-      isLevel: (partition, member) => this.#node.isLevel(partition, member),
+      isLevel: (partition, member) => this.#node.isLevel(partition, member) && !this.#hasJustReturned(member),
       refuses: (member) => this.#node.refuses(member),
     }
     this.#node = new StrongNode({
@@ -267,9 +271,19 @@ export class StrongPartitions implements ColdReceiver {
       if (isDead) {
         this.#deadSinceMs.set(number, monotonicMs)
         this.#disconnected(number, true)
-      } else this.#deadSinceMs.delete(number)
+      } else {
+        this.#deadSinceMs.delete(number)
+        this.#backAtMs.set(number, monotonicMs)
+      }
     }
     return hasChanged
+  }
+
+  #hasJustReturned(member: MemberNumber): boolean {
+    return (
+      this.#pace.hasClients &&
+      this.#now.monotonicMs - returnMs < (this.#backAtMs.get(member) ?? Number.NEGATIVE_INFINITY)
+    )
   }
 
   #look(now: Now): void {
@@ -551,6 +565,14 @@ export class StrongPartitions implements ColdReceiver {
     if (isHandingOver(this.#topology, this.#view)) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
     return leadsOn || !this.#router.owesAnswers
+  }
+
+  /** Since its start, this node has once been up to date in each of its partitions that works. */
+  get hasCaughtUp(): boolean {
+    return this.#topology.rows.every((rows, partition) => {
+      const row = rows.at(-1)!
+      return !row.owners.includes(this.self) || this.#node.hasCaughtUp(partition) || !works(this.#view, row)
+    })
   }
 
   /** The disk of this node has refused a write in the last seconds. */

@@ -60,6 +60,7 @@ export class Following {
     const has = before + entries.length
     this.#data.take(owner, before, entries)
     this.#data.apply(owner, Math.min(commit, has))
+    owner.wasLevel ||= has >= last
     if (!owner.whole && has >= last && toBoot === this.#parts.boot) this.#data.markWhole(owner, true)
     this.#acknowledge(owner, from, has)
   }

@@ -32,6 +32,8 @@ export class Owner {
   time = 0
   /** False after the machine went down and may have forgotten entries that were acknowledged. */
   whole = true
+  /** Since the start of the node, it has once had all entries of a leader. */
+  wasLevel = false
   /** The store has some records of the partition, but not those of any entry: they must be removed first. */
   partial = false
   /** With it, these records may stay: a later snapshot brings the rest. */

@@ -371,4 +371,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
   expect(steps(true, 3, 5)).toBe(5)
+  // Hand-overs that are under way count too.
+  rows[0]!.push({ term: 2, leader: 2, owners: [1, 2, 3], settled: false })
+  expect(steps(true, 3, 5)).toBe(4)
 })

@@ -32,8 +32,8 @@ export interface RowView extends Alive {
  * The next changes of leaders and owners that this member wishes.
  *
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
- *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: for at most
- *   `handOversMax` partitions that still work.
+ *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: of partitions that
+ *   still work, only so many that at most `handOversMax` are not settled.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
  *   two kinds there are at most `plannedMax`.
@@ -147,7 +147,7 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
   const mayLead = (owner: MemberNumber) => isAlive(view, owner) && !view.refuses(owner)
   const areAllAlive = [...led.keys()].every((owner) => isAlive(view, owner))
   const steps: RowStep[] = []
-  let handOvers = 0
+  let handOvers = mayLead(self) ? 0 : topology.rows.filter((rows) => rows.length > 1 && rows[0]!.leader === self).length
   for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
     const row = last[partition]!
     const { term, leader, owners } = row

@@ -151,6 +151,26 @@ test('two nodes join a third, and any of them runs commands on all keys', async 
   expect(new Set(all)).toEqual(new Set(Array.from({ length: 12 }, (_, i) => `${i + 1} ${i + 1} ${i + 1}`)))
 })
 
+test('a node that starts again has caught up when it has the writes that it missed, or if it reaches nobody', async () => {
+  const first = await Client.start(directory(), [])
+  const second = await Client.start(directory(), [first])
+  const data = directory()
+  const third = await Client.start(data, [first])
+  const { port } = third.node
+  for (const { node } of [first, second, third])
+    await vi.waitFor(() => expect(node.overview?.spareNodes).toBe(1), timeoutMs)
+  await third.node.handOver(timeoutMs)
+  await third.node.close()
+  const keys = Array.from({ length: 100 }, (_, i) => `key${i}`)
+  expect(new Set(await Promise.all(keys.map((key) => first.increment(key))))).toEqual(new Set(['1']))
+  const { node } = await Client.start(data, [], port)
+  await node.catchUp(Number.POSITIVE_INFINITY)
+  expect(keys.filter((key) => node.records.getEntry(bytes(key)) === undefined)).toEqual([])
+
+  for (const each of [node, first.node, second.node]) await each.close()
+  await (await Client.start(data, [], port)).node.catchUp(Number.POSITIVE_INFINITY)
+})
+
 /** Changes what a node that does not run knows of itself. */
 async function changeState(data: string, change: (state: EngineReplicaStore) => void): Promise<void> {
   const engine = await openStore(join(data, 'cluster/node'), replicaEngineOptions)

@@ -128,6 +128,8 @@ export class RunningNode {
   #onRecord: RecordListener | undefined
   #clientAddresses: ClientAddresses | undefined
   #isAlone = false
+  /** It was a member before this start. */
+  #hasRestarted = false
   #leavingAlone: Promise<void> | undefined
   /** From before this node takes part in the partitions. */
   #earlyCommands: (Command | Transaction)[] = []
@@ -268,8 +270,8 @@ export class RunningNode {
       this.#isAlone = true
       return
     }
-    const isMember = identity !== undefined && identity.member !== 0
-    if (isMember) await Promise.all([this.#refuseCopy(), this.#refuseIfGivenUp()])
+    this.#hasRestarted = identity !== undefined && identity.member !== 0
+    if (this.#hasRestarted) await Promise.all([this.#refuseCopy(), this.#refuseIfGivenUp()])
     else if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
     else this.#seeds = await membersAt(this.#transport, this.#options)
     await this.#openDisk(openRecords, false)
@@ -519,11 +521,23 @@ export class RunningNode {
     }).finally(() => this.#changes.delete(id))
   }
 
-  /** Has other nodes lead what this one leads, as far as that is possible in this time. For a node that is about to stop. */
+  /** After a restart: resolves when this node has what was written meanwhile, or after this time. */
+  async catchUp(timeoutMs: number): Promise<void> {
+    await this.#until(() => !this.#hasRestarted || this.strong?.hasCaughtUp === true, timeoutMs)
+  }
+
+  /**
+   * Has other nodes lead what this one leads, as far as that is possible in this time: in its first half a few partitions at
+   * a time, then all others. For a node that is about to stop.
+   */
   async handOver(timeoutMs: number): Promise<void> {
+    for (const hasTime of [true, false])
+      await this.#until(() => this.strong?.handOver(this.now, hasTime) !== false, timeoutMs / 2)
+  }
+
+  async #until(isDone: () => boolean, timeoutMs: number): Promise<void> {
     const deadlineMs = this.now.monotonicMs + timeoutMs
-    const leftMs = () => deadlineMs - this.now.monotonicMs
-    while (this.strong?.handOver(this.now, leftMs() > timeoutMs / 2) === false && leftMs() > 0) {
+    while (!isDone() && this.now.monotonicMs < deadlineMs) {
       this.#wake()
       await sleep(joinedMs)
     }
