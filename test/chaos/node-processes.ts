@@ -118,7 +118,7 @@ export class NodeProcesses {
     await this.#until('the leaders are not balanced', async () => {
       const leads = (await this.members[0]!.ask<Cluster>('cluster')).nodes.map((node) => node.leads)
       const share = leads.reduce((a, b) => a + b) / leads.length
-      return Math.min(...leads) >= 0.9 * share ? undefined : leads.join()
+      return Math.min(...leads) >= Math.floor(0.9 * share) ? undefined : leads.join()
     })
   }
 

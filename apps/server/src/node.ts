@@ -48,7 +48,7 @@ export interface Node {
   handOver(): Promise<void>
   /** Refuses new connections, waits for running requests for up to `drainMs`, then flushes and closes the store. */
   close(): Promise<void>
-  /** Closes the connections that `close` waits for. */
+  /** Ends the wait of `handOver`, and closes the connections that `close` waits for. */
   hurry(): void
   /** Ends the node without waiting for clients or other nodes. From the call on, no client gets an answer. */
   halt(): Promise<void>
@@ -82,6 +82,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   })
 
   const removed = new Promise<void>((resolve) => partitions?.departure.once('removed', resolve))
+  const removedSoon = new Promise<void>((resolve) => partitions?.departure.once('soon', resolve))
   const loopDelay = watchLoopDelay()
   const cluster = new ClusterView({
     store,
@@ -232,10 +233,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       residentMemoryBytes: process.memoryUsage.rss(),
     })
     // Redis clients go to other nodes while their last commands can still be answered.
-    partitions?.departure.once('soon', () => void resp.close(config.drainMs))
+    void removedSoon.then(() => resp.close(config.drainMs))
     phase = 'running'
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, directory, durability: config.durability })
 
+    const hurried = new AbortController()
     let closed: Promise<void> | undefined
     async function close(): Promise<void> {
       phase = 'draining'
@@ -259,7 +261,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       removed,
       async handOver() {
         phase = 'draining'
-        await partitions?.node.handOver(Math.min(config.drainMs, 2 * config.requestTimeoutMs))
+        await partitions?.node.handOver(Math.min(config.drainMs, 2 * config.requestTimeoutMs), hurried.signal)
       },
       close() {
         closed ??= close()
@@ -271,6 +273,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
       reopenLog,
       hurry() {
+        hurried.abort()
         for (const { server } of listening)
           server.close(0).catch((error: unknown) => log.error({ event: 'close-failed', err: error }))
       },

@@ -27,7 +27,12 @@ test('verify checks both kinds of bucket, runs the --chaos command, and leaves o
 
 test('the strong keys have a bucket of their own', async () => {
   const file = join(cluster.directory, 'buckets')
-  await verify('--no-multi-master', '--chaos', `curl -s -u :secret -o '${file}' ${cluster.url}/api/v1/buckets`)
+  const { code, err } = await verify(
+    '--no-multi-master',
+    '--chaos',
+    `curl -s -u :secret -o '${file}' ${cluster.url}/api/v1/buckets`,
+  )
+  expect(code, err).toBe(0)
   expect(readFileSync(file, 'utf8')).toMatch(/"caskade-verify:\w+:strong\/","kind":"strong"/)
 })
 

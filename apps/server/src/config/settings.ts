@@ -271,7 +271,7 @@ export const settings = [
     name: 'drain-ms',
     type: 'integer',
     default: 10_000,
-    help: 'milliseconds that running requests have to end when the node stops',
+    help: 'milliseconds for the hand-over of partitions when the node stops, and again for running requests to end',
     commands: server,
   },
   // etcd

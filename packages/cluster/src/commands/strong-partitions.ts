@@ -11,7 +11,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import { isOwnerIn } from '../port/row.js'
+import { isOwnerIn, type Row } from '../port/row.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../rebalance/cluster-overview.js'
 import type { Copying } from '../rebalance/move-progress.js'
@@ -567,12 +567,12 @@ export class StrongPartitions implements ColdReceiver {
     return leadsOn || !this.#router.owesAnswers
   }
 
-  /** Since its start, this node has once been up to date in each of its partitions that works. */
+  /** This node leads a partition, or has once been level in each of its partitions that works. */
   get hasCaughtUp(): boolean {
-    return this.#topology.rows.every((rows, partition) => {
-      const row = rows.at(-1)!
-      return !row.owners.includes(this.self) || this.#node.hasCaughtUp(partition) || !works(this.#view, row)
-    })
+    const last = this.#topology.rows.map((rows) => rows.at(-1)!)
+    const isBehind = (row: Row, partition: number) =>
+      row.owners.includes(this.self) && works(this.#view, row) && !this.#node.wasLevel(partition)
+    return last.some((_, partition) => this.#node.leadsSince(partition) > 0) || !last.some(isBehind)
   }
 
   /** The disk of this node has refused a write in the last seconds. */

@@ -200,6 +200,7 @@ export class Following {
       this.#data.complete(owner, end, entries)
       owner.receipt = undefined
       if (end.number === last) owner.appliedTime = time
+      owner.wasLevel ||= end.number === last
       if (owner.leader === leader) this.#acknowledge(owner, leader, end.number)
     }
   }

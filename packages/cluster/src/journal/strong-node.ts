@@ -288,9 +288,9 @@ export class StrongNode {
     return { term, leader, leads: office !== undefined && serves(owner, office), applied, appliedTime, whole, partial }
   }
 
-  /** It leads the partition, or has once had all entries of its leader since the start. */
-  hasCaughtUp(partition: number): boolean {
-    return this.#owners[partition]?.wasLevel === true || this.leadsSince(partition) > 0
+  /** See `Owner.wasLevel`. */
+  wasLevel(partition: number): boolean {
+    return this.#owners[partition]?.wasLevel === true
   }
 
   /** A leader has sent something of this partition, but `adopt` was never called for it. */

@@ -38,6 +38,13 @@ test('fewer moves start while they give way to clients', () => {
   expect(nextMoveStep(after(wanted, view()), view(), 256)).toBeUndefined()
 })
 
+test('a move that waits for a dead owner does not count for that', () => {
+  const moves = [{ partition: 0, to: [1, 2, 4], phase: 'readOld' }] as const
+  const waiting = { ...wanted, moves }
+  expect(nextMoveStep(waiting, view(), 256)).toBeUndefined()
+  expect(nextMoveStep(waiting, view({}, [1]), 256)).toEqual({ type: 'moves', step: 'start', partitions: [1] })
+})
+
 test('a move advances when all new owners are ready', () => {
   const moving = after(wanted, view())
   expect(nextMoveStep(moving, view({ 0: [1, 2], 1: [2, 3] }))).toBeUndefined()

@@ -21,7 +21,7 @@ export interface MoveView {
  * - finish, which removes the old owners: all owners, old and new, have the topology in which reads go to the new
  *   owners. Otherwise old owners could still answer a read alone, without the writes that only new owners have.
  * - advance, which directs reads to the new owners: each of them has fetched everything from the old owners.
- * - start: fewer moves than allowed are under way. `stretch` lowers that number: see `PlannedPace`.
+ * - start: fewer moves than allowed are under way. Of those whose owners are alive, `stretch` times fewer: see `PlannedPace`.
  *
  * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
  * are lost with it.
@@ -34,11 +34,13 @@ export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): T
   if (finished.length > 0) return step('finish', finished)
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return step('advance', advanced)
+  const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
+  const pacedRoom = Math.ceil(settings.movesMax / stretch) - running.length
   // The change of a bucket ends when no move is left.
-  const room = isAltering(topology) ? 0 : Math.ceil(settings.movesMax / stretch) - moves.length
+  const room = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const wanted = movesWanted(topology)
     .filter((partition) => target[partition]!.every(view.isAlive))
-    .slice(0, Math.max(0, room))
+    .slice(0, Math.max(0, Math.min(room, pacedRoom)))
   return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
 }
 

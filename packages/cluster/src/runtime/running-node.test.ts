@@ -159,6 +159,10 @@ test('a node that starts again has caught up when it has the writes that it miss
   const { port } = third.node
   for (const { node } of [first, second, third])
     await vi.waitFor(() => expect(node.overview?.spareNodes).toBe(1), timeoutMs)
+  const leads = () => third.node.overview!.members.find(({ host }) => host === data)!.leads
+  await vi.waitFor(() => expect(leads()).toBeGreaterThan(0), timeoutMs)
+  await third.node.handOver(timeoutMs, AbortSignal.abort())
+  expect(leads()).toBeGreaterThan(0)
   await third.node.handOver(timeoutMs)
   await third.node.close()
   const keys = Array.from({ length: 100 }, (_, i) => `key${i}`)

@@ -521,18 +521,21 @@ export class RunningNode {
     }).finally(() => this.#changes.delete(id))
   }
 
-  /** After a restart: resolves when this node has what was written meanwhile, or after this time. */
+  /** After a restart: resolves when this node has what was written meanwhile, or leads a partition, or after this time. */
   async catchUp(timeoutMs: number): Promise<void> {
     await this.#until(() => !this.#hasRestarted || this.strong?.hasCaughtUp === true, timeoutMs)
   }
 
   /**
    * Has other nodes lead what this one leads, as far as that is possible in this time: in its first half a few partitions at
-   * a time, then all others. For a node that is about to stop.
+   * a time, then all others. For a node that is about to stop. `signal` ends the wait.
    */
-  async handOver(timeoutMs: number): Promise<void> {
+  async handOver(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     for (const hasTime of [true, false])
-      await this.#until(() => this.strong?.handOver(this.now, hasTime) !== false, timeoutMs / 2)
+      await this.#until(
+        () => signal?.aborted === true || this.strong?.handOver(this.now, hasTime) !== false,
+        timeoutMs / 2,
+      )
   }
 
   async #until(isDone: () => boolean, timeoutMs: number): Promise<void> {
