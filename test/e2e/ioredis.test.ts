@@ -42,8 +42,9 @@ describe.each(places)('ioredis $where', ({ start }) => {
   test('conditions and expiry', async () => {
     expect(await client.set('once', '1', 'NX')).toBe('OK')
     expect(await client.set('once', '2', 'NX')).toBeNull()
-    expect(await client.set('brief', 'x', 'PX', 40)).toBe('OK')
+    expect(await client.set('brief', 'x', 'PX', 600_000)).toBe('OK')
     expect(await client.pttl('brief')).toBeGreaterThan(0)
+    expect(await client.pexpire('brief', 40)).toBe(1)
     await expect.poll(() => client.get('brief')).toBeNull()
     expect(await client.expire('once', 100)).toBe(1)
     expect(await client.ttl('once')).toBe(100)

@@ -43,8 +43,9 @@ describe.each(places)('redis (node-redis) $where', ({ start }) => {
     expect(await client.set('once', '1', { condition: 'NX' })).toBe('OK')
     expect(await client.set('once', '2', { condition: 'NX' })).toBeNull()
     expect(await client.set('once', '3', { condition: 'XX', GET: true })).toBe('1')
-    expect(await client.set('brief', 'x', { expiration: { type: 'PX', value: 40 } })).toBe('OK')
+    expect(await client.set('brief', 'x', { expiration: { type: 'PX', value: 600_000 } })).toBe('OK')
     expect(await client.pTTL('brief')).toBeGreaterThan(0)
+    expect(await client.pExpire('brief', 40)).toBe(1)
     await expect.poll(() => client.get('brief')).toBeNull()
   })
 
