@@ -5,6 +5,25 @@ interface Resources {
 
 /** Releases the resources of scans that the garbage collector found before they had ended. */
 const abandoned = new FinalizationRegistry<Resources>((resources) => resources.release())
+/**
+ * Open scans that are not in `abandoned` yet. Most end before the next microtask, and are never registered. V8 keeps a
+ * registered object until its next full collection, so every minor one would copy the cursors of all ended scans.
+ */
+const unregistered = new Map<object, Resources>()
+let isRegistrationQueued = false
+
+function registerSoon(scan: object, resources: Resources): void {
+  unregistered.set(scan, resources)
+  if (isRegistrationQueued) return
+  isRegistrationQueued = true
+  queueMicrotask(registerOpenScans)
+}
+
+function registerOpenScans(): void {
+  isRegistrationQueued = false
+  for (const [scan, resources] of unregistered) abandoned.register(scan, resources, scan)
+  unregistered.clear()
+}
 
 /**
  * A scan that opens memtables and tables only at its first step. Until then it only keeps its snapshot sequence, which
@@ -23,14 +42,15 @@ export class LazyScan<T> implements Iterator<T, undefined> {
   constructor(open: () => Iterator<T, undefined> & Resources, releaseSequence: () => void) {
     this.#open = open
     this.#resources = { release: releaseSequence }
-    abandoned.register(this, this.#resources, this)
+    registerSoon(this, this.#resources)
   }
 
   /** Opens the memtables and tables now. */
   begin(): void {
     const scan = this.#open()
     this.#resources.release()
-    this.#resources.release = () => scan.release()
+    // V8 would create an arrow function in the old generation here, and it would keep the scan until a full collection.
+    this.#resources.release = scan.release.bind(scan)
     this.#scan = scan
   }
 
@@ -50,7 +70,7 @@ export class LazyScan<T> implements Iterator<T, undefined> {
   return(): IteratorResult<T, undefined> {
     if (!this.#ended) {
       this.#ended = true
-      abandoned.unregister(this)
+      if (!unregistered.delete(this)) abandoned.unregister(this)
       this.#resources.release()
     }
     return { done: true, value: undefined }
