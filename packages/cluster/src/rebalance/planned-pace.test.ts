@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { PlannedPace } from './planned-pace.js'
 
-/** A node whose heartbeats have taken 1 ms for a while, without moves. */
-function pacedNode(commandsPerSecond = 1000) {
+/** A node whose heartbeats have taken `usualMs` for a while, without moves. */
+function pacedNode(commandsPerSecond = 1000, usualMs = 1) {
   const pace = new PlannedPace()
   let activity = { commands: 0, beats: 0, beatsMs: 0, moved: 0 }
   let nowMs = 0
@@ -21,7 +21,7 @@ function pacedNode(commandsPerSecond = 1000) {
     }
     return pace.share
   }
-  pass(10, 1, { isMoving: false })
+  pass(10, usualMs, { isMoving: false })
   return { pace, pass }
 }
 
@@ -47,6 +47,12 @@ test('it slows down when heartbeats are late, but does not stop', () => {
 
 test('it speeds up again if heartbeats stay late for minutes at the lowest pace', () => {
   expect(pacedNode().pass(300, 3)).toBe(1)
+})
+
+test('slow heartbeats at the start of a node do not count as usual once they have been faster', () => {
+  const { pass } = pacedNode(1000, 30)
+  pass(5, 1)
+  expect(pass(10, 10)).toBe(1 / 32)
 })
 
 test('missing copies are made at the full pace', () => {

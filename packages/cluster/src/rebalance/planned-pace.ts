@@ -8,6 +8,8 @@ const commandsMin = 20
 const periodMs = 1000
 /** Heartbeats are late if they take so many times as long as usual, and so many milliseconds more. */
 const [lateFactor, lateMs] = [1.2, 0.1]
+/** The usual round trip is measured anew if heartbeats are so many times faster. */
+const wrongFactor = 2
 const [slower, faster] = [0.6, 1.2]
 /** The weight of one period in the usual round trip: without moves, and with moves at the lowest pace. */
 const [idleWeight, movingWeight] = [0.2, 0.01]
@@ -62,8 +64,10 @@ export class PlannedPace {
 
   #adapt(ms: number, isMoving: boolean): void {
     const usualMs = this.#usualMs ?? ms
+    // The usual time may be from a bad moment. A new node, for example, measures it while it loads its code.
+    if (usualMs > wrongFactor * ms + lateMs) this.#usualMs = ms * lateFactor
     // At the lowest pace, moves are hardly the cause of a delay. Perhaps the load has risen.
-    if (!isMoving || this.share === shareMin)
+    else if (!isMoving || this.share === shareMin)
       this.#usualMs = usualMs + (ms - usualMs) * (isMoving ? movingWeight : idleWeight)
     const mayRise = isMoving && ms <= lateFactor * usualMs + lateMs
     this.#allowed = Math.min(1, Math.max(shareMin, this.#allowed * (mayRise ? faster : slower)))
