@@ -285,6 +285,11 @@ export interface Store extends AsyncDisposable {
    */
   borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry>
   /**
+   * A scan first sorts what was written since the last one, which can take a tenth of a second. This does about a
+   * millisecond of that work, and returns whether all is done. To avoid the pause, call it once in each turn until then.
+   */
+  prepareScan(): boolean
+  /**
    * Compares two keys, which need not exist, in the order of this store's scans: negative if `a` comes first, positive
    * if `b` does. The result never changes.
    */

@@ -1,5 +1,5 @@
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { progressText } from '../cli/wait-for-moves.js'
 import type { NodeConfig } from '../node-config.js'
 import { caskade } from '../testing/caskade-process.js'
@@ -45,6 +45,25 @@ function countUp(redis: RespClient): () => Promise<void> {
     return counting
   }
 }
+
+test('a plan and a listing wait until the store has sorted its new records in steps', async () => {
+  const [a, b] = await Promise.all([start('a'), start('b')])
+  await fill(a.redis, 100)
+  const { records } = a.node.partitions!.node
+  const scans = vi.spyOn(records, 'borrowRange')
+  async function waitsForSorting<Result>(request: () => Promise<Result>): Promise<Result> {
+    const scansAtSteps: number[] = []
+    scans.mockClear()
+    vi.spyOn(records, 'prepareScan').mockImplementation(() => scansAtSteps.push(scans.mock.calls.length) > 3)
+    const result = await request()
+    expect(scansAtSteps.slice(0, 4)).toEqual([0, 0, 0, 0])
+    return result
+  }
+  const plan = JSON.parse(await waitsForSorting(() => a.ok(`node add ${b.url} --dry-run -o json`)))
+  expect(plan.bytes).toBeGreaterThan(100 * 1000)
+  await a.ok(`node add ${b.url} --wait`)
+  expect(await waitsForSorting(() => a.redis.call('KEYS', 'key:*'))).toMatch(/^\*100\r\n/)
+}, 60_000)
 
 test('a node with records grows to four nodes and shrinks again, and no request fails', async () => {
   const [a, b, c, d, e] = await Promise.all([start('a'), start('b'), start('c'), start('d'), start('e')])

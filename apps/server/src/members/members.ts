@@ -8,6 +8,7 @@ import { pairSentences } from '../partitions/cluster-summary.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { Join, MemberChange, Moves, Plan } from './member-schema.js'
 
+const estimateMs = 3000
 const changeMs = 15_000
 const sampledRecords = 200
 
@@ -73,9 +74,19 @@ export class Members {
 
   async #bytesPerPartition(): Promise<number> {
     const { node, count } = this.#partitions
-    const bytes = estimatedBytes(node.records) + sum(await this.#partitions.askOthers<number>({ about: 'size' }))
+    const bytes = await this.#bytesOfAllNodes()
     const living = node.overview?.members.filter(({ deadForMs }) => deadForMs === undefined) ?? []
     return bytes / (sum(living.map(({ holds }) => holds)) || count)
+  }
+
+  /** Asks again while a node is not ready. One that is still not ready after `estimateMs` is left out. */
+  async #bytesOfAllNodes(): Promise<number> {
+    const partitions = this.#partitions
+    for (const deadlineMs = performance.now() + estimateMs; ; await sleep(1)) {
+      const others = await partitions.askOthers<number | null>({ about: 'size' })
+      const all = [estimatedBytes(partitions.node.records), ...others]
+      if (!all.includes(null) || performance.now() > deadlineMs) return sum(all.map((bytes) => bytes ?? 0))
+    }
   }
 
   async moves(): Promise<Moves> {
@@ -131,8 +142,9 @@ function changesOf(
   return [...add.map((member) => ({ type: 'refill', member }) as const), ...leaving]
 }
 
-/** Of keys and values, if all records are like the first ones. */
-function estimatedBytes(store: Store): number {
+/** Of keys and values, if all records are like the first ones. `null`: a scan would hold up the clients; ask again. */
+function estimatedBytes(store: Store): number | null {
+  if (!store.prepareScan()) return null
   const lengths: number[] = []
   for (const { keyStart, keyEnd, valueStart, valueEnd } of store.borrowRange({ limit: sampledRecords }))
     lengths.push(keyEnd - keyStart + valueEnd - valueStart)

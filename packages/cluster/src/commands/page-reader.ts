@@ -82,7 +82,7 @@ export class PageReader {
     // The memory for answers is bounded.
     const isHeldUp = this.#pages.length > 0
     for (let left = this.#perTurn; left > 0 && this.#questions.length > 0 && !isHeldUp; ) {
-      if (this.#mustWait(monotonicMs)) {
+      if (this.#mustWait(monotonicMs) || !this.#store.records.prepareScan()) {
         this.wakeAtMs = monotonicMs + 1
         return
       }

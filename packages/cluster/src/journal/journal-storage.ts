@@ -83,7 +83,7 @@ export interface StoredPartition {
   readonly journal: PartitionJournal
 }
 
-export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange'>
+export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan'>
 
 /**
  * The records of the strong partitions of a node. They keep their own keys; `partitionOf` tells where they belong.

@@ -71,6 +71,20 @@ test('the pass reads and hands out no more bytes per second than it may', () => 
   expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])
 })
 
+test('the pass lets the store sort in steps before it scans', () => {
+  const records = new MemoryStore()
+  records.putSync(Buffer.from('key'), Buffer.from('value'))
+  let steps = 0
+  records.prepareScan = () => ++steps > 3
+  const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
+  pass.join(new Reader(0))
+  const visited = [0, 0, 1, 2, 3].map((nowMs) => {
+    pass.work(10, 1e6, nowMs)
+    return pass.visited
+  })
+  expect(visited).toEqual([0, 0, 0, 0, 1])
+})
+
 test('erasers that are gathered share one round, and do not hold up other readers', () => {
   const pass = passOverHundred(Number.POSITIVE_INFINITY)
   const work = () => {

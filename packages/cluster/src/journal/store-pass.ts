@@ -101,6 +101,10 @@ export class StorePass {
     if (nowMs < this.wakeAtMs) return
     this.#awaited = this.findReader(({ isReady }) => !isReady)
     if (this.#awaited !== undefined) return
+    if (!this.#store.records.prepareScan()) {
+      this.#pausesUntilMs = nowMs + 1
+      return
+    }
     const share = this.#owedBytes > 0 ? 1 : this.share
     const spentMsMax = stepMs * Math.sqrt(this.share)
     const { round } = this.#place

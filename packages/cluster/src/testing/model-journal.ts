@@ -232,6 +232,7 @@ export class ModelStrongStore implements StrongStore {
       return { key, value, expiresAt, tag, sequence: 0, version, writtenAt: wallMsOf(version) }
     },
     borrowRange: (options) => this.#scan(options),
+    prepareScan: () => true,
   }
 
   apply(partition: number, number: number, entry: Entry): void {

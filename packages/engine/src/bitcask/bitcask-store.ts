@@ -371,6 +371,11 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     })
   }
 
+  /** Scans are not in key order, so nothing is sorted. */
+  prepareScan(): boolean {
+    return true
+  }
+
   /** Estimates the part of the keys that is in the range from a sample. All keys count with the average size. */
   approximateSize(range: KeyRange): number {
     checkRange(range)

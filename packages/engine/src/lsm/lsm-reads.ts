@@ -289,6 +289,10 @@ export class LsmReads {
     })
   }
 
+  prepareScan(): boolean {
+    return [...this.#log.sealed, this.#log.active].map((memtable) => memtable.sortSome()).every(Boolean)
+  }
+
   approximateSize(range: KeyRange): number {
     checkRange(range)
     const interval = keysWithin(scanRange(range))

@@ -228,6 +228,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#open.borrowRange(options)
   }
 
+  prepareScan(): boolean {
+    return this.#open.prepareScan()
+  }
+
   approximateSize(range: KeyRange): number {
     return this.#open.approximateSize(range)
   }

@@ -133,6 +133,10 @@ export class MemoryStore implements Store {
 
   prefetch(): void {}
 
+  prepareScan(): boolean {
+    return true
+  }
+
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     checkKeyLength(end - start)
     const stored = this.#live(toText(source, start, end))

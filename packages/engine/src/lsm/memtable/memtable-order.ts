@@ -4,6 +4,8 @@ import { RunMerge, sortRecords } from './memtable-sort.js'
 
 /** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
+/** `sortSome` takes the records in so many bytes of the log. */
+const stepBytes = 128 << 10
 
 /**
  * The sorted order of a memtable, made only when somebody needs it. It consists of sorted runs of record offsets, the
@@ -15,6 +17,8 @@ const [mergedPerCall, mergedPerRecord] = [512, 24]
 export class MemtableOrder {
   readonly #parts: (Uint32Array | RunMerge)[] = []
   #upTo = framesStart
+  /** The end of the log at the last `sortSome`, if that has left records unsorted. */
+  #endBefore: number | undefined
 
   get byteLength(): number {
     return this.#parts.reduce(
@@ -40,6 +44,20 @@ export class MemtableOrder {
     return runs
   }
 
+  /**
+   * Does a part of the work of `runs`, and returns whether at most one such part is left. The part is larger by what was
+   * written since the last call, so that writes cannot keep it from ending.
+   */
+  sortSome(segment: SegmentBytes, end: number): boolean {
+    const stepEnd = this.#upTo + stepBytes + end - (this.#endBefore ?? end)
+    this.#endBefore = end <= stepEnd ? undefined : end
+    if (end <= stepEnd) return true
+    let frame = this.#upTo
+    while (frame < stepEnd) frame = align8(frameEnd(segment.view, frame))
+    this.runs(segment, frame)
+    return false
+  }
+
   /** Merges up to so many records, those of the shortest runs first. */
   #merge(segment: SegmentBytes, records: number): void {
     const parts = this.#parts
@@ -61,11 +79,13 @@ export class MemtableOrder {
   }
 }
 
+const frameEnd = (view: DataView, frame: number) => frame + frameHeaderBytes + view.getUint32(frame + 4, true)
+
 /** Returns the offsets of the records in [from, to), without deleted ranges. Both must be ends of frames. */
 export function recordsBetween({ view }: SegmentBytes, from: number, to: number): number[] {
   const offsets: number[] = []
   for (let frame = from; frame < to; ) {
-    const end = frame + frameHeaderBytes + view.getUint32(frame + 4, true)
+    const end = frameEnd(view, frame)
     for (let record = frame + frameHeaderBytes; record < end; record = recordEnd(view, record)) {
       if (!isRangeRecord(view, record)) offsets.push(record)
     }

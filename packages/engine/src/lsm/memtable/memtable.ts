@@ -315,6 +315,11 @@ export class Memtable extends SegmentWriter {
     return records === 0 ? 0 : Math.ceil((within / records) * (wholeEnd - framesStart))
   }
 
+  /** See `MemtableOrder.sortSome`. */
+  sortSome(): boolean {
+    return this.#order.sortSome(this, this.wholeEnd)
+  }
+
   /** Returns cursors that together have every record so far. Later puts do not change them. */
   cursors(): RunCursor[] {
     const { wholeEnd } = this
