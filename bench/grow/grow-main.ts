@@ -16,10 +16,10 @@ const usage = `npm run -s bench:grow -- [options]
 
 Fills a directory through the library, starts a node on it, and changes the number of nodes with "caskade node" while
 clients read and write (70:30). Prints a line of JSON for each step: the bytes moved against the least possible, and the
-latency before and meanwhile. At the end the directory of each node must have the same digest as the first one had.
+latency before and meanwhile. If at most 3 nodes are left, each has all keys, and must have the same digest as the first one had.
 
   --keys N       with values of 100 bytes, default 1000000
-  --sizes N,…    numbers of nodes, default 3,5,10,3. The last is at most 3, so that each node has all keys
+  --sizes N,…    numbers of nodes, default 3,5,10,3
   --rate N       operations per second, default 1000. 0: 32 clients, each of which waits for its reply
   --move RATE    move-bytes-per-second of the nodes
   --save         writes bench/results/grow-KEYS.json
@@ -36,7 +36,7 @@ const { values } = parseArgs({
   },
 })
 const [keys, rate, sizes] = [Number(values.keys), Number(values.rate), values.sizes.split(',').map(Number)]
-if (values.help || ![keys, rate + 1, ...sizes].every((each) => each >= 1) || sizes.at(-1)! > 3) {
+if (values.help || ![keys, rate + 1, ...sizes].every((each) => each >= 1)) {
   process.stdout.write(usage)
   process.exit(values.help ? 0 : 2)
 }
@@ -140,8 +140,10 @@ const nodes = [await startNode()]
 }
 await Promise.all(nodes.map(({ server }) => server.stop('SIGKILL')))
 const differing: number[] = []
-for (const { number } of nodes) if ((await digestOf(number)) !== digest) differing.push(number)
-print({ bench: 'grow-digest', keys, digest, nodes: nodes.length, differing })
+if (nodes.length <= 3) {
+  for (const { number } of nodes) if ((await digestOf(number)) !== digest) differing.push(number)
+  print({ bench: 'grow-digest', keys, digest, nodes: nodes.length, differing })
+}
 const command = `npm run -s bench:grow -- ${process.argv.slice(2).join(' ')}`
 if (values.save)
   saveResults(`grow-${keys}${rate === 0 ? '-full-load' : ''}`, { command, settings: { keys, rate, sizes }, lines })
