@@ -8,8 +8,8 @@ const quietAfterMs = 60_000
 const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percent=${percent}`)
 
 /**
- * V8 would collect the small heap of a busy node every few seconds, so that may grow further. In a quiet node, it would then
- * grow for a quarter of an hour, like a leak. See docs/decisions/0003-gc-on-one-thread.md.
+ * Lets the heap of a busy node grow far between full collections, so that they are rare. The heap of a quiet node grows
+ * less: otherwise its memory would rise for a quarter of an hour and look like a leak. See docs/decisions/0003-gc-on-one-thread.md.
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   const quiet = setTimeout(() => set(quietPercent), afterMs).unref()

@@ -71,7 +71,10 @@ export class Verification {
     this.#loads = [this.partitions, this.#hotKeys, this.transactions]
   }
 
-  /** Without it, the strong keys are in the default bucket. A node that is alone would become a cluster, and write journals. */
+  /**
+   * Creates a bucket for the strong keys, which are otherwise in the default bucket. Do not call it for a node that is
+   * alone: creating a bucket turns that node into a cluster.
+   */
   async addStrongBucket(): Promise<void> {
     await this.#addBucket(this.context.prefix, { kind: 'strong' })
   }

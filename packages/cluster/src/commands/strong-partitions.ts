@@ -74,7 +74,7 @@ const planMsPerPartition = 0.25
 /** A leader with clients begins the snapshots of so many partitions at a time. Then they also end one after the other. */
 const learnersPerLook = 3
 /** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
-const handOversPerLook = 16
+const handOversAtOnce = 16
 /** A member that is back takes no partitions over for so long: it can promise nothing for a lease, and still compiles its code. */
 const returnMs = 3000
 /** Pieces of snapshots share a frame until it has so many bytes. */
@@ -560,7 +560,7 @@ export class StrongPartitions implements ColdReceiver {
    */
   handOver(now: Now, hasTime: boolean): boolean {
     this.#node.isStopping = true
-    this.#handOversMax = hasTime && this.#pace.hasClients ? handOversPerLook : Number.POSITIVE_INFINITY
+    this.#handOversMax = hasTime && this.#pace.hasClients ? handOversAtOnce : Number.POSITIVE_INFINITY
     this.#changed(now)
     if (isHandingOver(this.#topology, this.#view)) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)

@@ -339,6 +339,7 @@ export class CoordinatedNode {
     node.register(Object.values(coordinationType), coordination)
     node.rebalance.propose = (change, deadlineMs, ended, at) =>
       coordination.change(change, this.#draw(), deadlineMs, ended, at)
+    node.rebalance.stretch = () => this.#strong?.stretch ?? 1
     node.onNewerEpoch((from, epoch, at) => coordination.onNewerEpoch(from, epoch, at))
     this.#follow(node.topology, now)
     for (const request of this.#early.splice(0)) this.change(request, now)
@@ -392,7 +393,6 @@ export class CoordinatedNode {
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
     this.#strong?.tick(now)
-    this.#node!.rebalance.stretch = this.#strong?.stretch ?? 1
   }
 
   /** If the disk is full, it is tried again later. */

@@ -46,7 +46,7 @@ export class Rebalance implements ColdReceiver {
   /** If absent, this node does not propose steps. */
   propose: Propose | undefined
   /** See `PlannedPace`. */
-  stretch = 1
+  stretch = (): number => 1
   readonly #parts: SharedParts
   readonly #pulls: Pulls
   readonly #send: SendCold
@@ -180,7 +180,7 @@ export class Rebalance implements ColdReceiver {
           return told?.since === this.#parts.routes.sinceOf(partition) ? told.members : new Set()
         },
       },
-      this.stretch,
+      this.stretch(),
     )
     if (change === undefined) return
     this.#proposing = true

@@ -596,10 +596,8 @@ export class RunningNode {
   /** See `StrongPartitions.list`. */
   async list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined> {
     const deadlineMs = this.now.monotonicMs + timeoutMs
-    while (this.strong === undefined) {
-      if (this.#isClosed || this.now.monotonicMs >= deadlineMs) return undefined
-      await sleep(earlyMs)
-    }
+    if (this.strong === undefined) await this.#until(() => this.#isClosed || this.strong !== undefined, timeoutMs)
+    if (this.strong === undefined) return undefined
     return new Promise((resolve) => {
       this.strong!.list(range, deadlineMs, resolve, this.now)
       this.#wake()
