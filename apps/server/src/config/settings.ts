@@ -271,7 +271,7 @@ export const settings = [
     name: 'drain-ms',
     type: 'integer',
     default: 10_000,
-    help: 'milliseconds for the hand-over of partitions when the node stops, and again for running requests to end',
+    help: 'milliseconds for running requests to end when the node stops. The hand-over of partitions before that takes no longer either',
     commands: server,
   },
   // etcd

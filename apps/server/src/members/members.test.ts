@@ -46,23 +46,18 @@ function countUp(redis: RespClient): () => Promise<void> {
   }
 }
 
-test('a plan and a listing wait until the store has sorted its new records in steps', async () => {
-  const [a, b] = await Promise.all([start('a'), start('b')])
+test('a plan and a listing let another node sort in steps, and are complete even if it never gets done', async () => {
+  const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
   await fill(a.redis, 100)
-  const { records } = a.node.partitions!.node
-  const scans = vi.spyOn(records, 'borrowRange')
-  async function waitsForSorting<Result>(request: () => Promise<Result>): Promise<Result> {
-    const scansAtSteps: number[] = []
-    scans.mockClear()
-    vi.spyOn(records, 'prepareScan').mockImplementation(() => scansAtSteps.push(scans.mock.calls.length) > 3)
-    const result = await request()
-    expect(scansAtSteps.slice(0, 4)).toEqual([0, 0, 0, 0])
-    return result
-  }
-  const plan = JSON.parse(await waitsForSorting(() => a.ok(`node add ${b.url} --dry-run -o json`)))
-  expect(plan.bytes).toBeGreaterThan(100 * 1000)
   await a.ok(`node add ${b.url} --wait`)
-  expect(await waitsForSorting(() => a.redis.call('KEYS', 'key:*'))).toMatch(/^\*100\r\n/)
+  const plan = () => b.ok(`node add ${c.url} --dry-run -o json`)
+  for (const request of [plan, () => b.redis.call('KEYS', 'key:*')]) {
+    const usual = await request()
+    const steps = vi.spyOn(a.node.partitions!.node.records, 'prepareScan').mockReturnValue(false)
+    expect(await request()).toBe(usual)
+    expect(steps).toHaveBeenCalled()
+    steps.mockRestore()
+  }
 }, 60_000)
 
 test('a node with records grows to four nodes and shrinks again, and no request fails', async () => {

@@ -8,9 +8,15 @@ import { pairSentences } from '../partitions/cluster-summary.js'
 import type { Partitions } from '../partitions/partitions.js'
 import type { Join, MemberChange, Moves, Plan } from './member-schema.js'
 
-const estimateMs = 3000
+/** A plan waits so long for nodes that sort their new records in steps. Then they sort the rest at once. */
+const sortingMs = 2000
 const changeMs = 15_000
 const sampledRecords = 200
+
+interface SizeQuestion {
+  readonly about: 'size'
+  readonly canWait?: boolean
+}
 
 /** Changes which nodes the cluster has, and tells how far the partitions have followed. */
 export class Members {
@@ -22,7 +28,7 @@ export class Members {
     this.#given = partitions
     this.#place = place
     partitions?.topics.set('copying', () => partitions.copying)
-    partitions?.topics.set('size', () => estimatedBytes(partitions.node.records))
+    partitions?.topics.set('size', (question: SizeQuestion) => estimatedBytes(partitions.node.records, question))
   }
 
   get #partitions(): Partitions {
@@ -79,13 +85,13 @@ export class Members {
     return bytes / (sum(living.map(({ holds }) => holds)) || count)
   }
 
-  /** Asks again while a node is not ready. One that is still not ready after `estimateMs` is left out. */
   async #bytesOfAllNodes(): Promise<number> {
     const partitions = this.#partitions
-    for (const deadlineMs = performance.now() + estimateMs; ; await sleep(1)) {
-      const others = await partitions.askOthers<number | null>({ about: 'size' })
-      const all = [estimatedBytes(partitions.node.records), ...others]
-      if (!all.includes(null) || performance.now() > deadlineMs) return sum(all.map((bytes) => bytes ?? 0))
+    for (const untilMs = performance.now() + sortingMs; ; await sleep(1)) {
+      const question: SizeQuestion = { about: 'size', canWait: performance.now() < untilMs }
+      const others = await partitions.askOthers<number | null>(question)
+      const all = [estimatedBytes(partitions.node.records, question), ...others]
+      if (all.every((bytes) => bytes !== null)) return sum(all)
     }
   }
 
@@ -143,8 +149,8 @@ function changesOf(
 }
 
 /** Of keys and values, if all records are like the first ones. `null`: a scan would hold up the clients; ask again. */
-function estimatedBytes(store: Store): number | null {
-  if (!store.prepareScan()) return null
+function estimatedBytes(store: Store, { canWait }: SizeQuestion): number | null {
+  if (canWait && !store.prepareScan()) return null
   const lengths: number[] = []
   for (const { keyStart, keyEnd, valueStart, valueEnd } of store.borrowRange({ limit: sampledRecords }))
     lengths.push(keyEnd - keyStart + valueEnd - valueStart)

@@ -1,5 +1,5 @@
 import { valueTag } from '@caskade/engine'
-import type { StrongStore } from '../journal/journal-storage.js'
+import { prepareScanMs, type StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteListBuilder } from '../journal/write-list.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -82,7 +82,7 @@ export class PageReader {
     // The memory for answers is bounded.
     const isHeldUp = this.#pages.length > 0
     for (let left = this.#perTurn; left > 0 && this.#questions.length > 0 && !isHeldUp; ) {
-      if (this.#mustWait(monotonicMs) || !this.#store.records.prepareScan()) {
+      if (this.#mustWait(monotonicMs)) {
         this.wakeAtMs = monotonicMs + 1
         return
       }
@@ -105,10 +105,11 @@ export class PageReader {
     if (!isSure || !this.#answer(question.from, answer)) this.#pages.push(page)
   }
 
-  /** Transactions that were answered before the next question must have reached the records. */
+  /** Transactions that were answered before the next question must have reached the records, and the store sorts in steps. */
   #mustWait(nowMs: number): boolean {
     const [question] = this.#questions
     if (question === undefined || question.deadlineMs <= nowMs || this.#open !== undefined) return false
+    if (nowMs - question.askedAtMs < prepareScanMs && !this.#store.records.prepareScan()) return true
     const { partitions } = question.request
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition) || this.#strong.leadsSince(partition) === 0) continue

@@ -85,6 +85,9 @@ export interface StoredPartition {
 
 export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan'>
 
+/** A scan waits so long for `prepareScan`. Then it sorts the rest at once. */
+export const prepareScanMs = 1000
+
 /**
  * The records of the strong partitions of a node. They keep their own keys; `partitionOf` tells where they belong.
  *

@@ -71,18 +71,20 @@ test('the pass reads and hands out no more bytes per second than it may', () => 
   expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])
 })
 
-test('the pass lets the store sort in steps before it scans', () => {
+test.each([
+  ['until it is done', 3, 3],
+  ['for a second at most', Number.POSITIVE_INFINITY, 1000],
+])('the pass lets the store sort in steps %s', (_, steps, firstScanMs) => {
   const records = new MemoryStore()
   records.putSync(Buffer.from('key'), Buffer.from('value'))
-  let steps = 0
-  records.prepareScan = () => ++steps > 3
+  let done = 0
+  records.prepareScan = () => ++done > steps
   const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
   pass.join(new Reader(0))
-  const visited = [0, 0, 1, 2, 3].map((nowMs) => {
-    pass.work(10, 1e6, nowMs)
-    return pass.visited
-  })
-  expect(visited).toEqual([0, 0, 0, 0, 1])
+  for (let nowMs = 0; nowMs < firstScanMs; nowMs++) pass.work(10, 1e6, nowMs)
+  expect(pass.visited).toBe(0)
+  pass.work(10, 1e6, firstScanMs)
+  expect(pass.visited).toBe(1)
 })
 
 test('erasers that are gathered share one round, and do not hold up other readers', () => {

@@ -1,5 +1,5 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
-import type { StrongStore } from './journal-storage.js'
+import { prepareScanMs, type StrongStore } from './journal-storage.js'
 
 /** Somebody who needs all records of a partition. */
 export interface PassReader {
@@ -49,6 +49,7 @@ export class StorePass {
   readonly #byPartition: PassReader[][] = []
   #place: Place = { round: 0, after: beginning }
   #erasers = 0
+  #beganAtMs: number | undefined
   #pausesUntilMs = 0
   /** Until it has sent so many bytes, the pass uses all of its limit. */
   #owedBytes = 0
@@ -65,6 +66,7 @@ export class StorePass {
     if (this.#readers.size === 0) {
       this.#place = { round: 0, after: beginning }
       this.#owedBytes = 0
+      this.#beganAtMs = undefined
     }
     if (reader instanceof Eraser) this.#erasers++
     this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
@@ -101,7 +103,8 @@ export class StorePass {
     if (nowMs < this.wakeAtMs) return
     this.#awaited = this.findReader(({ isReady }) => !isReady)
     if (this.#awaited !== undefined) return
-    if (!this.#store.records.prepareScan()) {
+    this.#beganAtMs ??= nowMs
+    if (nowMs - this.#beganAtMs < prepareScanMs && !this.#store.records.prepareScan()) {
       this.#pausesUntilMs = nowMs + 1
       return
     }

@@ -21,7 +21,7 @@ export interface MoveView {
  * - finish, which removes the old owners: all owners, old and new, have the topology in which reads go to the new
  *   owners. Otherwise old owners could still answer a read alone, without the writes that only new owners have.
  * - advance, which directs reads to the new owners: each of them has fetched everything from the old owners.
- * - start: fewer moves than allowed are under way. Of those whose owners are alive, `stretch` times fewer: see `PlannedPace`.
+ * - start: fewer moves than allowed are under way. At most `movesMax / stretch` of them may have only living owners: see `PlannedPace`.
  *
  * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
  * are lost with it.

@@ -8,7 +8,7 @@ const commandsMin = 20
 const periodMs = 1000
 /** Heartbeats are late if they take so many times as long as usual, and so many milliseconds more. */
 const [lateFactor, lateMs] = [1.2, 0.1]
-/** The usual round trip is measured anew if heartbeats are so many times faster. */
+/** The usual round trip falls quickly, also during moves, if heartbeats are so many times faster. */
 const wrongFactor = 2
 const [slower, faster] = [0.6, 1.2]
 /** The weight of one period in the usual round trip: without moves, and with moves at the lowest pace. */
@@ -65,7 +65,7 @@ export class PlannedPace {
   #adapt(ms: number, isMoving: boolean): void {
     const usualMs = this.#usualMs ?? ms
     // The usual time may be from a bad moment. A new node, for example, measures it while it loads its code.
-    if (usualMs > wrongFactor * ms + lateMs) this.#usualMs = ms * lateFactor
+    if (usualMs > wrongFactor * ms + lateMs) this.#usualMs = (usualMs + ms) / 2
     // At the lowest pace, moves are hardly the cause of a delay. Perhaps the load has risen.
     else if (!isMoving || this.share === shareMin)
       this.#usualMs = usualMs + (ms - usualMs) * (isMoving ? movingWeight : idleWeight)

@@ -290,7 +290,7 @@ export class LsmReads {
   }
 
   prepareScan(): boolean {
-    return [...this.#log.sealed, this.#log.active].map((memtable) => memtable.sortSome()).every(Boolean)
+    return [...this.#log.sealed, this.#log.active].every((memtable) => memtable.sortSome())
   }
 
   approximateSize(range: KeyRange): number {

@@ -11,6 +11,8 @@ setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as (options?: { type: 'minor' }) => void
 
 const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(6, '0')}`)
+const firstKeys = (length: number) => Array.from({ length }, (_, i) => keyOf(i).toString())
+const keysOf = (store: Store) => Array.from(store.scan({ keysOnly: true }), ({ key }) => Buffer.from(key).toString())
 const value = Buffer.alloc(100)
 
 async function storeWith(count: number): Promise<Store> {
@@ -25,17 +27,16 @@ test('prepareScan sorts many records in several steps, and a scan afterwards has
   const store = await storeWith(20_000)
   let steps = 0
   while (!store.prepareScan()) steps++
-  expect(steps).toBeGreaterThan(10)
-  expect(store.prepareScan()).toBe(true)
-  const keys = Array.from(store.scan({ keysOnly: true }), ({ key }) => Buffer.from(key).toString())
-  expect(keys).toEqual(Array.from({ length: 20_000 }, (_, i) => keyOf(i).toString()))
+  expect(steps).toBe(9)
+  expect(keysOf(store)).toEqual(firstKeys(20_000))
 })
 
-test('prepareScan comes to an end if more is written between its calls than one step sorts', async () => {
+test('a scan between two steps of prepareScan has all records too', async () => {
   const store = await storeWith(5000)
-  let steps = 0
-  for (; !store.prepareScan() && steps < 20; steps++) for (let i = 0; i < 3000; i++) store.putSync(keyOf(i), value)
-  expect(steps).toBeLessThan(10)
+  expect(store.prepareScan()).toBe(false)
+  store.putSync(keyOf(5000), value)
+  expect(keysOf(store)).toEqual(firstKeys(5001))
+  expect(store.prepareScan()).toBe(true)
 })
 
 test('scans that have ended do not survive a minor collection', async () => {

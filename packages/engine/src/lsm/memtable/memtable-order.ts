@@ -4,8 +4,8 @@ import { RunMerge, sortRecords } from './memtable-sort.js'
 
 /** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
-/** `sortSome` takes the records in so many bytes of the log. */
-const stepBytes = 128 << 10
+/** `sortSome` takes whole frames until it has so many records. */
+const stepRecords = 2048
 
 /**
  * The sorted order of a memtable, made only when somebody needs it. It consists of sorted runs of record offsets, the
@@ -17,8 +17,6 @@ const stepBytes = 128 << 10
 export class MemtableOrder {
   readonly #parts: (Uint32Array | RunMerge)[] = []
   #upTo = framesStart
-  /** The end of the log at the last `sortSome`, if that has left records unsorted. */
-  #endBefore: number | undefined
 
   get byteLength(): number {
     return this.#parts.reduce(
@@ -44,18 +42,16 @@ export class MemtableOrder {
     return runs
   }
 
-  /**
-   * Does a part of the work of `runs`, and returns whether at most one such part is left. The part is larger by what was
-   * written since the last call, so that writes cannot keep it from ending.
-   */
+  /** Does a part of the work of `runs`, and returns whether all records before `end` are sorted now. */
   sortSome(segment: SegmentBytes, end: number): boolean {
-    const stepEnd = this.#upTo + stepBytes + end - (this.#endBefore ?? end)
-    this.#endBefore = end <= stepEnd ? undefined : end
-    if (end <= stepEnd) return true
     let frame = this.#upTo
-    while (frame < stepEnd) frame = align8(frameEnd(segment.view, frame))
-    this.runs(segment, frame)
-    return false
+    for (let records = 0; frame < end && records < stepRecords; ) {
+      const next = align8(frameEnd(segment.view, frame))
+      records += recordsBetween(segment, frame, next).length
+      frame = next
+    }
+    if (frame > this.#upTo) this.runs(segment, frame)
+    return frame >= end
   }
 
   /** Merges up to so many records, those of the shortest runs first. */
