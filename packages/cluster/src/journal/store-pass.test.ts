@@ -87,6 +87,18 @@ test.each([
   expect(pass.visited).toBe(1)
 })
 
+test('a slow pass takes longer steps while it has to keep ahead of writes', () => {
+  // The limit allows 20 records in a step, and a sixteenth of it 5.
+  const pass = passOverHundred(1_000_000)
+  pass.share = 1 / 16
+  pass.join(new Reader(0))
+  pass.work(100, 1e6, 0)
+  const slow = pass.visited
+  pass.noteWritten(1000)
+  pass.work(100, 1e6, 100)
+  expect(pass.visited - slow).toBeGreaterThan(3 * slow)
+})
+
 test('erasers that are gathered share one round, and do not hold up other readers', () => {
   const pass = passOverHundred(Number.POSITIVE_INFINITY)
   const work = () => {

@@ -109,7 +109,7 @@ export class StorePass {
       return
     }
     const share = this.#owedBytes > 0 ? 1 : this.share
-    const spentMsMax = stepMs * Math.sqrt(this.share)
+    const slowStepMs = stepMs * Math.sqrt(this.share)
     const { round } = this.#place
     const after = this.#skip(this.#place.after)
     let next: Place = { round: round + 1, after: beginning }
@@ -124,6 +124,8 @@ export class StorePass {
       bytes += length
       if (this.#owedBytes > 0) this.#owedBytes -= length * (readers?.length ?? 0)
       spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
+      // To begin a step costs more than the records of a slow one. So what is owed is sent in few steps.
+      const spentMsMax = this.#owedBytes > 0 ? stepMs : slowStepMs
       if (++visited < limit && bytes < bytesMax && spentMs < spentMsMax) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
