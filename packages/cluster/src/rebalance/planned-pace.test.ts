@@ -55,6 +55,12 @@ test('slow heartbeats at the start of a node do not count as usual once they hav
   expect(pass(10, 10)).toBe(1 / 32)
 })
 
+test('two slow seconds just before a move do not count as usual', () => {
+  const { pass } = pacedNode()
+  pass(2, 10, { isMoving: false })
+  expect(pass(10, 2)).toBe(1 / 32)
+})
+
 test('missing copies are made at the full pace', () => {
   expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1)
 })

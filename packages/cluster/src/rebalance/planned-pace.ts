@@ -12,7 +12,7 @@ const [lateFactor, lateMs] = [1.2, 0.1]
 const wrongFactor = 2
 const [slower, faster] = [0.6, 1.2]
 /** The weight of one period in the usual round trip: without moves, and with moves at the lowest pace. */
-const [idleWeight, movingWeight] = [0.2, 0.01]
+const [idleWeight, movingWeight] = [0.2, 0.015]
 
 /** Counts of a node since its start. */
 export interface Activity {
@@ -64,12 +64,15 @@ export class PlannedPace {
 
   #adapt(ms: number, isMoving: boolean): void {
     const usualMs = this.#usualMs ?? ms
+    const allowedMs = lateFactor * usualMs + lateMs
     // The usual time may be from a bad moment. A new node, for example, measures it while it loads its code.
     if (usualMs > wrongFactor * ms + lateMs) this.#usualMs = (usualMs + ms) / 2
     // At the lowest pace, moves are hardly the cause of a delay. Perhaps the load has risen.
-    else if (!isMoving || this.share === shareMin)
-      this.#usualMs = usualMs + (ms - usualMs) * (isMoving ? movingWeight : idleWeight)
-    const mayRise = isMoving && ms <= lateFactor * usualMs + lateMs
+    else if (!isMoving || this.share === shareMin) {
+      // A few slow seconds must not count much: those in which a move is planned are slow.
+      this.#usualMs = usualMs + (Math.min(ms, allowedMs) - usualMs) * (isMoving ? movingWeight : idleWeight)
+    }
+    const mayRise = isMoving && ms <= allowedMs
     this.#allowed = Math.min(1, Math.max(shareMin, this.#allowed * (mayRise ? faster : slower)))
   }
 }
