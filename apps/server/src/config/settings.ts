@@ -271,7 +271,7 @@ export const settings = [
     name: 'drain-ms',
     type: 'integer',
     default: 10_000,
-    help: 'milliseconds for running requests to end when the node stops. The hand-over of partitions before that takes no longer either',
+    help: 'when the node stops: the most milliseconds for handing over its partitions, and again for running requests to end',
     commands: server,
   },
   // etcd

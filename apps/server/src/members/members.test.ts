@@ -46,18 +46,15 @@ function countUp(redis: RespClient): () => Promise<void> {
   }
 }
 
-test('a plan and a listing let another node sort in steps, and are complete even if it never gets done', async () => {
+test('a plan lets another node sort in steps, and has its size even if it never gets done', async () => {
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
   await fill(a.redis, 100)
   await a.ok(`node add ${b.url} --wait`)
   const plan = () => b.ok(`node add ${c.url} --dry-run -o json`)
-  for (const request of [plan, () => b.redis.call('KEYS', 'key:*')]) {
-    const usual = await request()
-    const steps = vi.spyOn(a.node.partitions!.node.records, 'prepareScan').mockReturnValue(false)
-    expect(await request()).toBe(usual)
-    expect(steps).toHaveBeenCalled()
-    steps.mockRestore()
-  }
+  const usual = await plan()
+  const steps = vi.spyOn(a.node.partitions!.node.records, 'prepareScan').mockReturnValue(false)
+  expect(await plan()).toBe(usual)
+  expect(steps).toHaveBeenCalled()
 }, 60_000)
 
 test('a node with records grows to four nodes and shrinks again, and no request fails', async () => {

@@ -51,6 +51,7 @@ export class PageReader {
   /** For the first question. Its records so far are in `#list`. */
   #open: OpenPage | undefined
   #pages: Page[] = []
+  #readAtMs = Number.NEGATIVE_INFINITY
   wakeAtMs = Number.POSITIVE_INFINITY
 
   /** `answer` returns false if the answer cannot be sent now. */
@@ -87,6 +88,7 @@ export class PageReader {
         return
       }
       const question = this.#questions[0]!
+      this.#readAtMs = monotonicMs
       if (question.deadlineMs > monotonicMs) left -= Math.max(questionCost, this.#read(question, left))
       else this.#close()
     }
@@ -105,17 +107,23 @@ export class PageReader {
     if (!isSure || !this.#answer(question.from, answer)) this.#pages.push(page)
   }
 
-  /** Transactions that were answered before the next question must have reached the records, and the store sorts in steps. */
+  /** Transactions that were answered before the next question must have reached the records. */
   #mustWait(nowMs: number): boolean {
     const [question] = this.#questions
     if (question === undefined || question.deadlineMs <= nowMs || this.#open !== undefined) return false
-    if (nowMs - question.askedAtMs < prepareScanMs && !this.#store.records.prepareScan()) return true
+    if (this.#isSorting(question, nowMs)) return true
     const { partitions } = question.request
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition) || this.#strong.leadsSince(partition) === 0) continue
       if (this.#strong.mayLack(partition, question.askedAtMs)) return true
     }
     return false
+  }
+
+  /** Only the first page after a pause waits for that. Otherwise heavy writing could delay each page by a second. */
+  #isSorting({ askedAtMs }: Question, nowMs: number): boolean {
+    const mayWait = nowMs - askedAtMs < prepareScanMs && nowMs - this.#readAtMs > prepareScanMs
+    return mayWait && !this.#store.records.prepareScan()
   }
 
   /** Looks at up to `most` records, and returns at how many. */
