@@ -120,7 +120,7 @@ export class PageReader {
     return false
   }
 
-  /** Only the first page after a pause waits for that. Otherwise heavy writing could delay each page by a second. */
+  /** Lets the store sort in steps, but only if no page was read for a while: otherwise heavy writing could delay every page. */
   #isSorting({ askedAtMs }: Question, nowMs: number): boolean {
     const mayWait = nowMs - askedAtMs < prepareScanMs && nowMs - this.#readAtMs > prepareScanMs
     return mayWait && !this.#store.records.prepareScan()

@@ -124,7 +124,7 @@ export class StorePass {
       bytes += length
       if (this.#owedBytes > 0) this.#owedBytes -= length * (readers?.length ?? 0)
       spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
-      // To begin a step costs more than the records of a slow one. So what is owed is sent in few steps.
+      // Each step opens a scan, which costs more than reading a few records. So steps are longer while bytes are owed.
       const spentMsMax = this.#owedBytes > 0 ? stepMs : slowStepMs
       if (++visited < limit && bytes < bytesMax && spentMs < spentMsMax) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }

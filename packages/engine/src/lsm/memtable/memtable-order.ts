@@ -27,14 +27,7 @@ export class MemtableOrder {
 
   /** Returns sorted runs that together have every record before `end`, which must be the end of a frame. */
   runs(segment: SegmentBytes, end: number): readonly Uint32Array[] {
-    const fresh = recordsBetween(segment, this.#upTo, end)
-    this.#upTo = end
-    if (fresh.length > 0) {
-      const run = Uint32Array.from(fresh)
-      sortRecords(segment, run)
-      this.#parts.push(run)
-    }
-    this.#merge(segment, mergedPerCall + mergedPerRecord * fresh.length)
+    this.#add(segment, recordsBetween(segment, this.#upTo, end), end)
     const runs: Uint32Array[] = []
     for (const part of this.#parts)
       if (part instanceof RunMerge) runs.push(...part.inputs)
@@ -44,14 +37,22 @@ export class MemtableOrder {
 
   /** Does a part of the work of `runs`, and returns whether all records before `end` are sorted now. */
   sortSome(segment: SegmentBytes, end: number): boolean {
+    const fresh: number[] = []
     let frame = this.#upTo
-    for (let records = 0; frame < end && records < stepRecords; ) {
-      const next = align8(frameEnd(segment.view, frame))
-      records += recordsBetween(segment, frame, next).length
-      frame = next
-    }
-    if (frame > this.#upTo) this.runs(segment, frame)
+    while (frame < end && fresh.length < stepRecords) frame = collectRecords(segment.view, frame, fresh)
+    if (frame > this.#upTo) this.#add(segment, fresh, frame)
     return frame >= end
+  }
+
+  /** Makes a run of `fresh`: the records before `end` that are in no run yet. */
+  #add(segment: SegmentBytes, fresh: readonly number[], end: number): void {
+    this.#upTo = end
+    if (fresh.length > 0) {
+      const run = Uint32Array.from(fresh)
+      sortRecords(segment, run)
+      this.#parts.push(run)
+    }
+    this.#merge(segment, mergedPerCall + mergedPerRecord * fresh.length)
   }
 
   /** Merges up to so many records, those of the shortest runs first. */
@@ -75,17 +76,18 @@ export class MemtableOrder {
   }
 }
 
-const frameEnd = (view: DataView, frame: number) => frame + frameHeaderBytes + view.getUint32(frame + 4, true)
-
 /** Returns the offsets of the records in [from, to), without deleted ranges. Both must be ends of frames. */
 export function recordsBetween({ view }: SegmentBytes, from: number, to: number): number[] {
   const offsets: number[] = []
-  for (let frame = from; frame < to; ) {
-    const end = frameEnd(view, frame)
-    for (let record = frame + frameHeaderBytes; record < end; record = recordEnd(view, record)) {
-      if (!isRangeRecord(view, record)) offsets.push(record)
-    }
-    frame = align8(end)
-  }
+  for (let frame = from; frame < to; ) frame = collectRecords(view, frame, offsets)
   return offsets
+}
+
+/** Appends the offsets of a frame's records, without deleted ranges. Returns the start of the next frame. */
+function collectRecords(view: DataView, frame: number, offsets: number[]): number {
+  const end = frame + frameHeaderBytes + view.getUint32(frame + 4, true)
+  for (let record = frame + frameHeaderBytes; record < end; record = recordEnd(view, record)) {
+    if (!isRangeRecord(view, record)) offsets.push(record)
+  }
+  return align8(end)
 }
