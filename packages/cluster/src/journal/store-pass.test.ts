@@ -87,6 +87,18 @@ test.each([
   expect(pass.visited).toBe(1)
 })
 
+test('a later pass waits for the sorting again', () => {
+  const records = new MemoryStore()
+  const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
+  const [first, later] = [new Reader(0), new Reader(0)]
+  pass.join(first)
+  pass.work(10, 1e6, 0)
+  records.prepareScan = () => false
+  pass.join(later)
+  pass.work(10, 1e6, 5000)
+  expect([first.hasEnded, later.hasEnded]).toEqual([true, false])
+})
+
 test('a slow pass takes longer steps while it has to keep ahead of writes', () => {
   // The limit allows 20 records in a step, and a sixteenth of it 5.
   const pass = passOverHundred(1_000_000)
