@@ -1,6 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { openStore, slotOfKey } from '@caskade/engine'
 import { afterEach, expect, test, vi } from 'vitest'
 import type { CommandStore } from '../journal/command-view.js'
@@ -167,9 +168,13 @@ test('a node that starts again has caught up when it has the writes that it miss
   await third.node.close()
   const keys = Array.from({ length: 100 }, (_, i) => `key${i}`)
   expect(new Set(await Promise.all(keys.map((key) => first.increment(key))))).toEqual(new Set(['1']))
+  const missingAt = (node: RunningNode) => keys.filter((key) => node.records.getEntry(bytes(key)) === undefined)
+  await vi.waitFor(() => expect([first.node, second.node].flatMap(missingAt)).toEqual([]), timeoutMs)
+  // Messages for the third node wait up to 1.5 s for a connection. Those from before the commit would make it level too early.
+  await sleep(2000)
   const { node } = await Client.start(data, [], port)
   await node.catchUp(Number.POSITIVE_INFINITY)
-  expect(keys.filter((key) => node.records.getEntry(bytes(key)) === undefined)).toEqual([])
+  expect(missingAt(node)).toEqual([])
 
   for (const each of [node, first.node, second.node]) await each.close()
   await (await Client.start(data, [], port)).node.catchUp(Number.POSITIVE_INFINITY)
