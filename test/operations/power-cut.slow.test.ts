@@ -81,6 +81,13 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     await expectEqualCopies(alone)
   })
 
+  test('os: all machines lose the writes since their last sync, and say so', async () => {
+    // The writes take more than 12 seconds.
+    const agesMs = await cutAll('os-all', 2000)
+    expect(Math.max(...agesMs)).toBeLessThan(10_000)
+    expect(reportsLoss()).toBe(true)
+  })
+
   test('sync: neither one machine nor all lose anything', async () => {
     await restartWith({ durability: 'sync' })
     await cutOne('sync-one')

@@ -68,7 +68,12 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
   })
   afterAll(() => machines.end())
 
-  test('upgrade one node at a time', () => losesNothing('upgrade', 1, () => follow('rolling-upgrade')))
+  test('upgrade one node at a time: no write through another node fails', () =>
+    losesNothing('upgrade', 1, async (writer) => {
+      await follow('rolling-upgrade')
+      await machines.complete()
+      expect(writer.errors).toEqual([])
+    }))
 
   test('a disk is full', () =>
     losesNothing('full', 2, async (writer) => {

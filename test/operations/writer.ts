@@ -16,6 +16,8 @@ export interface Acknowledged {
 /** Writes ever new keys through one node, and notes which writes were acknowledged. */
 export class Writer {
   readonly acknowledged: Acknowledged[] = []
+  /** All other replies. */
+  readonly errors: string[] = []
   readonly #ended: Promise<void>
   #isStopped = false
 
@@ -31,6 +33,7 @@ export class Writer {
       client.send(Buffer.concat(keys.map((key) => encodeCommand(['SET', key, key]))))
       for (const [group, reply] of (await client.replies(groups)).entries())
         if (reply === '+OK\r\n') this.acknowledged.push({ key: keys[group]!, group, atMs: performance.now() })
+        else this.errors.push(reply)
       await delay(100)
     }
     client.close()
