@@ -15,7 +15,7 @@ Computes and simulates how often a cluster loses records, for three placements. 
   --failures N        share of the machines that lose their data in a year, default 0.04
   --reaction-hours N  until somebody removes or replaces a lost machine, default 1
   --copy-rate N       records a second, for each machine that takes part in copying, default 50,000
-  --read-rate N       records a second that a machine reads of its own for that, default 300,000
+  --read-rate N       records a second that a machine reads of its own for that, default 100,000
   --burst N           machines that are lost at the same moment, default 3
   --json              one JSON object per line instead of the table
   --save              writes bench/results/durability.json
@@ -28,7 +28,7 @@ const { values } = parseArgs({
     failures: { type: 'string', default: '0.04' },
     'reaction-hours': { type: 'string', default: '1' },
     'copy-rate': { type: 'string', default: '50000' },
-    'read-rate': { type: 'string', default: '300000' },
+    'read-rate': { type: 'string', default: '100000' },
     burst: { type: 'string', default: '3' },
     json: { type: 'boolean', default: false },
     save: { type: 'boolean', default: false },
