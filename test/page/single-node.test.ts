@@ -53,6 +53,18 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(problems).toEqual([])
   })
 
+  test('a node is not called empty because its deletions outnumber its keys', async () => {
+    const { node, url, put } = await start()
+    await put('kept', '1')
+    await put('deleted', '1')
+    node.store.deleteSync(Buffer.from('deleted'))
+    await node.store.flush()
+    expect(node.store.stats().keysEstimate).toBe(0)
+    const { page } = await openPage(browser, url)
+    await page.getByText('Healthy').waitFor()
+    expect(await page.getByText('no keys yet').count()).toBe(0)
+  })
+
   test('siblings are shown and merged, and one that the user has not seen stays', async () => {
     const { url, put, get } = await start({ partitions: 4 })
     await put('../buckets/cart:', '{"kind": "multi-master", "rule": "siblings"}')

@@ -150,6 +150,10 @@ test('the summary has addresses, data and example commands', () => {
     insecure: false,
     command: commandAt('/home/ada/caskade/apps/server/dist/cli/server.js'),
   }
+  const withoutEstimate = (sequence: number) =>
+    startSummary({ ...facts, stats: { ...facts.stats, sequence, keysEstimate: 0 } })
+  expect(withoutEstimate(0)).toContain('empty')
+  expect(withoutEstimate(9)).toContain('about 0 keys, 5.0 MiB')
   const text = startSummary(facts)
   for (const part of [
     '127.0.0.1:7379',

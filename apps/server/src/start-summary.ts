@@ -36,8 +36,9 @@ export function startSummary(facts: SummaryFacts): string {
     ? { redis: ' --askpass', curl: ' -H "Authorization: Bearer $PASSWORD"', caskade: ' --password-file FILE' }
     : { redis: '', curl: '', caskade: '' }
   const url = base === 'http://127.0.0.1:7380' ? '' : ` --url ${base}`
+  // After many deletions, the estimate may be 0 although there are keys.
   const keys =
-    stats.keysEstimate === 0
+    stats.sequence === 0
       ? 'empty'
       : `about ${stats.keysEstimate.toLocaleString('en-US')} keys, ${bytesText(stats.diskBytes)}`
   const lines = [

@@ -3,7 +3,7 @@ import { Card } from '../parts/card.js'
 import { linkTo } from '../route.js'
 import { ExampleRequests } from './example-requests.js'
 
-/** What to try in the demo, or with a node that has no keys. */
+/** What to try in the demo, or with a node that was never written to. */
 export function FirstSteps({ live: { isDemo, nodes } }: { live: Live }) {
   if (isDemo)
     return (
@@ -16,7 +16,7 @@ export function FirstSteps({ live: { isDemo, nodes } }: { live: Live }) {
       </section>
     )
   const [{ storage, resp } = {}] = nodes
-  if (nodes.length !== 1 || storage?.keys !== 0) return null
+  if (nodes.length !== 1 || storage?.wasWritten !== false) return null
   return (
     <Card title="This node has no keys yet">
       <p>

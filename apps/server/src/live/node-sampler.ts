@@ -104,8 +104,16 @@ function totalsOf({ resp, traffic, partitions }: LiveSources): Totals {
 }
 
 function storageOf({ store, config }: LiveSources): Storage {
-  const { keysEstimate: keys, diskBytes, writesRefused, details } = store.stats()
-  return { keys, diskBytes, disk: diskOf(store.directory), cacheBytesMax: config.cacheBytes, writesRefused, details }
+  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = store.stats()
+  return {
+    keys,
+    wasWritten: sequence > 0,
+    diskBytes,
+    disk: diskOf(store.directory),
+    cacheBytesMax: config.cacheBytes,
+    writesRefused,
+    details,
+  }
 }
 
 function diskOf(directory: string): Storage['disk'] {

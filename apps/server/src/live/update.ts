@@ -46,7 +46,9 @@ export type LiveNode = ClusterReport['nodes'][number] & {
 }
 
 export interface Storage {
+  /** An estimate. After many deletions it may be 0 although there are keys. */
   keys: number
+  wasWritten: boolean
   diskBytes: number
   /** Of the file system. Absent: it does not tell. */
   disk?: { freeBytes: number; totalBytes: number }
