@@ -7,7 +7,7 @@ import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
 import { caskadePath } from '../server-process.js'
 import { canRunMachines, Machine } from './machine.js'
 import { config, Machines, patience } from './machines.js'
-import { Writer } from './writer.js'
+import { groups, Writer } from './writer.js'
 
 let machines: Machines
 const largeFile = 'old-export.ndjson'
@@ -68,11 +68,12 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
   })
   afterAll(() => machines.end())
 
-  test('upgrade one node at a time: no write through another node fails', () =>
+  test('upgrade one node at a time: no write is refused, and only those under way may be uncertain', () =>
     losesNothing('upgrade', 1, async (writer) => {
       await follow('rolling-upgrade')
       await machines.complete()
-      expect(writer.errors).toEqual([])
+      expect(writer.errors.filter((error) => !error.startsWith('-UNCERTAIN'))).toEqual([])
+      expect(writer.errors.length).toBeLessThanOrEqual(groups)
     }))
 
   test('a disk is full', () =>

@@ -4,7 +4,8 @@ import { expect, vi } from 'vitest'
 import type { Machine } from './machine.js'
 import { patience } from './machines.js'
 
-const groups = 16
+/** So many writes are under way at a time. */
+export const groups = 16
 
 export interface Acknowledged {
   readonly key: string
