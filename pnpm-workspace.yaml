@@ -8,18 +8,25 @@ packages:
 
 catalog:
   "@arethetypeswrong/cli": ^0.18.5
+  # Releases from January 2027 on need Node 22.
+  "@aws-sdk/client-s3": ~3.1194.0
   "@biomejs/biome": 2.6.8
   "@changesets/cli": ^2.29.0
   "@fastify/rate-limit": ^11.3.0
   "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
+  "@peculiar/x509": ^3.1.0
   "@socket.io/redis-adapter": ^8.3.0
+  "@socket.io/redis-streams-adapter": ^0.3.1
   "@types/node": ^20.19.0
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0
   abstract-level: ^3.1.1
   axe-core: ^4.14.1
+  bee-queue: ^2.0.0
   benny: ^3.7.1
+  bull: ^4.16.5
+  bullmq: ^6.9.0
   bloom-filters: ^3.0.4
   cache-manager: ^7.2.9
   classic-level: ^3.0.0
@@ -59,6 +66,7 @@ catalog:
   redis: ^6.3.1
   redis-semaphore: ^5.8.0
   redlock: ^4.2.0
+  reflect-metadata: ^0.2.2
   rolldown: ^1.2.19
   socket.io: ^4.8.4
   socket.io-client: ^4.8.4

@@ -15,15 +15,23 @@ export type ErrorCode =
   | 'CASKADE_ABORTED'
   | 'CASKADE_TOO_OLD'
   | 'CASKADE_WRONG_STORE'
+  | 'CASKADE_WRONG_KEY'
+  | 'CASKADE_HISTORY_OFF'
+  | 'CASKADE_BAD_CURSOR'
+  | 'CASKADE_UNKNOWN_INDEX'
+  | 'CASKADE_INDEX_EXISTS'
+  | 'CASKADE_INDEX_NOT_READY'
   // Only with a server.
   | 'CASKADE_UNAVAILABLE'
   | 'CASKADE_UNAUTHORIZED'
+  | 'CASKADE_FORBIDDEN'
   | 'CASKADE_OVERLOADED'
   | 'CASKADE_TOO_LARGE'
   | 'CASKADE_BAD_REQUEST'
   | 'CASKADE_INTERNAL'
   | 'CASKADE_WRONG_BUCKET_KIND'
   | 'CASKADE_TOO_MANY_SIBLINGS'
+  | 'CASKADE_UPGRADE_NEEDED'
 
 export class CaskadeError extends Error {
   override readonly name: string = 'CaskadeError'
@@ -93,6 +101,36 @@ export class LockedError extends CaskadeError {
         : `is in use by ${owner}: stop it first, or open another directory`
     super('CASKADE_LOCKED', `${directory} ${reason}`)
     this.pid = pid
+  }
+}
+
+/** A file needs an encryption key that was not given, or it is not encrypted although a key was. Nothing was changed. */
+export class WrongKeyError extends CaskadeError {
+  override readonly name = 'WrongKeyError'
+
+  private constructor(message: string) {
+    super('CASKADE_WRONG_KEY', message)
+  }
+
+  static missing(file: string, id?: string): WrongKeyError {
+    return new WrongKeyError(
+      `${file} is encrypted${id === undefined ? '' : ` with the key ${id}`}, and no key was given: ` +
+        'give it with --encryption-key-file, or with the option encryption',
+    )
+  }
+
+  static unknown(file: string, id: string, given: readonly string[]): WrongKeyError {
+    return new WrongKeyError(
+      `${file} is encrypted with the key ${id}, which is not among those given (${given.join(', ')}): ` +
+        'give that key too, after the newest one',
+    )
+  }
+
+  static plain(file: string): WrongKeyError {
+    return new WrongKeyError(
+      `${file} is not encrypted, but a key was given: ` +
+        'encrypt the directory with "caskade key rewrite" or encryptStore(), or open it without a key',
+    )
   }
 }
 

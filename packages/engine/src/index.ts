@@ -1,7 +1,17 @@
 export { checkBoolean, checkOptionsObject, checkSignal, isOptionsObject, isThenable, kindOf } from './argument-types.js'
 export { checkDeletedBounds, checkKey, checkScan, expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor, sameSlices, viewOf } from './bytes/bytes.js'
-export { copyBytes, copyWide, keptBuffer, ownedCopy, ownedMemory, wideBytes } from './bytes/copy-bytes.js'
+export {
+  copyBytes,
+  copyWide,
+  keptBuffer,
+  OwnedMemory,
+  ownedCopy,
+  ownedMemory,
+  ownedTogetherMax,
+  SliceCopier,
+  wideBytes,
+} from './bytes/copy-bytes.js'
 export {
   hybridTimeOf,
   versionMax,
@@ -12,20 +22,84 @@ export {
 } from './bytes/hybrid-time.js'
 export { slotCount, slotOfKey } from './bytes/key-slot.js'
 export { textOf, Utf8Scratch } from './bytes/utf8-text.js'
+export type * from './catalog.js'
+export * from './collections/collection.js'
+export {
+  DamagedCollection,
+  decodeHead,
+  inSpace,
+  noPage,
+  pageKey,
+  pageNumberOf,
+  withShortLivedPages,
+} from './collections/collection-format.js'
+export * from './collections/collection-json.js'
+export * from './collections/members.js'
+export * from './collections/stored-collections.js'
+export * from './collections/stream.js'
+export * from './collections/stream-group.js'
+export type { Tree, TreeEntry } from './collections/tree.js'
 export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
+export { checkEncryption, encryptStore, fileKeys } from './encrypt-store.js'
+export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encrypted-blocks.js'
+export type { FileKey } from './encryption/rewrite-run.js'
 export * from './errors.js'
 export { EventTurn } from './event-turn.js'
+export * from './hidden-key-format.js'
+export {
+  CursorTooOldError,
+  comparePositions,
+  cursorOf,
+  endOfTime,
+  positionOf,
+  positionOfStreamId,
+} from './history/cursor-format.js'
+export { type DerivedTarget, DerivedWrites } from './history/derived-writes.js'
+export { followHistory, type ListedRecord, type StreamEvent } from './history/follow.js'
+export { HistoryFeed, type SourcePage } from './history/history-feed.js'
+export {
+  asDeletion,
+  decodeHistoryPage,
+  encodeHistoryPage,
+  endOfHistoryKey,
+  historyKeyAfter,
+  historyKeys,
+  markOfHistoryKey,
+  readHistoryRecord,
+  timeOfHistoryKey,
+} from './history/history-format.js'
+export { historyOf } from './history/history-of.js'
+export { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history/history-policy.js'
+export { HistorySpace } from './history/history-records.js'
+export { newCatalog } from './history/kept-catalog.js'
+export { IndexBuilder } from './indexes/index-builder.js'
+export { isIndexKey, recordKeyOf } from './indexes/index-key-format.js'
+export { checkIndexDefinition, checkIndexName } from './indexes/index-policy.js'
+export { checkIndexQuery } from './indexes/index-query.js'
+export type * from './indexes/index-source.js'
+export { type IndexWork, type IndexWorkDone, workOnIndex } from './indexes/index-writes.js'
+export { Indexes, indexesOf } from './indexes/indexes.js'
 export { inspectFile } from './inspect/inspect-file.js'
 export { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
+export {
+  type EncryptionKey,
+  type EncryptionOptions,
+  encryptionKeyIds,
+  newEncryptionKey,
+} from './key-ring.js'
 export { memtableBytesMaxFor } from './lsm/compaction/growth-policy.js'
 export { firstContentOf } from './manifest/empty-directory.js'
 export type { RepairReport } from './manifest/manifest-salvage.js'
 export { MemoryStore } from './memory/memory-store.js'
-export { openRecordLog, openStore, storeExists, storeKind } from './open.js'
+export { encryptedCacheBytes, openRecordLog, openStore, storeExists, storeKind } from './open.js'
 export { markedHash, PutMarks } from './put-marks.js'
+export { sleep } from './real-timers.js'
 export * from './record-log.js'
 export { destroyStore, repairStore } from './repair.js'
-export { isChangeUnder, keysWithin, scanRange } from './scan-range.js'
+export { isChangeUnder, isDerivedChange, isWithinDerived, keysWithin, scanRange } from './scan-range.js'
+export { scanSteps } from './slice-iterator.js'
 export * from './store.js'
 export type { CheckedFile, StoreHealing } from './store-healing.js'
+export type * from './store-history.js'
+export type * from './store-indexes.js'
 export { valueTag } from './value-tag.js'

@@ -1,10 +1,12 @@
 import type { BitcaskJob } from './bitcask/bitcask-jobs.js'
 import { runFinalize, runVerifyData } from './bitcask/finalize-run.js'
 import { runMerge } from './bitcask/merge-run.js'
+import { withEncryption } from './encryption/encrypted-storage.js'
 import { CaskadeError } from './errors.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
 import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
+import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
 import { runCompaction } from './lsm/compaction/compaction-run.js'
 import { runFlush } from './lsm/compaction/flush-run.js'
@@ -48,10 +50,11 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
 }
 
 /** Runs a job that was posted to a thread of the pool. Of an error only message and code reach the caller. */
-export function answerJob({ job, mmap, stopping }: PostedJob): JobAnswer {
+export function answerJob({ job, mmap, keys, stopping }: PostedJob): JobAnswer {
   try {
     if (Atomics.load(stopping, 0) !== 0) throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
-    return { result: runJob(openNodeStorage({ mmap }), job as StoreJob, stopping) }
+    const storage = withEncryption(openNodeStorage({ mmap }), keys as KeyRing | undefined)
+    return { result: runJob(storage, job as StoreJob, stopping) }
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error)
     return { error: { message, code: error instanceof CaskadeError ? error.code : 'CASKADE_IO' } }

@@ -1,4 +1,5 @@
 import { checkOptionsObject } from './argument-types.js'
+import { type EncryptionOptions, keyRingOf } from './key-ring.js'
 import { segmentBytesMax } from './log/segment-format.js'
 import type { RecordLogOptions } from './record-log.js'
 import type { OpenOptions } from './store.js'
@@ -33,6 +34,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   memtableBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
   memtableBytesMax: wholeNumber('bytes', 0, segmentBytesMax),
   segmentGrowth: wholeNumber('times', 2, 1024),
+  staggersFlushes: ofType('boolean'),
   changesBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   dataFileBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
@@ -49,6 +51,12 @@ const rules: Record<keyof OpenOptions, Rule> = {
   sequenceMax: wholeNumber('writes', 0, Number.MAX_SAFE_INTEGER),
   beforeFlush: ofType('function'),
   uniqueVersions: ofType('boolean'),
+  blocksWriters: ofType('boolean'),
+  encryption: {
+    expected: '{ keys }',
+    error: TypeError,
+    allows: (value) => keyRingOf(value as EncryptionOptions) !== undefined,
+  },
   clock: ofType('function'),
   onEvent: ofType('function'),
 }
@@ -58,12 +66,15 @@ const recordLogRules: Record<keyof RecordLogOptions, Rule> = {
   segmentBytes: rules.memtableBytes,
   onEvent: rules.onEvent,
   onDamage: rules.onEvent,
+  encryption: rules.encryption,
 }
 
 /** Throws a `TypeError` or `RangeError` that names the option, what it must be and what it was. */
 export function checkOpenOptions(directory: string, options: OpenOptions): void {
   check('openStore', rules, directory, options)
   if (options.store !== 'bitcask') return
+  if (options.encryption !== undefined)
+    throw new TypeError('a bitcask store cannot be encrypted: turn it into an lsm store with "caskade convert"')
   for (const name of ['sequenceMax', 'beforeFlush'] as const)
     if (options[name] !== undefined) throw new TypeError(`a bitcask store has no option ${name}: only an lsm store has`)
 }

@@ -1,11 +1,16 @@
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
+import { withEncryption } from './encryption/encrypted-storage.js'
+import { checkKeys } from './encryption/key-check.js'
+import { WrongKeyError } from './errors.js'
 import { isCopyOnWrite } from './io/copy-on-write.js'
 import { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 import { openNodeStorage } from './io/node-storage.js'
+import type { Storage } from './io/storage.js'
 import { answerJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
+import { type KeyRing, keyRingOf } from './key-ring.js'
 import type { StoreRunners } from './log/log-store.js'
 import { memtableBytesMaxFor } from './lsm/compaction/growth-policy.js'
 import { LsmStore, lsmDefaults } from './lsm/lsm-store.js'
@@ -24,18 +29,28 @@ const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), answerJ
 
 const newSalt = () => randomBytes(4).readUInt32LE()
 
-const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off'): StoreRunners => ({
-  flusher: pool.runner('writers', mmap),
-  compactor: pool.runner('background', mmap),
-  allocator: pool.runner('writers', mmap),
-  remover: pool.runner('writers', mmap),
-  onDemand: pool.runner('background', mmap),
+const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | undefined): StoreRunners => ({
+  flusher: pool.runner('writers', mmap, keys),
+  compactor: pool.runner('background', mmap, keys),
+  allocator: pool.runner('writers', mmap, keys),
+  remover: pool.runner('writers', mmap, keys),
+  onDemand: pool.runner('background', mmap, keys),
 })
+
+/** Encrypted tables are not mapped: all their blocks are read through the cache. */
+export const encryptedCacheBytes = 256 << 20
+
+/** Refuses wrong keys before the lock is taken, which would change a file. */
+function storageFor(directory: string, mmap: 'auto' | 'off', keys: KeyRing | undefined): Storage {
+  const disk = openNodeStorage({ mmap })
+  checkKeys(disk, resolve(directory), keys)
+  return withEncryption(disk, keys)
+}
 
 /**
  * Opens the store in a directory, or creates it. Only one process at a time can have it open. After a crash the log is
  * replayed, which takes some 100 ms for each full memtable that was not flushed. Throws `LockedError`,
- * `CorruptionError` or `NewerFormatError`, and a `TypeError` or `RangeError` for wrong options.
+ * `CorruptionError`, `NewerFormatError` or `WrongKeyError`, and a `TypeError` or `RangeError` for wrong options.
  */
 export const openStore = (directory: string, options: OpenOptions = {}): Promise<Store> =>
   openOn(pool, directory, options)
@@ -44,13 +59,14 @@ export const openStore = (directory: string, options: OpenOptions = {}): Promise
 export async function openOn(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
   checkOpenOptions(directory, options)
   const mmap = mappingFor(options.mmap)
-  const runners = newRunners(pool, mmap)
+  const keys = keyRingOf(options.encryption)
+  const runners = newRunners(pool, mmap, keys)
   if (options.store === 'bitcask') return openBitcask(directory, options, mmap, runners)
   const whole = {
     ...lsmDefaults,
     memtableBytes: sizeForMemory(lsmDefaults.memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
-    cacheBytes: sizeForMemory(lsmDefaults.cacheBytes),
+    cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     tables: {
       blockBytes: options.blockBytes ?? lsmDefaults.tables.blockBytes,
@@ -61,7 +77,7 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return LsmStore.open(openNodeStorage({ mmap }), resolve(directory), whole, runners)
+  return LsmStore.open(storageFor(directory, mmap, keys), resolve(directory), whole, runners)
 }
 
 function openBitcask(
@@ -91,15 +107,22 @@ export async function openRecordLog(directory: string, options: RecordLogOptions
   const mmap = isCopyOnWrite(resolve(directory)) ? 'off' : mappingFor(options.mmap)
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
   const whole = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
-  const runners = { allocator: pool.runner('writers', mmap), remover: pool.runner('writers', mmap) }
-  return StoredRecordLog.open(openNodeStorage({ mmap }), resolve(directory), whole, runners)
+  const keys = keyRingOf(options.encryption)
+  const runners = { allocator: pool.runner('writers', mmap, keys), remover: pool.runner('writers', mmap, keys) }
+  return StoredRecordLog.open(storageFor(directory, mmap, keys), resolve(directory), whole, runners)
 }
 
 /** The backend of the store in a directory; `undefined` if there is no store. Takes no lock. */
 export function storeKind(directory: string): StoreKind | undefined {
-  const read = readManifest(openNodeStorage({ mmap: 'off' }), directory)
-  const kind = read && kindOf(read.state)
-  return kind === 'record log' ? undefined : kind
+  try {
+    const read = readManifest(openNodeStorage({ mmap: 'off' }), directory)
+    const kind = read && kindOf(read.state)
+    return kind === 'record log' ? undefined : kind
+  } catch (error) {
+    // No other store can be encrypted.
+    if (error instanceof WrongKeyError) return 'lsm'
+    throw error
+  }
 }
 
 /** Whether there is a store in a directory. Takes no lock, and reads no file. */

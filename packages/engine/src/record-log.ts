@@ -1,4 +1,5 @@
 import type { CorruptionError } from './errors.js'
+import type { EncryptionOptions } from './key-ring.js'
 import type { StoreEvent } from './store.js'
 
 export interface RecordLogOptions {
@@ -9,6 +10,8 @@ export interface RecordLogOptions {
    * during its life.
    */
   segmentBytes?: number
+  /** As the option of a store. */
+  encryption?: EncryptionOptions | undefined
   onEvent?: (event: StoreEvent) => void
   /**
    * If given, damaged records do not keep the log from being opened: `records` leaves them out, and calls this at each
@@ -31,7 +34,8 @@ export interface PlacedRecord extends BorrowedBytes {
 /**
  * An append-only sequence of records in a directory of its own. A record is any bytes. Its place is a whole number that
  * names it until it is dropped. Places rise from record to record, also across restarts, and none is given twice, not
- * even that of a record which a power cut has taken.
+ * even that of a record which a power cut has taken. After a record of n bytes, at least n / 4 places are left out: the
+ * caller may use them to name its parts.
  */
 export interface RecordLog extends AsyncDisposable {
   readonly directory: string
@@ -40,6 +44,11 @@ export interface RecordLog extends AsyncDisposable {
    * the end of the process. If it throws (the disk is full, or the log is read-only), nothing has changed.
    */
   append(source: Uint8Array, start: number, end: number): number
+  /**
+   * Adds `source[start, end)` to the last record. False: nothing has changed, because that record is committed, or there is
+   * no room for more, or one of the two lengths is no multiple of 4. It throws as `append` does.
+   */
+  extend(source: Uint8Array, start: number, end: number): boolean
   /**
    * Commits all records appended so far: after a crash, all of them are there, or none. It costs one checksum, and
    * nothing if there are none. If it throws, the records are still there, and the next `commit` tries again.

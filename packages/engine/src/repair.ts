@@ -2,9 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { bitcaskDefaults } from './bitcask/bitcask-store.js'
 import { repairBitcask } from './bitcask/repair/repair-run.js'
+import { withEncryption } from './encryption/encrypted-storage.js'
+import { checkKeys } from './encryption/key-check.js'
 import { CaskadeError } from './errors.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
+import { keyRingOf } from './key-ring.js'
 import { lsmDefaults } from './lsm/lsm-store.js'
 import { repairDirectory } from './lsm/repair/repair-run.js'
 import {
@@ -25,13 +28,20 @@ import type { OpenOptions } from './store.js'
 /**
  * Repairs a damaged store, so that it can be opened again. It keeps every record whose checksum matches, moves damaged
  * files to `lost/`, and reports what was wrong. No file is overwritten: the disk needs space for the copies. It reads
- * all files, and throws `LockedError` if a process has the store open, `NewerFormatError` if a newer release wrote it.
+ * all files, and throws `LockedError` if a process has the store open, `NewerFormatError` if a newer release wrote it,
+ * and `WrongKeyError` if a key is wrong or missing.
  */
-export async function repairStore(directory: string, options: Pick<OpenOptions, 'mmap'> = {}): Promise<RepairReport> {
+export async function repairStore(
+  directory: string,
+  options: Pick<OpenOptions, 'mmap' | 'encryption'> = {},
+): Promise<RepairReport> {
   checkKnownOptions('repairStore', options)
-  const storage = openNodeStorage({ mmap: mappingFor(options.mmap) })
+  const disk = openNodeStorage({ mmap: mappingFor(options.mmap) })
   const salt = () => randomBytes(4).readUInt32LE()
-  const path = existing(storage, resolve(directory))
+  const path = existing(disk, resolve(directory))
+  const keys = keyRingOf(options.encryption)
+  checkKeys(disk, path, keys, true)
+  const storage = withEncryption(disk, keys)
   const { bitcask, recordLog } = salvageManifest(storage, path).state
   if (recordLog !== undefined)
     throw new CaskadeError(
@@ -48,7 +58,7 @@ export async function repairStore(directory: string, options: Pick<OpenOptions, 
  * A Bitcask store that has lost its manifest, and has no files but log segments, is repaired as an LSM store: the
  * segments have the same format, and nothing tells them apart.
  */
-function hasBitcaskFiles(storage: Storage, directory: string): boolean {
+export function hasBitcaskFiles(storage: Storage, directory: string): boolean {
   return storage.list(directory).some((name) => /\.(hint|data|keydir)$/.test(name))
 }
 

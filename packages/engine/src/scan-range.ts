@@ -1,5 +1,6 @@
 import { compareBytes, prefixSuccessor } from './bytes/bytes.js'
 import { keptCopy } from './bytes/copy-bytes.js'
+import { derivedKeys, isDerivedKey } from './hidden-key-format.js'
 import { type Change, type KeyRange, keyBytesMax, type ScanOptions } from './store.js'
 
 /** The keys from `lower` up to, but without, `upper`. `undefined`: no bound. */
@@ -57,6 +58,17 @@ export function scanRange(options: KeyRange & Pick<ScanOptions, 'after' | 'rever
   }
   return { lower, upper }
 }
+
+/** Whether the interval has no keys but those of `derivedKeys`. */
+export const isWithinDerived = ({ lower, upper }: KeyInterval): boolean =>
+  lower !== undefined &&
+  upper !== undefined &&
+  compareBytes(derivedKeys.gte, lower) <= 0 &&
+  compareBytes(upper, derivedKeys.lt) <= 0
+
+/** Whether it changes no keys but those of `derivedKeys`. */
+export const isDerivedChange = (change: Change): boolean =>
+  change.type === 'deleteRange' ? isWithinDerived(scanRange(change.range)) : isDerivedKey(change.key)
 
 /** Whether it may change a key that begins with `prefix`. */
 export const isChangeUnder = (change: Change, prefix: Uint8Array): boolean =>

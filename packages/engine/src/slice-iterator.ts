@@ -6,25 +6,34 @@ const recordsPerTurn = 256
 
 /** Makes a scan of an iterator. Breaking out of the iteration, synchronous or not, calls the iterator's `return`. */
 export function sliceIterator(iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'passedKey'>): Scan {
-  const prepareStep = () => iterator.prepareStep?.() ?? true
-  return {
-    prepareStep,
+  const scan: Scan = {
+    prepareStep: () => iterator.prepareStep?.() ?? true,
     passedKey: () => iterator.passedKey?.(),
     [Symbol.iterator]: () => iterator,
     async *[Symbol.asyncIterator]() {
-      try {
-        for (let left = recordsPerTurn; ; left--) {
-          while (!prepareStep()) await nextTurn()
-          const step = iterator.next()
-          if (step.done) return
-          yield step.value
-          if (left > 0) continue
-          left = recordsPerTurn
-          await nextTurn()
-        }
-      } finally {
-        iterator.return?.()
+      let left = recordsPerTurn
+      for (const entry of scanSteps(scan)) {
+        if (entry !== undefined) yield entry
+        if (entry !== undefined && left-- > 0) continue
+        left = recordsPerTurn
+        await nextTurn()
       }
     },
+  }
+  return scan
+}
+
+/** The records of a scan, and `undefined` wherever the caller should take a break: see `Scan.prepareStep`. */
+export function* scanSteps(scan: Scan): Generator<Entry | undefined, undefined> {
+  const entries = scan[Symbol.iterator]()
+  try {
+    for (;;) {
+      while (scan.prepareStep?.() === false) yield undefined
+      const { done, value } = entries.next()
+      if (done) return
+      yield value
+    }
+  } finally {
+    entries.return?.()
   }
 }

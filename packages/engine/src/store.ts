@@ -5,6 +5,8 @@
  * same store.
  */
 
+import type { StoreCatalog } from './catalog.js'
+import type { EncryptionOptions } from './key-ring.js'
 import type { StoreHealing } from './store-healing.js'
 
 /** Longest key in bytes; a key has at least one byte. */
@@ -134,7 +136,7 @@ export interface BorrowedEntry extends BorrowedRecord {
  */
 export interface Scan extends Iterable<Entry>, AsyncIterable<Entry> {
   /**
-   * A step may have to sort what was written before the scan, or to pass many deleted keys. This does a few thousand records
+   * A step may have to sort what was written before the scan, or to pass many deleted keys. This does a small part
    * of that work, and returns whether the next step is short now. `for await` calls it once in each turn until then.
    */
   prepareStep?(): boolean
@@ -218,12 +220,36 @@ export interface StoreClock {
   hasExpired(expiresAt: number, nowMs?: number): boolean
 }
 
+/** For a server, whose thread must not wait for the disk: it loads the keys of a request before it runs the request. */
+export interface RecordLoader {
+  /** False: the tables are in memory, and `load` has nothing to do. */
+  readonly isNeeded: boolean
+  /**
+   * `undefined`: a read of the key `source[start, end)` does not wait for the disk now. Otherwise a block that it needs is on
+   * its way: ask again when the promise resolves. It neither throws nor rejects: the read reports errors.
+   */
+  load(source: Uint8Array, start: number, end: number): Promise<void> | undefined
+  /** Whether every write of this key reads the old record, for an index. */
+  isIndexed(source: Uint8Array, start: number, end: number): boolean
+}
+
 export interface Store extends AsyncDisposable {
   readonly clock: StoreClock
   readonly capabilities: StoreCapabilities
   readonly directory: string
   /** Only an LSM store has it. */
   readonly healing?: StoreHealing
+  /**
+   * For a program that promises writes before it makes them, as a replica does. From now on the disk counts as full with twice as
+   * much space left, and the returned function tells the error. The store itself refuses values only as late as before.
+   */
+  keepMargin?(): () => Error | undefined
+  /** A Bitcask store has none. Once it has a value, writes return their version instead of their sequence. */
+  readonly catalog?: StoreCatalog
+  /** The catalog for changes that switch nothing on, such as those of a server's users. A store in memory has none. */
+  readonly bareCatalog?: Pick<StoreCatalog, 'value' | 'change'>
+  /** Only an LSM store has it. */
+  readonly loader?: RecordLoader | undefined
 
   /** A copy of the value. `undefined`: there is no record. */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined
@@ -247,8 +273,9 @@ export interface Store extends AsyncDisposable {
   /**
    * Hot path: prepares `borrow` for the first `count` keys, in this order, so that their cache misses overlap.
    * `bounds` has the start and end of each key in `source`. It has no other effect, and never throws.
+   * `isForWrites`: the keys will only be written.
    */
-  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites?: boolean): void
 
   /**
    * Returns the sequence of the write. It resolves when the write is as durable as the option `durability` says, and
@@ -370,6 +397,9 @@ export interface Store extends AsyncDisposable {
    * so its checkpoints. Await it before you store what those releases would misread. A second call does nothing.
    */
   raiseFormat(): Promise<void>
+  /** The same. It blocks, and may be called inside `atomic`. Absent, as the next one: the store has no files. */
+  raiseFormatSync?(): void
+  readonly isFormatRaised?: boolean
   stats(): StoreStats
   /** Reads every file and verifies its checksums. */
   verify(options?: AbortOptions): Promise<VerifyReport>
@@ -418,6 +448,8 @@ export interface OpenOptions {
    * or `dataFileBytes`. Default 4. With more, a burst of writes causes fewer flushes, and a small store takes more disk space.
    */
   segmentGrowth?: number
+  /** The first segment of the full size is smaller by a random part. So stores with the same writes flush at different times. */
+  staggersFlushes?: boolean
   /**
    * How many bytes of the log are kept for `changes` when the store itself no longer needs them, default 0. Whole
    * segments are kept, and count with the size of their files.
@@ -472,6 +504,12 @@ export interface OpenOptions {
    */
   beforeFlush?: () => Promise<void>
   /**
+   * LSM: while the background is behind, synchronous writes block their thread for up to 25 ms, unless the caller has awaited
+   * `backpressure()` in time. False: for a server, whose writers await it. Then all of them await the same pauses, and the
+   * thread is blocked only if they owe a whole second.
+   */
+  blocksWriters?: boolean
+  /**
    * No sequence, and so no version, is given twice when the store goes back: after a power cut or a repair, or in a
    * backup or another copy. For that the sequence leaps at the first write after each open of an existing store, and
    * `changes` cannot begin before the open. Default: sequences have no gaps.
@@ -482,6 +520,11 @@ export interface OpenOptions {
    * thread, and `off` in a worker, whose mappings would stay if it ended without `close`.
    */
   mmap?: 'auto' | 'on' | 'off'
+  /**
+   * LSM: encrypts the files with AES-256-GCM. A store that has plain files is refused: `encryptStore` encrypts it. Then
+   * `cacheBytes` is 256 MiB by default, because tables are not mapped.
+   */
+  encryption?: EncryptionOptions | undefined
   /** Milliseconds since the epoch, default `Date.now`. Records expire by the latest time that it has told. */
   clock?: () => number
   /** Called on recovery, compactions and failures, for logs. */

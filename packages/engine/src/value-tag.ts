@@ -11,12 +11,16 @@ export const valueTag = {
   json: 2,
   /** Bytes. */
   binary: 3,
-  /** Kept for Redis's other types. No command writes them yet. */
+  /** The heads of collections. */
   hash: 8,
   list: 9,
   set: 10,
   zset: 11,
   stream: 12,
+  /** A page of a collection, or its owner record. */
+  page: 13,
+  /** History and indexes: see `derivedKeys`. */
+  derived: 14,
   /** What a cluster notes for its transactions. Nobody else writes such records, and listings leave them out. */
   hidden: 15,
 } as const

@@ -1,14 +1,21 @@
 import { existsSync } from 'node:fs'
 import {
   destroyStore,
+  type EncryptionOptions,
   EventTurn,
+  encryptStore,
   expiryAfter,
+  isOfCollection,
   openStore,
+  rangesSparingPages,
   repairStore,
   type Store,
   storeExists,
   textOf,
   Utf8Scratch,
+  valueTag,
+  withMembers,
+  withoutHead,
 } from '@caskade/engine'
 import {
   type AbstractChainedBatch,
@@ -181,12 +188,14 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     try {
       const asText = valueEncoding === 'utf8'
       if (snapshot !== undefined) {
-        const value = this.#store.getSync(encodedKey(key), { snapshot: snapshot.snapshot })
+        const entry = this.#store.getEntry(encodedKey(key), { snapshot: snapshot.snapshot })
+        const value = entry && withoutHead(entry).value
         return value !== undefined && asText ? textOf(value, 0, value.length) : value
       }
       const record = this.#borrow(key)
       if (record === undefined) return undefined
-      const { bytes, valueStart, valueEnd } = record
+      const isHead = isOfCollection(record.tag)
+      const { bytes, valueStart, valueEnd } = isHead ? withMembers(this.#store, encodedKey(key), record) : record
       return asText ? textOf(bytes, valueStart, valueEnd) : Buffer.from(bytes.subarray(valueStart, valueEnd))
     } catch (error) {
       throw toWriteError(error)
@@ -328,7 +337,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     const store = this.#store
     const range = storedRange(bounds)
     if (limit < 0 && snapshot === undefined) {
-      await store.deleteRange(range)
+      for (const part of rangesSparingPages(store, range)) await store.deleteRange(part)
       return
     }
     const readView = snapshot && { snapshot: snapshot.snapshot }
@@ -338,13 +347,10 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       keys = []
       await this.#acknowledge({}, keysPerClear)
     }
-    for (const { key } of store.scan({
-      ...range,
-      ...readView,
-      reverse,
-      keysOnly: true,
-      ...(limit < 0 ? {} : { limit }),
-    })) {
+    let left = limit
+    for (const { key, tag } of store.scan({ ...range, ...readView, reverse, keysOnly: true })) {
+      if (tag === valueTag.page) continue
+      if (left-- === 0) break
       keys.push(key)
       if (keys.length === keysPerClear) await remove()
     }
@@ -400,11 +406,18 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   /**
    * Makes a damaged database usable again. Keeps every record with a correct checksum; damaged files move to `lost/`.
    */
-  static async repair(location: string): Promise<void> {
+  static async repair(location: string, { encryption }: Pick<OpenOptions, 'encryption'> = {}): Promise<void> {
     checkLocation(location)
     refuseLevelDb(location)
     if (!existsSync(location)) throw new LevelError('LEVEL_IO_ERROR', `${location}: no such file or directory`)
-    await repairStore(location).catch(rethrow)
+    await repairStore(location, { encryption }).catch(rethrow)
+  }
+
+  /** Encrypts a closed database in place, or all its files with a new first key. If it is interrupted, call it again. */
+  static async encrypt(location: string, encryption: EncryptionOptions): Promise<void> {
+    checkLocation(location)
+    refuseLevelDb(location)
+    await encryptStore(location, encryption).catch(rethrow)
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Durability, OpenOptions as EngineOptions, StoreEvent } from '@caskade/engine'
+import type { Durability, EncryptionOptions, OpenOptions as EngineOptions, StoreEvent } from '@caskade/engine'
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -48,6 +48,8 @@ export interface OpenOptions extends AbstractOpenOptions {
   bloomBitsPerKey?: number | undefined
   /** `on`: map files into memory if the platform supports it; `auto` (default): the same, but not in a worker; `off`: never. */
   mmap?: 'auto' | 'on' | 'off' | undefined
+  /** Encrypts the files with AES-256-GCM. A database with plain files is refused: `CaskadeLevel.encrypt` encrypts it. */
+  encryption?: EncryptionOptions | undefined
   /** Called after recovery, compactions and failures, for logging. */
   onEvent?: ((event: StoreEvent) => void) | undefined
 }
@@ -107,7 +109,7 @@ const writeBufferSizeDefault = 16 << 20
 /** The engine's names for these options. Missing ones keep the engine's default. */
 export function engineOptions(options: OpenOptions): EngineOptions {
   const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = options
-  const { durability, bloomBitsPerKey, mmap, onEvent } = options
+  const { durability, bloomBitsPerKey, mmap, encryption, onEvent } = options
   const given = {
     compression: compression === undefined ? undefined : compression ? 'lz4' : 'none',
     cacheBytes: cacheSize,
@@ -117,6 +119,7 @@ export function engineOptions(options: OpenOptions): EngineOptions {
     durability,
     bloomBitsPerKey,
     mmap,
+    encryption,
     onEvent,
   } as const
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))

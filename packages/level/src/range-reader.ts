@@ -6,6 +6,8 @@ import {
   type Snapshot,
   type Store,
   textOf,
+  valueTag,
+  withoutHead,
 } from '@caskade/engine'
 import { LevelError, toLevelError } from './level-error.js'
 import { type Encoded, encodedKey, type LevelRange, rangeFrom, storedRange } from './level-range.js'
@@ -150,7 +152,9 @@ export class RangeReader<Item> {
   #step(): IteratorResult<Entry, undefined> {
     try {
       this.#scan ??= this.#scanOf(this.#range)
-      return this.#scan.entries.next()
+      let step = this.#scan.entries.next()
+      while (step.value?.tag === valueTag.page) step = this.#scan.entries.next()
+      return step
     } catch (error) {
       throw toLevelError(error)
     }
@@ -165,7 +169,8 @@ export class RangeReader<Item> {
     }
   }
 
-  #item({ key, value }: Entry): Item {
+  #item(entry: Entry): Item {
+    const { key, value } = withoutHead(entry)
     const { keyEncoding, valueEncoding } = this.#options
     return this.#toItem(
       this.#keys ? inFormat(levelKey(key), keyEncoding) : undefined,

@@ -4,6 +4,8 @@ export { fallocate, flock, type LockOperation } from './file-calls.js'
 export { type Advice, type CloseOptions, type MapOptions, type Mapping, map } from './mapping.js'
 export { MmapError } from './mmap-error.js'
 export { unavailableReason } from './native.js'
+export { type OpenSsl, openSsl } from './openssl.js'
+export { readCached } from './read-cached.js'
 
 /** Whether this platform is supported. If not, all calls throw `ENOSYS`, and `unavailableReason()` says why. */
 export function available(): boolean {

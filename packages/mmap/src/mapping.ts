@@ -56,6 +56,9 @@ const unreachable = new FinalizationRegistry<[calls: Native, base: number, exten
   calls.munmap(base, extent),
 )
 
+/** For `resident`: a new array would cost more than the call. */
+const fewPages = new Uint8Array(256)
+
 /** A mapped range of a file. It exists until `close`, also after its descriptor is closed. */
 export class Mapping implements Disposable {
   readonly access: 'read' | 'write'
@@ -111,11 +114,12 @@ export class Mapping implements Disposable {
   /** How many pages `[start, start + length)` touches, and how many of them are in memory. */
   resident(start = 0, length = this.length - start): { residentPages: number; pages: number } {
     const [address, extent] = this.#pages('mincore', start, length)
-    const residency = new Uint8Array(Math.ceil(extent / this.#calls.pageSize))
+    const pages = Math.ceil(extent / this.#calls.pageSize)
+    const residency = pages <= fewPages.length ? fewPages : new Uint8Array(pages)
     if (extent > 0 && this.#calls.mincore(address, extent, residency) === -1) throw this.#failure('mincore')
     let residentPages = 0
-    for (const page of residency) residentPages += page & 1
-    return { residentPages, pages: residency.length }
+    for (let page = 0; page < pages; page++) residentPages += residency[page]! & 1
+    return { residentPages, pages }
   }
 
   /**

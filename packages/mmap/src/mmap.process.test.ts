@@ -17,7 +17,7 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { available, fallocate, flock, type MapOptions, map, unavailableReason } from './index.js'
+import { available, fallocate, flock, type MapOptions, map, readCached, unavailableReason } from './index.js'
 
 const run = promisify(execFile)
 const page = 64 * 1024
@@ -301,4 +301,20 @@ describe('in another process', () => {
     const { stdout } = await run(process.execPath, [join(bare, 'main.js')], { env: { ...process.env, NODE_PATH: '' } })
     expect(JSON.parse(stdout)).toEqual([false, expect.stringContaining('koffi'), 'ENOSYS', 'ENOSYS', 'ENOSYS'])
   })
+})
+
+test('readCached reads what is in the page cache, up to the end of the file', () => {
+  const content = Uint8Array.from({ length: 3 * page }, (_, i) => i % 251)
+  const fd = open(content)
+  const target = new Uint8Array(content.length)
+  expect(failure(() => readCached(fd, target, -1)).code).toBe('EINVAL')
+  expect(failure(() => readCached(-1, target, 0)).code).toBe('EBADF')
+  try {
+    expect(readCached(fd, target, 5)).toBe(content.length - 5)
+    expect(Buffer.compare(target.subarray(0, -5), content.subarray(5))).toBe(0)
+  } catch (error) {
+    // The temporary directory may be on tmpfs or overlayfs.
+    expect(error).toMatchObject({ syscall: 'preadv2', code: expect.stringMatching(/^E(OPNOTSUPP|NOSYS)$/) })
+  }
+  closeSync(fd)
 })

@@ -15,6 +15,8 @@ export interface Native {
   mincore(address: number, length: number, residency: Uint8Array): number
   flock(fd: number, operation: number): number
   fallocate(fd: number, offset: number, length: number, fileSize: number): number
+  /** Absent: the system has no such call. */
+  readonly preadv2: ((fd: number, vectors: number, count: number, offset: number, flags: number) => number) | undefined
   errno(): number
   /** An ArrayBuffer over this memory. It does not free the memory. */
   view(address: number, length: number): ArrayBuffer
@@ -77,7 +79,7 @@ function load(): Native | string {
  * Loads the compiled file of koffi, which takes 3 ms. Its JavaScript would take 8 ms more, to search for that file. It
  * does so if the file is elsewhere or does not load, for example with another libc.
  */
-function loadKoffi(): typeof import('koffi') {
+export function loadKoffi(): typeof import('koffi') {
   // A program bundled as CommonJS has no `import.meta.url`.
   const require = createRequire(import.meta.url ?? __filename)
   const { platform, arch } = process
@@ -105,10 +107,20 @@ function bind(koffi: typeof import('koffi'), constants: PlatformConstants): Nati
     mincore: libc.func('mincore', 'int', ['intptr_t', 'size_t', 'void *']),
     flock: libc.func('flock', 'int', ['int', 'int']),
     fallocate: process.platform === 'linux' ? bindFallocate(libc) : bindPreallocate(libc),
+    preadv2: bindPreadv2(libc),
     errno: koffi.errno,
     view: koffi.view,
     pageSize,
     constants,
+  }
+}
+
+/** Linux has it, with glibc from 2.26 on and musl from 1.2.5 on. */
+function bindPreadv2(libc: import('koffi').LibraryHandle): Native['preadv2'] {
+  try {
+    return libc.func('preadv2', 'long', ['int', 'intptr_t', 'int', 'int64_t', 'int'])
+  } catch {
+    return undefined
   }
 }
 

@@ -62,6 +62,7 @@ import type {
   VerifyReport,
 } from '../store.js'
 import { ActiveFile } from './active-file.js'
+import { bareCatalogOf } from './bare-catalog.js'
 import { BitcaskBackground } from './bitcask-background.js'
 import { bitcaskChanges } from './bitcask-changes.js'
 import type { VerifyDataJob } from './bitcask-jobs.js'
@@ -114,6 +115,11 @@ const sampleKeys = 1000
 /** The Bitcask backend. This class connects its parts; docs/engine/bitcask.md explains them. */
 export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly capabilities: StoreCapabilities = { ordered: false, snapshots: true }
+  readonly bareCatalog: Store['bareCatalog'] = bareCatalogOf(
+    this.live,
+    () => this.admitMaintenance('bareCatalog.change'),
+    (error) => this.fail(error),
+  )
   readonly #options: BitcaskOptions
   readonly #window: ReadWindow
   readonly #keydir: Keydir

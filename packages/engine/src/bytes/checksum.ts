@@ -1,12 +1,15 @@
+import { crc32 as nativeCrc32 } from 'node:zlib'
+
 /**
  * CRC-32 (IEEE 802.3, the one of zlib) of a slice, made for records of some hundred bytes.
  *
  * The algorithm is slicing-by-16 (Kounavis and Berry, 2005); words are read through a DataView. It takes 38 ns for 40
  * bytes and 96 ns for 140. The `crc-32` package takes 114 and 147 ns, `zlib.crc32` 163 and 207 ns, because both need a
- * new view for each call. Above a few KiB `zlib.crc32` is faster: blocks of tables use it. See
+ * new view for each call. For long slices `zlib.crc32` is faster, and takes over. See
  * docs/design.md#the-log-has-its-own-crc-32.
  */
 const tables = makeTables()
+const nativeBytesMin = 768
 
 function makeTables(): Int32Array {
   const made = new Int32Array(16 * 256)
@@ -21,6 +24,7 @@ function makeTables(): Int32Array {
 
 /** `seed`: the CRC of the bytes before this slice, or 0. The result is unsigned. */
 export function crc32(bytes: Uint8Array, view: DataView, start: number, end: number, seed: number): number {
+  if (end - start >= nativeBytesMin) return nativeCrc32(bytes.subarray(start, end), seed >>> 0)
   const t = tables
   let crc = ~seed
   let i = start

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { viewOf } from './bytes.js'
-import { copyWide, ownedCopy, wideBytes } from './copy-bytes.js'
+import { copyWide, ownedCopy, SliceCopier, wideBytes } from './copy-bytes.js'
 
 test('copyWide copies the slice, and changes nothing before it or more than `wideBytes` after it', () => {
   fc.assert(
@@ -13,6 +13,22 @@ test('copyWide copies the slice, and changes nothing before it or more than `wid
       expect(Buffer.compare(target.subarray(0, 8), Buffer.alloc(8, 3))).toBe(0)
       expect(Buffer.compare(target.subarray(8 + slice.length + wideBytes), Buffer.alloc(8, 3))).toBe(0)
     }),
+  )
+})
+
+test('a SliceCopier copies each slice, and changes nothing around it', () => {
+  const copier = new SliceCopier()
+  const slice = fc.tuple(fc.nat(1), fc.nat(700), fc.nat(600))
+  const sources = [3, 7].map((factor) => Uint8Array.from({ length: 1305 }, (_, i) => i * factor).subarray(5))
+  fc.assert(
+    fc.property(slice, ([which, start, length]) => {
+      const source = sources[which]!
+      const target = Buffer.alloc(length + 40, 3)
+      copier.copy(source, start, start + length, target, viewOf(target), 20)
+      const around = Buffer.alloc(20, 3)
+      expect(target.equals(Buffer.concat([around, source.subarray(start, start + length), around]))).toBe(true)
+    }),
+    { numRuns: 1000 },
   )
 })
 

@@ -47,6 +47,71 @@ export function copyWide(
   while (start < end) target.setUint8(at++, source.getUint8(start++))
 }
 
+/** Longer slices are copied faster by Node. */
+const wordwiseBytesMax = 512
+/** A copier keeps its last source alive, but no longer one than this. */
+const keptSourceBytesMax = 1 << 20
+
+/**
+ * As `copyBytes`, for many slices of the same source, one after another: from the second one on, it needs no object for a
+ * slice. Source and target must not overlap.
+ */
+export class SliceCopier {
+  #source: Uint8Array = noBytes
+  #view: DataView | undefined
+
+  /** `view` is of all of `target`. */
+  copy(source: Uint8Array, start: number, end: number, target: Uint8Array, view: DataView, at: number): void {
+    const length = end - start
+    if (length < wideBytes || length > wordwiseBytesMax) copyBytes(source, start, end, target, at)
+    else if (source === this.#source) {
+      this.#view ??= new DataView(source.buffer, source.byteOffset, source.length)
+      copyWords(this.#view, start, end, view, at)
+    } else {
+      if (length >= nativeBytesMin && length < source.length && source.length <= keptSourceBytesMax) {
+        this.#source = source
+        this.#view = undefined
+      }
+      copyBytes(source, start, end, target, at)
+    }
+  }
+}
+
+/** At least sixteen bytes. The last sixteen may overlap those before, so that nothing after the end is touched. */
+function copyWords(source: DataView, start: number, end: number, target: DataView, at: number): void {
+  const shift = at - start
+  const last = end - wideBytes
+  for (let next = start; next < end; next += wideBytes) {
+    const from = Math.min(next, last)
+    const a = source.getInt32(from, true)
+    const b = source.getInt32(from + 4, true)
+    const c = source.getInt32(from + 8, true)
+    const d = source.getInt32(from + 12, true)
+    target.setInt32(from + shift, a, true)
+    target.setInt32(from + shift + 4, b, true)
+    target.setInt32(from + shift + 8, c, true)
+    target.setInt32(from + shift + 12, d, true)
+  }
+}
+
+/** For more bytes the native copy is faster than `copyWide`. */
+const wideCopyBytesMax = 384
+
+/** As `copyBytes`, and as `copyWide` where that is faster. `sourceView` is over all of `source`, if the caller has one. */
+export function copyViewed(
+  source: Uint8Array,
+  sourceView: DataView | undefined,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  targetView: DataView,
+  at: number,
+): number {
+  if (sourceView === undefined || end - start > wideCopyBytesMax) return copyBytes(source, start, end, target, at)
+  copyWide(sourceView, source.length, start, end, targetView, at)
+  return at + end - start
+}
+
 /**
  * Memory for copies that callers own. Several share one allocation, so a small copy may keep these 8 KiB alive, as one
  * of Node's own pool does.
@@ -55,13 +120,21 @@ const sharedBytes = 8192
 /** Copies begin at multiples of this, so that a caller can make a Float64Array of one. */
 const alignment = 8
 /** What `Buffer.from(memory, start, length)` calls in the end; its checks take twice as long as the rest. */
-const BufferOver = (Buffer as unknown as { [Symbol.species]: new (...args: unknown[]) => Buffer })[Symbol.species]
+export const BufferOver = (Buffer as unknown as { [Symbol.species]: new (...args: unknown[]) => Buffer })[
+  Symbol.species
+]
 
 export class OwnedMemory {
   bytes: Uint8Array = noBytes
   view: DataView = new DataView(noBytes.buffer)
   #memory: ArrayBufferLike = noBytes.buffer
   #next = 0
+  readonly #sharedBytes: number
+
+  /** `bytes`: of each allocation. */
+  constructor(bytes = sharedBytes) {
+    this.#sharedBytes = bytes
+  }
 
   /** Returns where in `bytes` to write the copy. Up to `wideBytes` after its end may be overwritten too. */
   reserve(length: number): number {
@@ -71,7 +144,7 @@ export class OwnedMemory {
       this.#next = next
       return at
     }
-    this.bytes = Buffer.allocUnsafeSlow(sharedBytes)
+    this.bytes = Buffer.allocUnsafeSlow(this.#sharedBytes)
     this.#memory = this.bytes.buffer
     this.view = new DataView(this.#memory)
     this.#next = (length + alignment - 1) & -alignment
@@ -80,6 +153,19 @@ export class OwnedMemory {
 
   take(at: number, length: number): Uint8Array {
     return new BufferOver(this.#memory, at, length)
+  }
+
+  /** A long copy has memory of its own. */
+  copy(source: Uint8Array, start: number, end: number): Uint8Array {
+    const length = end - start
+    if (length > this.#sharedBytes / 2) {
+      const copy = Buffer.allocUnsafeSlow(length)
+      copyBytes(source, start, end, copy, 0)
+      return copy
+    }
+    const at = this.reserve(length)
+    copyBytes(source, start, end, this.bytes, at)
+    return this.take(at, length)
   }
 }
 
@@ -90,15 +176,7 @@ export const ownedMemory = new OwnedMemory()
 
 /** A copy for the caller. */
 export function ownedCopy(source: Uint8Array, start: number, end: number): Uint8Array {
-  const length = end - start
-  if (length > ownedTogetherMax) {
-    const copy = Buffer.allocUnsafeSlow(length)
-    copyBytes(source, start, end, copy, 0)
-    return copy
-  }
-  const at = ownedMemory.reserve(length)
-  copyBytes(source, start, end, ownedMemory.bytes, at)
-  return ownedMemory.take(at, length)
+  return ownedMemory.copy(source, start, end)
 }
 
 /**

@@ -1,9 +1,11 @@
 import { basename, resolve } from 'node:path'
 import { HintReader, hintEntryBytes, hintHeaderBytes } from '../bitcask/hint-format.js'
+import { storageOfFile } from '../encryption/key-check.js'
 import { CaskadeError } from '../errors.js'
 import { openNodeStorage } from '../io/node-storage.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
+import { type EncryptionOptions, keyRingOf } from '../key-ring.js'
 import { readSlot, slotBytes } from '../log/clock-format.js'
 import { clockName, parseFileName } from '../manifest/file-names.js'
 import { currentName, decodeCurrent, decodeManifest } from '../manifest/manifest-format.js'
@@ -15,10 +17,14 @@ import { hex, line } from './inspect-text.js'
 /**
  * Describes a file of a store in lines of text: offsets, fields and records. What does not match its checksum is marked
  * `DAMAGED`, and the file is read on as far as possible. The name of the file tells its format. No file is changed.
+ * Offsets in an encrypted file are those of its content.
  */
-export function* inspectFile(path: string, options: { mmap?: 'auto' | 'off' } = {}): Generator<string> {
-  const storage = openNodeStorage(options)
+export function* inspectFile(
+  path: string,
+  options: { mmap?: 'auto' | 'off'; encryption?: EncryptionOptions | undefined } = {},
+): Generator<string> {
   const whole = resolve(path)
+  const storage = storageOfFile(openNodeStorage(options), whole, keyRingOf(options.encryption))
   // Repair may have added a number, as in `lost/000012.sst.1`.
   const name = basename(whole).replace(/^(\d+\.(?:sst|log|data|hint|keydir))\.\d+$/, '$1')
   const file = parseFileName(name)

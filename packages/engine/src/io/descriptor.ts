@@ -120,13 +120,15 @@ export class Descriptor {
     if (!this.#open && this.#pending === 0) fs.close(this.fd, () => {})
   }
 
-  /** May be called twice. Pending syncs and reads finish first. */
-  close(): void {
+  /** May be called twice. Pending syncs and reads finish first. `later`: off this thread, and errors are ignored. */
+  close(later = false): void {
     if (!this.#open) return
     this.#open = false
     // While a call is running, the file stays open. Otherwise the system could give its number to another file, and the
     // call would use that one.
-    if (this.#pending === 0) attempt('close', this.path, () => fs.closeSync(this.fd))
+    if (this.#pending > 0) return
+    if (later) fs.close(this.fd, () => {})
+    else attempt('close', this.path, () => fs.closeSync(this.fd))
   }
 
   #syncOnce(): Promise<void> {

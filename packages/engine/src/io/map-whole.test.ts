@@ -10,7 +10,7 @@ test.runIf(mmap.available())('the bytes of a closed file are zeros, and their bu
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'file')
   writeFileSync(path, Uint8Array.of(1, 2))
-  const file = openReadFile(path, mmap)
+  const file = openReadFile(path, mmap, () => true)
   const bytes = file.mapping!
   expect([...bytes]).toEqual([1, 2])
   file.close()

@@ -4,16 +4,17 @@ import { CaskadeError } from '../errors.js'
 import { Descriptor, endOfFile } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
+import type { ReadNow } from './read-now.js'
 import type { ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
 
 /** Opens with a mapping where `mmap` is given and can do it, else with pread. A mapped file needs no descriptor. */
-export function openReadFile(path: string, mmap: MmapModule | undefined): ReadFile {
+export function openReadFile(path: string, mmap: MmapModule | undefined, readNow: ReadNow): ReadFile {
   const file = new Descriptor('open', path, fs.constants.O_RDONLY)
   try {
     const size = file.size()
     const mapping = mmap && mapWhole(mmap, file, size, 'read')
-    if (!mapping) return new PreadFile(file, size)
+    if (!mapping) return new PreadFile(file, size, readNow)
     file.close()
     return new MappedReadFile(path, mapping)
   } catch (error) {
@@ -49,6 +50,11 @@ class MappedReadFile implements ReadFile {
     this.read(target, start, length, offset)
   }
 
+  isResident(offset: number, length: number): boolean {
+    const { residentPages, pages } = attempt('examine', this.path, () => this.#mapping.resident(offset, length))
+    return residentPages === pages
+  }
+
   advise(offset: number, length: number, advice: 'will-need' | 'random' | 'sequential' | 'dont-need'): void {
     const within = Math.min(length, this.size - offset)
     if (within > 0) attempt('advise on', this.path, () => this.#mapping.advise(advice, offset, within))
@@ -60,12 +66,14 @@ class MappedReadFile implements ReadFile {
   }
 }
 
-class PreadFile implements ReadFile {
+export class PreadFile implements ReadFile {
   readonly size: number
   readonly mapping: undefined
   readonly #file: Descriptor
+  readonly #readNow: ReadNow
 
-  constructor(file: Descriptor, size: number) {
+  constructor(file: Descriptor, size: number, readNow: ReadNow) {
+    this.#readNow = readNow
     this.#file = file
     this.size = size
   }
@@ -80,6 +88,10 @@ class PreadFile implements ReadFile {
 
   readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void> {
     return this.#file.readLater(target, start, length, offset)
+  }
+
+  readNow(target: Uint8Array, start: number, length: number, offset: number): boolean {
+    return this.#readNow(this.#file, target.subarray(start, start + length), offset)
   }
 
   advise(): void {

@@ -10,6 +10,9 @@ import { attempt, storageError } from './storage-error.js'
 /** Unmapping so many bytes takes half a millisecond. */
 const releasedBytes = 4 << 20
 
+/** The last close of a removed file frees its pages, which takes 0.1 ms for each MiB. From this size on, another thread does it. */
+const closedLaterBytesMin = 16 << 20
+
 /** The size of a huge page. */
 const hugeBytes = 2 << 20
 /** What the next huge page will be is decided so many bytes before it: few records are longer. */
@@ -64,11 +67,11 @@ export function resumeSegmentFile(
   }
 }
 
-export function openSegmentFile(path: string, means: SegmentMeans): SegmentFile {
+export function openSegmentFile(path: string, means: SegmentMeans, loads: boolean): SegmentFile {
   const file = openToReadAndSync(path)
   try {
     const segment = new NodeSegmentFile(file, file.size(), undefined, means.map)
-    segment.load()
+    if (loads) segment.load()
     return segment
   } catch (error) {
     file.close()
@@ -260,9 +263,10 @@ class NodeSegmentFile implements SegmentFile {
   close(): void {
     this.#closed = true
     this.#bytes = undefined
+    const isLarge = this.#released >= closedLaterBytesMin
     if (this.#mapping !== undefined) unmap(this.#mapping)
     this.#mapping = undefined
-    this.#file.close()
+    this.#file.close(isLarge)
   }
 
   /** On Linux fdatasync covers what was stored through mappings; POSIX promises that only of msync. */

@@ -9,6 +9,7 @@ import { NodeAppendFile } from './node-append-file.js'
 import { openReadFile } from './node-read-file.js'
 import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-segment-file.js'
 import { nodeWitnesses } from './node-witness.js'
+import { readerWithoutWait } from './read-now.js'
 import type { DiskBytes, Storage } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 import { lockFileOnWindows, releaseForRemoval } from './windows-lock.js'
@@ -26,6 +27,7 @@ export function openNodeStorage(options: { mmap?: 'auto' | 'off' } = {}): Storag
 
 /** `map`: maps files. `native`: locks and allocates. Tests pass them separately. */
 export function nodeStorage(map: MmapModule | undefined, native: MmapModule | undefined): Storage {
+  const readNow = readerWithoutWait(native)
   const takers = lockTakers(native)
   const means = { map, fallocate: native }
   const meansToWrite = (path: string) =>
@@ -49,10 +51,10 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     lock: (path, mode) => (isWindows() ? lockFileOnWindows(path, mode) : lockFile(path, mode, takers)),
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
-    open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined),
+    open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow),
     createSegment: (path, capacity, allocated) => createSegmentFile(path, capacity, allocated, meansToWrite(path)),
     resumeSegment: (path, allocated, had) => resumeSegmentFile(path, allocated, had, meansToWrite(path)),
-    openSegment: (path) => openSegmentFile(path, means),
+    openSegment: (path, loads = true) => openSegmentFile(path, means, loads),
   }
 }
 

@@ -9,6 +9,8 @@
 export interface Storage {
   /** Files are mapped; otherwise read and written with pread and pwrite, with the same results. */
   readonly mapped: boolean
+  /** Present if this storage encrypts: the one that has the files as they are on disk. */
+  readonly encryptedOn?: Storage
   /** Creates the directory (mode 0700) and its missing parents, and syncs their names. False: it exists already. */
   makeDirectory(path: string): boolean
   /** Does nothing if there is none, or if it is not empty. */
@@ -66,8 +68,8 @@ export interface Storage {
    * (default 0) have theirs already. If the file is not mapped, `bytes` does not have its earlier content.
    */
   resumeSegment(path: string, allocated: number, had?: number): SegmentFile
-  /** Opens an existing segment for reading at its full size, for recovery. */
-  openSegment(path: string): SegmentFile
+  /** Opens an existing segment for reading at its full size, for recovery. `loads` false: only to sync it. */
+  openSegment(path: string, loads?: boolean): SegmentFile
 }
 
 /**
@@ -121,6 +123,15 @@ export interface ReadFile {
   read(target: Uint8Array, start: number, length: number, offset: number): void
   /** The same, off this thread. */
   readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void>
+  /**
+   * Of a file that is not mapped: as `read`, but false if it would wait for the disk. Absent, as `isResident`: the storage
+   * has no disk.
+   */
+  readNow?(target: Uint8Array, start: number, length: number, offset: number): boolean
+  /** Of a mapped file: whether these bytes are in memory. */
+  isResident?(offset: number, length: number): boolean
+  /** Of an encrypted file: whether some of these bytes had a wrong tag when they were last read. */
+  isForged?(offset: number, length: number): boolean
   /** Gives the kernel a hint; does nothing where that is not possible. */
   advise(offset: number, length: number, advice: 'will-need' | 'random' | 'sequential' | 'dont-need'): void
   close(): void

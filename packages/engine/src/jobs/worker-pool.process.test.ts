@@ -124,3 +124,26 @@ test('a thread that dies fails its job, and the process goes on', async () => {
   ])
   expect(stdout).toBe('CASKADE_ABORTED\n')
 })
+
+test('a process that exits cancels the running job, and waits until its thread has left it', async () => {
+  const thread = `
+    import { writeSync } from 'node:fs'
+    import { workerData } from 'node:worker_threads'
+    workerData.port.once('message', ({ stopping }) => {
+      while (Atomics.load(stopping, 0) === 0);
+      writeSync(1, 'left')
+      workerData.port.postMessage({})
+    })
+  `
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    '--input-type=module',
+    '-e',
+    `
+    const { WorkerPool } = await import(${JSON.stringify(new URL('./worker-pool.js', import.meta.url).href)})
+    const pool = new WorkerPool(new URL(${JSON.stringify(`data:text/javascript,${encodeURIComponent(thread)}`)}))
+    pool.runner('writers', 'auto').run({ type: 'any' }, () => {})
+    process.exit()
+    `,
+  ])
+  expect(stdout).toBe('left')
+})

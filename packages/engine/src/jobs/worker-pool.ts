@@ -17,6 +17,8 @@ export interface ThreadStart {
 export interface PostedJob {
   job: Job
   mmap: 'auto' | 'off'
+  /** Of an encrypted store: its `KeyRing`. */
+  keys?: unknown
   /** Shared memory; not 0: the store is closing, and nobody wants the result. */
   stopping: Int32Array
 }
@@ -41,6 +43,8 @@ const idleMsMax = 15_000
 const youngGenerationMbMax = 6
 /** A job with no more bytes than this takes less time than the start of a thread. */
 const inPlaceBytesMax = 64 << 10
+/** So long a process that exits waits for its threads to leave their jobs. */
+const exitWaitMsMax = 5000
 
 interface Thread {
   readonly lane: Lane
@@ -78,8 +82,8 @@ export class WorkerPool {
   }
 
   /** A queue of its own: its jobs run one after the other, on any thread of the lane. */
-  runner(lane: Lane, mmap: 'auto' | 'off'): JobRunner {
-    return new PooledRunner(this, lane, mmap)
+  runner(lane: Lane, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
+    return new PooledRunner(this, lane, mmap, keys)
   }
 
   /** Number of threads there are. */
@@ -145,8 +149,20 @@ export class WorkerPool {
     worker.on('exit', () => this.#lost(thread, new Error('its thread exited')))
     port1.on('message', (answer: JobAnswer) => this.#answered(thread, answer))
     port1.unref()
-    this.#threads.push(thread)
+    if (this.#threads.push(thread) === 1) process.on('exit', this.#beforeExit)
     return thread
+  }
+
+  /** Node terminates the threads at the exit. One that is in koffi then, or loads it, would abort the process. */
+  readonly #beforeExit = (): void => {
+    let busy = this.#threads.filter(({ runner }) => runner !== undefined)
+    for (const { runner } of busy) runner!.cancel()
+    for (let waitedMs = 0; waitedMs < exitWaitMsMax; waitedMs += 50) {
+      const { answered } = this
+      busy = busy.filter(({ port }) => receiveMessageOnPort(port) === undefined)
+      if (busy.length === 0) return
+      this.waitForAnswer(answered, 50)
+    }
   }
 
   #answered(thread: Thread, answer: JobAnswer): void {
@@ -170,6 +186,7 @@ export class WorkerPool {
     clearTimeout(thread.idle)
     const at = this.#threads.indexOf(thread)
     if (at >= 0) this.#threads.splice(at, 1)
+    if (this.#threads.length === 0) process.off('exit', this.#beforeExit)
   }
 
   #lost(thread: Thread, error: Error): void {
@@ -221,6 +238,7 @@ class PooledRunner implements JobRunner {
   readonly lane: Lane
   readonly #pool: WorkerPool
   readonly #mmap: 'auto' | 'off'
+  readonly #keys: unknown
   readonly #stopping = new Int32Array(new SharedArrayBuffer(4))
   /** The first one is running, or waits for a thread. */
   readonly #jobs: QueuedJob[] = []
@@ -229,10 +247,11 @@ class PooledRunner implements JobRunner {
   #isHere = false
   #onStopped: (() => void) | undefined
 
-  constructor(pool: WorkerPool, lane: Lane, mmap: 'auto' | 'off') {
+  constructor(pool: WorkerPool, lane: Lane, mmap: 'auto' | 'off', keys: unknown) {
     this.#pool = pool
     this.lane = lane
     this.#mmap = mmap
+    this.#keys = keys
   }
 
   get busy(): boolean {
@@ -251,7 +270,7 @@ class PooledRunner implements JobRunner {
   }
 
   posted(): PostedJob {
-    return { job: this.#jobs[0]!.job, mmap: this.#mmap, stopping: this.#stopping }
+    return { job: this.#jobs[0]!.job, mmap: this.#mmap, keys: this.#keys, stopping: this.#stopping }
   }
 
   /** Runs the first job in the calling thread: when the event loop turns, or in `pump` or `wait` before that. */
@@ -307,8 +326,13 @@ class PooledRunner implements JobRunner {
     this.#deliver()
   }
 
-  async stop(): Promise<void> {
+  /** Tells the running job that nobody wants its result. */
+  cancel(): void {
     Atomics.store(this.#stopping, 0, 1)
+  }
+
+  async stop(): Promise<void> {
+    this.cancel()
     if (this.busy && !this.#isHere && this.#answer === undefined && !this.#pool.dequeue(this))
       await new Promise<void>((resolve) => {
         this.#onStopped = resolve

@@ -20,6 +20,10 @@ const reservePart = 1 / 8
 export class DiskSpace {
   /** Why values are refused now. */
   refusal: CaskadeError | undefined
+  /** See `Store.keepMargin`. */
+  hasMargin = false
+  /** There is a `refusal`, but values are still taken. */
+  isInMargin = false
   readonly #storage: Storage
   readonly #directory: string
   readonly #neededBytes: () => number
@@ -41,8 +45,10 @@ export class DiskSpace {
     const wasRefused = this.refusal !== undefined
     // Once values are refused, more space is needed to take them again: otherwise this would change every few writes.
     // And there must be space for a new reserve file, before values can fill the disk again.
-    const needed =
-      Math.ceil(this.#neededBytes() * (wasRefused ? 1.25 : 1)) + (wasRefused ? this.#reserveMissing(disk) : 0)
+    const least = this.#neededBytes()
+    const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
+    const needed = Math.ceil(least * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
+    this.isInMargin = this.hasMargin && free >= least
     this.refusal = free >= needed ? undefined : refusalOf(this.#directory, free, needed)
     if (wasRefused) this.reserve(true)
     return this.refusal !== undefined && !wasRefused

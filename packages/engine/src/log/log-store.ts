@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { checkBatchType, checkedStamp, checkKey, checkValue, checkWriteOptions } from '../arguments.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
+import type { KeptCatalog } from '../history/kept-catalog.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { type Job, type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { abortable, checkedSignal, LongOperations } from '../long-operations.js'
@@ -41,6 +42,7 @@ export interface LogStoreOptions {
   readOnly: boolean
   uniqueVersions?: boolean
   segmentGrowth?: number
+  staggersFlushes?: boolean
   clock: () => number
   /** A number from 0 up to 2^32, not guessable from the data. */
   salt: () => number
@@ -97,6 +99,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected readonly supply: SegmentSupply
   protected readonly operations = new LongOperations()
   readonly #space: DiskSpace
+  declare readonly catalog?: KeptCatalog
   protected abstract readonly log: SegmentLog<S>
   protected abstract readonly background: Background
   protected abstract readonly throttle: WriteThrottle
@@ -138,6 +141,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.supply = new SegmentSupply(storage, directory, segmentBytes, runners.allocator, {
       manifest,
       growth: options.segmentGrowth,
+      stagger: options.staggersFlushes === true ? () => options.salt() / 2 ** 32 : undefined,
       onFailure: (error) => this.fail(error),
       onWarning: ({ message }) =>
         options.onEvent({ level: 'warn', name: 'segment-not-prepared', details: { message } }),
@@ -212,7 +216,12 @@ export abstract class LogStore<S extends SegmentWriter> {
   /** Throws if no value can be taken. Call before each put. */
   protected admitPut(): void {
     this.admitWrite()
-    if (this.isSpaceShort && this.#isSpaceStillShort()) throw this.#space.refusal
+    if (this.isSpaceShort && this.#isSpaceStillShort() && !this.#space.isInMargin) throw this.#space.refusal
+  }
+
+  keepMargin(): () => CaskadeError | undefined {
+    this.#space.hasMargin = true
+    return () => (this.isSpaceShort && !this.isClosed && this.#isSpaceStillShort() ? this.#space.refusal : undefined)
   }
 
   /** After a deletion failed with `error`: whether to try again, with the space that is kept for that. */
@@ -413,6 +422,7 @@ export abstract class LogStore<S extends SegmentWriter> {
    */
   protected fail(error: unknown): void {
     this.live.halt()
+    this.catalog?.distrust()
     const reason = error instanceof Error ? error.message : String(error)
     const { onEvent } = this.#base
     if (error instanceof FilesLostError) this.#clockFile.stop()
@@ -468,6 +478,15 @@ export abstract class LogStore<S extends SegmentWriter> {
   async raiseFormat(): Promise<void> {
     this.admitMaintenance('raiseFormat')
     this.live.raiseFormat()
+  }
+
+  raiseFormatSync(): void {
+    this.admitWrite()
+    this.live.raiseFormat()
+  }
+
+  get isFormatRaised(): boolean {
+    return this.live.manifest.state.format > 1
   }
 
   async checkpoint(directory: string, options?: AbortOptions): Promise<void> {
@@ -560,6 +579,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#stopLooking?.()
     live.manifest.look()
     this.feed.close()
+    this.catalog?.stop()
     await this.operations.stop(closedError())
     try {
       // What has left the log needs no replay. What cannot be flushed now is still in the log.
@@ -569,6 +589,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       onEvent({ level: 'warn', name: 'closed-unflushed', details: { reason: String(error) } })
     }
     this.isClosed = true
+    this.catalog?.close(this.readOnlyReason === undefined && log.sealed.length === 0 && log.active.isEmpty)
     await Promise.all([this.background.stop(), runners.allocator.stop(), runners.onDemand.stop()])
     this.supply.close()
     this.clock.keepNow()

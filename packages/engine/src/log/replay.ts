@@ -1,11 +1,12 @@
 import { viewOf } from '../bytes/bytes.js'
 import { CorruptionError } from '../errors.js'
+import { bytesInUse } from '../io/bytes-in-use.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
 import { segmentPath } from '../manifest/file-names.js'
 import type { SegmentEntry } from '../manifest/manifest-state.js'
 import type { StoreEvent } from '../store.js'
 import { framesStart, readSegmentHeader, readWatermark, type Watermark } from './segment-format.js'
-import { bytesInUse, endOfSequence, type FrameWalk } from './segment-frames.js'
+import { endOfSequence, type FrameWalk } from './segment-frames.js'
 import { nextFrame } from './segment-salvage.js'
 
 /** A segment that an earlier process wrote, open for reading. */

@@ -14,11 +14,15 @@ export interface SupplyHost {
   onWarning(error: CaskadeError): void
   /** See the option `segmentGrowth`. */
   growth?: number | undefined
+  /** See the option `staggersFlushes`. Gives a random number from 0 up to 1. */
+  stagger?: (() => number) | undefined
 }
 
 /** After two seconds in all, the writer creates a segment by itself. */
 const waitMs = 100
 const waitsMax = 20
+/** A staggered segment has a multiple of so many bytes. */
+const staggerBytes = 1 << 20
 
 interface NextSegment {
   number: number
@@ -46,6 +50,8 @@ export class SegmentSupply {
   #next: NextSegment | undefined
   /** Number of prepared segments that were used. */
   #taken = 0
+  /** The last `capacityMax` of which one segment was made smaller. */
+  #staggered = 0
   /** The last allocation that was requested. */
   #ahead = { path: '', allocated: 0 }
 
@@ -63,8 +69,16 @@ export class SegmentSupply {
     const ahead = this.#ahead.path === path ? Math.max(this.#ahead.allocated, allocated) : allocated
     const next = nextAllocation(ahead, capacity, 0)
     if (ahead < capacity && end > ahead - (next - ahead) / 2) this.#allocateAhead(path, allocated, next)
-    else if (this.#next === undefined && end > capacity / 4)
-      this.#createNext(segmentCapacity(capacity, this.capacityMax, this.#host.growth))
+    else if (this.#next === undefined && end > capacity / 4) this.#createNext(this.#capacityAfter(capacity))
+  }
+
+  /** One segment of a random size is enough: stores that get the same writes stay apart from then on. */
+  #capacityAfter(usedBytes: number): number {
+    const { growth, stagger } = this.#host
+    const capacity = segmentCapacity(usedBytes, this.capacityMax, growth)
+    if (stagger === undefined || capacity < this.capacityMax || capacity === this.#staggered) return capacity
+    this.#staggered = capacity
+    return capacity - staggerBytes * Math.floor((0.75 * capacity * stagger()) / staggerBytes)
   }
 
   /** The writer allocates the same space later, which then costs nothing. */
@@ -182,7 +196,7 @@ export class SegmentSupply {
     }
     const number = manifest.allocateFile()
     const path = segmentPath(this.#directory, number)
-    const capacity = Math.max(capacityMin, segmentCapacity(usedBytes, this.capacityMax, this.#host.growth))
+    const capacity = Math.max(capacityMin, this.#capacityAfter(usedBytes))
     const file = this.#createFile(path, capacity, capacityMin)
     try {
       // Before the manifest lists it: a listed file that is missing after a power cut would count as damage.

@@ -1,5 +1,5 @@
 import { viewOf } from '../bytes/bytes.js'
-import { copyBytes } from '../bytes/copy-bytes.js'
+import { SliceCopier } from '../bytes/copy-bytes.js'
 import { isDiskFull } from '../errors.js'
 import type { SegmentFile } from '../io/storage.js'
 import { nextAllocation } from './allocation-policy.js'
@@ -26,6 +26,8 @@ import {
 } from './segment-format.js'
 import type { FrameWalk } from './segment-frames.js'
 import { recordEnd, type SegmentBytes } from './segment-record.js'
+
+const copier = new SliceCopier()
 
 /**
  * Writes a segment of the log. A record survives the death of the process once its frame is committed. Whatever throws
@@ -155,8 +157,8 @@ export class SegmentWriter implements SegmentBytes {
       view.setUint8(offset + stampHighAt, stamp / 0x1_0000_0000_0000)
       position += 6
     }
-    copyBytes(keySource, keyStart, keyEnd, bytes, position)
-    copyBytes(valueSource, valueStart, valueEnd, bytes, position + keyLength)
+    copier.copy(keySource, keyStart, keyEnd, bytes, view, position)
+    copier.copy(valueSource, valueStart, valueEnd, bytes, view, position + keyLength)
     const end = offset + recordBytes(keyLength, valueLength, flags)
     // An aborted batch may have left other bytes here.
     for (let padding = position + keyLength + valueLength; padding < end; padding++) bytes[padding] = 0
@@ -170,6 +172,17 @@ export class SegmentWriter implements SegmentBytes {
       this.#end = end
     }
     return offset
+  }
+
+  /**
+   * Adds bytes to the value of the record at `offset`: the last one of the open frame, whose value ends at a multiple of 4.
+   * The caller has made sure of room.
+   */
+  protected extendValue(offset: number, source: Uint8Array, start: number, end: number): void {
+    const { view, bytes } = this
+    view.setUint32(offset + valueLengthAt, view.getUint32(offset + valueLengthAt, true) + end - start, true)
+    copier.copy(source, start, end, bytes, view, this.#end)
+    this.#end += end - start
   }
 
   appendRecord(record: RecordFields, previous: number): number {

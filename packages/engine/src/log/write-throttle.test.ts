@@ -65,3 +65,20 @@ test('small writes pause briefly, large ones longer, and none once background wo
   expect(throttle.isDue(written + 100)).toBe(false)
   expect(throttle.pause()).toBeUndefined()
 })
+
+test('with shared pauses, all writers await the same one', async () => {
+  const wait = () => expect.unreachable()
+  const throttle = new WriteThrottle({
+    everyBytes: 1,
+    owedPauseMsMax: 1000,
+    sharesPauses: true,
+    delayPerMiB: () => 2,
+    wait,
+  })
+  throttle.throttle(1 << 20)
+  const pause = throttle.pause()
+  expect(pause).toBeInstanceOf(Promise)
+  expect(throttle.pause()).toBe(pause)
+  await pause
+  expect(throttle.pause()).toBeUndefined()
+})

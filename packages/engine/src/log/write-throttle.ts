@@ -15,6 +15,8 @@ export interface ThrottleOptions {
   everyBytes: number
   /** A pause that nobody awaits is taken in the calling thread once it is this long. */
   owedPauseMsMax: number
+  /** All writers await the same pause. Otherwise one takes it, and the others go on. */
+  sharesPauses?: boolean
   /** Milliseconds that writers should pause for each MiB they write: 0 while the background keeps up. */
   delayPerMiB: () => number
   /** Blocks the thread for a time, or until the background has made progress. */
@@ -27,6 +29,7 @@ export class WriteThrottle {
   #dueAt: number
   #countedTo = 0
   #owedMs = 0
+  #sharedPause: Promise<void> | undefined
   /** Pauses taken: how many, the longest, and all together. */
   readonly pauses = { count: 0, longestMs: 0, totalMs: 0 }
 
@@ -53,8 +56,13 @@ export class WriteThrottle {
 
   /** The pause that is owed, to be awaited; `undefined`: none. */
   pause(): Promise<void> | undefined {
-    if (this.#owedMs < owedPauseMsMin) return undefined
-    return sleep(this.#take(1))
+    if (this.#sharedPause !== undefined || this.#owedMs < owedPauseMsMin) return this.#sharedPause
+    const pause = sleep(this.#take(1))
+    if (this.#options.sharesPauses !== true) return pause
+    this.#sharedPause = pause.then(() => {
+      this.#sharedPause = undefined
+    })
+    return this.#sharedPause
   }
 
   #take(pauses: number): number {

@@ -83,7 +83,15 @@ export class LsmBackground extends BackgroundWork {
   #salvagedThrough = 0
   /** Hears of damage. See `StoreHealing.onDamage`. */
   willHeal: (error: Error, isInLog?: boolean) => boolean = () => false
-  readonly counters = { flushes: 0, compactions: 0, moves: 0, bytesFlushed: 0, bytesCompacted: 0 }
+  readonly counters = {
+    flushes: 0,
+    compactions: 0,
+    moves: 0,
+    bytesFlushed: 0,
+    bytesCompacted: 0,
+    recordsFlushed: 0,
+    recordsCompacted: 0,
+  }
 
   constructor(
     log: MemtableLog,
@@ -104,6 +112,7 @@ export class LsmBackground extends BackgroundWork {
 
   /** Starts whatever is due. Call after anything that may have made something due. */
   schedule(): void {
+    if (this.#options.isSpaceShort()) this.#tree.closeSome(Infinity)
     if (this.isHalted) return
     const oldest = this.#log.sealed[0]
     if (oldest !== undefined && !this.#flusher.busy && !this.#isFlushHeld) {
@@ -192,6 +201,8 @@ export class LsmBackground extends BackgroundWork {
   }
 
   pump(): void {
+    this.#log.spareCells.clearSome()
+    this.#tree.closeSome()
     this.#flusher.pump()
     this.#pumpCompactor()
   }
@@ -292,6 +303,7 @@ export class LsmBackground extends BackgroundWork {
     this.halt()
     this.#installing?.abandon()
     await Promise.all([this.#flusher.stop(), this.#compactor.stop()])
+    this.#tree.closeSome(Infinity)
     this.changed()
   }
 
@@ -337,9 +349,13 @@ export class LsmBackground extends BackgroundWork {
             ...this.#keep(memtable),
           })
           this.#log.drop([memtable])
+          this.#log.spareCells.give(memtable.cells)
           memtable.release()
           this.counters.flushes++
-          for (const { fileBytes } of written) this.counters.bytesFlushed += fileBytes
+          for (const { fileBytes, entries } of written) {
+            this.counters.bytesFlushed += fileBytes
+            this.counters.recordsFlushed += entries
+          }
         }
       } catch (failure) {
         this.#discard(written)
@@ -437,7 +453,9 @@ export class LsmBackground extends BackgroundWork {
       deleted: this.#tree.version.ranges.within(span.lower, span.upper && successor(span.upper)).fragments,
       now: clock(),
       tables,
-      ...(aborted && { aborted }),
+      buildsIndexes: true,
+      // Only `compactRange` can be aborted.
+      ...(aborted && { aborted, renewsDictionaries: true }),
     }
     this.#compactor.run(job, (error, written = []) => {
       if (error === undefined) return this.#installInSteps(choice.outputLevel, piece, written, isWanted, end)
@@ -476,12 +494,15 @@ export class LsmBackground extends BackgroundWork {
           if (isWanted()) {
             prepared ??= this.#tree.prepare({
               dropTables: obsolete.map(({ number }) => number),
-              addTables: written.map((table): TableMeta => ({ ...table, level: outputLevel })),
+              addTables: written.map((table) => ({ ...table, level: outputLevel })),
             })
             if (!this.#tree.openTables(prepared, openedBytesPerStep)) return
             this.#tree.install(prepared)
             this.counters.compactions++
-            for (const { fileBytes } of written) this.counters.bytesCompacted += fileBytes
+            for (const { fileBytes, entries } of written) {
+              this.counters.bytesCompacted += fileBytes
+              this.counters.recordsCompacted += entries
+            }
           } else {
             if (prepared !== undefined) this.#tree.abandon(prepared)
             this.#discard(written)

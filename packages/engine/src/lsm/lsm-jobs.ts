@@ -3,6 +3,7 @@ import type { SegmentPlace } from '../log/segment-jobs.js'
 import type { TableExpiry, TableSummary } from '../manifest/manifest-state.js'
 import type { VerifyReport } from '../store.js'
 import type { RangeFragment } from './range/range-tombstones.js'
+import type { BuiltIndex } from './table/block-index.js'
 import type { TableOptions } from './table/table-format.js'
 
 export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob
@@ -45,6 +46,10 @@ export interface CompactJob extends Job<WrittenTable[]> {
   deleted: readonly RangeFragment[]
   now: number
   tables: TableOptions
+  /** No dictionary of the inputs is taken over: it may have pieces of deleted values. */
+  renewsDictionaries?: boolean
+  /** See `WrittenTable.index`. */
+  buildsIndexes?: boolean
   /** In shared memory: not 0 when the result is no longer wanted. */
   aborted?: Int32Array
 }
@@ -88,6 +93,9 @@ export interface WrittenTable extends TableSummary, TableExpiry {
   number: number
   /** How many of the records only snapshots see; absent: none. */
   olderVersions?: number
+  derivedKeys?: number
   /** Its blocks were read back and checked. */
   checked: boolean
+  /** If the job was asked for it, and has read the table back. */
+  index?: BuiltIndex
 }

@@ -4,7 +4,7 @@ import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import { FoundRecord, kindPut, newBorrowed } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
-import { type KeyInterval, keysWithin, scanRange, successor } from '../scan-range.js'
+import { isWithinDerived, type KeyInterval, keysWithin, scanRange, successor } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
   BorrowedEntry,
@@ -37,6 +37,8 @@ const fetchesMax = 256
  * are newer than its sequence.
  */
 export class LsmReads {
+  /** See `StoreCatalog.change`. */
+  hidesDerived = false
   readonly #log: MemtableLog
   readonly #tree: Tree
   readonly #sequences: SnapshotSequences
@@ -87,13 +89,17 @@ export class LsmReads {
   }
 
   /** As `Store.prefetch`, for up to 64 keys. */
-  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites: boolean): void {
     const keys = this.#prefetched
     const { hashes, numbers } = keys
     keys.count = Math.min(count, hashes.length)
     for (let i = 0; i < keys.count; i++) {
       hashes[i] = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
       numbers[i] = i
+    }
+    if (isForWrites) {
+      this.#log.active.prefetch(keys)
+      return
     }
     this.#log.prefetch(keys)
     // Most writes need nothing from the tables. The keys before these tell whether it is likely that these do.
@@ -291,6 +297,7 @@ export class LsmReads {
       isDeleted: view.deletedUpTo(sequenceMax),
       empty: emptyRanges.at(sequenceMax, now),
       emptyKeysMin: emptyRanges.keysMin,
+      hidesDerived: this.hidesDerived && !isWithinDerived(range),
       onEmpty: (range) => {
         if (isNewest() || (isWatched() && unwritten!.has(range))) emptyRanges.add(range, sequenceMax, now)
       },
@@ -307,7 +314,9 @@ export class LsmReads {
   }
 
   prepareScan(): boolean {
-    return this.#log.sortSome(Infinity)
+    // More than a step of a scan: it has to keep up with the writes.
+    for (let steps = 0; steps < 4; steps++) if (this.#log.sortSome(Infinity)) return true
+    return false
   }
 
   approximateSize(range: KeyRange): number {

@@ -59,12 +59,13 @@ export function lsmStats(
     keysEstimate: Math.max(
       0,
       sum(memtables.map(({ liveKeys }) => liveKeys)) +
-        sum(tables.map(({ meta }) => meta.entries - 2 * meta.tombstones)),
+        sum(tables.map(({ meta }) => meta.entries - 2 * meta.tombstones - (meta.derivedKeys ?? 0))),
     ),
     diskBytes: tableBytes + keptBytes + sum(memtables.map(({ file }) => file.capacity)),
     memoryBytes:
       sum(memtables.map(({ memoryBytes }) => memoryBytes)) +
       sum(tables.map(({ reader }) => reader.memoryBytes)) +
+      log.spareCells.byteLength +
       tree.cache.stats.bytes,
     details,
   }

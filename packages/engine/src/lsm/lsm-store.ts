@@ -11,6 +11,10 @@ import {
 import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CorruptionError, isPassing } from '../errors.js'
+import { derivedKeys, isDerivedKey } from '../hidden-key-format.js'
+import type { Commits } from '../history/commits.js'
+import { KeptCatalog } from '../history/kept-catalog.js'
+import { dropsIndex } from '../indexes/index-policy.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { type Job, resultOf } from '../jobs/job-runner.js'
 import { type WakeLater, wakeLater } from '../log/background-work.js'
@@ -30,6 +34,7 @@ import { kindDelete, kindPut } from '../log/record.js'
 import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
+import type { CatalogState } from '../manifest/manifest-state.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import type {
   AbortOptions,
@@ -47,6 +52,7 @@ import type {
   StoreStats,
   VerifyReport,
 } from '../store.js'
+import { valueTag } from '../value-tag.js'
 import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
@@ -55,9 +61,12 @@ import { ingestLevel } from './ingest/ingest-policy.js'
 import { LsmBackground } from './lsm-background.js'
 import { lsmChanges } from './lsm-changes.js'
 import type { BuildJob, OutputFile, VerifyJob, WrittenTable } from './lsm-jobs.js'
+import { LsmLoader } from './lsm-loader.js'
+import { lsmPlainWrites } from './lsm-plain-writes.js'
 import { LsmReads } from './lsm-reads.js'
 import { lsmStats } from './lsm-stats.js'
 import { Memtable } from './memtable/memtable.js'
+import type { SpareCells } from './memtable/memtable-index.js'
 import { MemtableLog } from './memtable-log.js'
 import { EmptyRanges } from './merge/empty-ranges.js'
 import { type Recovered, recover } from './recovery.js'
@@ -82,6 +91,7 @@ export interface LsmOptions extends LogStoreOptions {
   emptyKeysMin: number
   sequenceMax?: number
   repairs?: boolean
+  blocksWriters?: boolean
   beforeFlush?: () => Promise<void>
 }
 
@@ -123,6 +133,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected readonly feed: LogChanges
   readonly #reads: LsmReads
   readonly healing: LsmHealing
+  override readonly catalog: KeptCatalog
+  /** Only while the store has a catalog of its own. */
+  #commits: Commits | undefined
+  readonly loader: LsmLoader
 
   private constructor(
     storage: Storage,
@@ -136,7 +150,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     super(storage, directory, options, lock, manifest, runners, options.memtableBytes, clockFile)
     this.#options = options
     const host = {
-      create: (capacityMin: number) => this.#createMemtable(capacityMin, this.log.active.keys),
+      create: (capacityMin: number) => this.#createMemtable(capacityMin, this.log.active.keys, this.log.spareCells),
       discard: (memtable: Memtable) => {
         memtable.release()
         this.dropUnused(memtable)
@@ -169,6 +183,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       beforeRetry: () => this.rotateForSpace(),
     })
     this.#reads = new LsmReads(this.log, this.#tree, this.#snapshots, this.clock, () => this.background.schedule())
+    this.loader = new LsmLoader(
+      this.log,
+      this.#tree,
+      (source, start, end) => this.#commits?.isIndexed(source, start, end) === true,
+    )
     this.healing = new LsmHealing({
       directory,
       live: this.live,
@@ -177,11 +196,13 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       background: this.background,
       runner: runners.onDemand,
       checkOpen: () => void this.#open,
+      mayLoseRecords: () => this.catalog.rebuildIndexes(),
     })
     this.feed = lsmChanges(storage, directory, manifest.state, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(throttleBytesMax, options.memtableBytes >>> 3),
-      owedPauseMsMax: 10,
+      owedPauseMsMax: options.blocksWriters === false ? 1000 : 10,
+      sharesPauses: options.blocksWriters === false,
       delayPerMiB: () =>
         delayPerMiB({ memtables: this.log.sealed.length, level0Tables: this.#tree.version.levels[0]!.length }),
       wait: (ms) => this.background.wait(ms),
@@ -189,6 +210,56 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     // A read-only store has nothing to sync.
     const notSynced = options.readOnly ? [] : memtables.filter(({ syncedEnd, end }) => syncedEnd < end)
     this.begin(Math.min(sequence, ...notSynced.map(({ smallestSequence }) => smallestSequence - 1)))
+    this.catalog = new KeptCatalog({
+      store: this,
+      plain: lsmPlainWrites(this, this.log),
+      found: manifest.state.catalog,
+      isReadOnly: options.readOnly,
+      witnesses: storage.witnesses,
+      admit: () => this.admitMaintenance('catalog.change'),
+      note: (catalog) => this.#noteCatalog(catalog),
+      use: (commits) => {
+        this.#commits = commits
+        this.#reads.hidesDerived = commits !== undefined
+      },
+      isDiskFull: () => this.isSpaceShort,
+      everySecond: (run) => storage.everySecond(run),
+      onEvent: options.onEvent,
+    })
+    this.catalog.open()
+  }
+
+  get bareCatalog(): Store['bareCatalog'] {
+    return this.catalog.bare
+  }
+
+  #noteCatalog(catalog: CatalogState): Promise<void> {
+    const endsIndex = dropsIndex(this.live.manifest.state.catalog?.value, catalog.value)
+    const append = () => {
+      this.live.raiseFormat()
+      this.live.manifest.append({ catalog })
+    }
+    try {
+      append()
+    } catch (error) {
+      if (!this.canRetry(error)) throw error
+      append()
+    }
+    // Otherwise a power cut could bring the index back, and keep writes that have not kept it up.
+    if (endsIndex) this.#syncManifest()
+    return this.live.sync().catch((error: unknown) => {
+      this.fail(error)
+      throw error
+    })
+  }
+
+  #syncManifest(): void {
+    try {
+      this.live.manifest.sync()
+    } catch (error) {
+      this.fail(error)
+      throw error
+    }
   }
 
   static async open(
@@ -239,8 +310,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   // Reading
 
-  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
-    if (!this.isClosed) this.#reads.prefetch(source, bounds, count)
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
+    if (!this.isClosed) this.#reads.prefetch(source, bounds, count, isForWrites)
   }
 
   get #open(): LsmReads {
@@ -313,9 +384,13 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (expiresAt !== 0) checkExpiresAt(expiresAt)
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
-    this.admitPut()
+    // A deletion must work on a disk that is nearly full, also with its history record.
+    if (tag === valueTag.derived && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
+    else this.admitPut()
     if (expiresAt !== 0) this.clock.meet(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
+    if (this.#commits !== undefined)
+      return this.#commits.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
     const hash = hashKey(keySource, keyStart, keyEnd)
     return this.log.put(
       hash,
@@ -335,12 +410,22 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   override deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.admitWrite()
-    const hash = hashKey(source, start, end)
     try {
-      return this.log.put(hash, source, start, end, noBytes, 0, 0, kindDelete, 0, 0, 0)
+      return this.#delete(source, start, end)
     } catch (error) {
-      return this.deleteAgain(error, () => this.log.put(hash, source, start, end, noBytes, 0, 0, kindDelete, 0, 0, 0))
+      return this.deleteAgain(error, () => this.#delete(source, start, end))
     }
+  }
+
+  #delete(source: Uint8Array, start: number, end: number): number {
+    if (this.#commits !== undefined) return this.#commits.delete(source, start, end)
+    return this.log.put(hashKey(source, start, end), source, start, end, noBytes, 0, 0, kindDelete, 0, 0, 0)
+  }
+
+  override atomic<T>(apply: () => T): T {
+    if (this.#commits === undefined) return super.atomic(apply)
+    this.admitWrite()
+    return this.#commits.atomic(apply)
   }
 
   override deleteRangeSync(range: KeyRange): number {
@@ -348,10 +433,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitWrite()
     const keys = keysWithin(scanRange(range))
     if (keys === undefined) return this.log.sequence
+    const writer = this.#commits ?? this.log
     try {
-      return this.log.deleteRange(keys.lower, keys.upper)
+      return writer.deleteRange(keys.lower, keys.upper)
     } catch (error) {
-      return this.deleteAgain(error, () => this.log.deleteRange(keys.lower, keys.upper))
+      return this.deleteAgain(error, () => writer.deleteRange(keys.lower, keys.upper))
     }
   }
 
@@ -376,7 +462,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const isSeen = this.#snapshots.oldest < Infinity || changesBytes > 0 || beforeFlush !== undefined
     for (let done = false; !done; ) {
       try {
-        if (isSeen) await this.flush()
+        if (this.#commits !== undefined) await this.#compactAroundDerived()
+        else if (isSeen) await this.flush()
         else this.#dropAll()
         done = true
       } catch (error) {
@@ -385,6 +472,17 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         if (!this.canRetry(error)) return this.sync()
       }
     }
+    await this.#drain()
+  }
+
+  async #compactAroundDerived(): Promise<void> {
+    await this.compactRange({ lt: derivedKeys.gte })
+    await this.compactRange({ gte: derivedKeys.lt })
+  }
+
+  /** Resolves when the files that are no longer needed are removed. */
+  async #drain(): Promise<void> {
+    await this.#tree.closed()
     await this.live.drain()
   }
 
@@ -425,9 +523,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /** `keysExpected`: the number of keys in the memtable before it. */
-  #createMemtable(capacityMin: number, keysExpected: number): Memtable {
+  #createMemtable(capacityMin: number, keysExpected: number, spare?: SpareCells): Memtable {
     this.supply.capacityMax = this.#sizes.memtableBytes
-    return this.createSegment(capacityMin, (number, file, salt) => Memtable.create(number, file, salt, keysExpected))
+    return this.createSegment(capacityMin, (number, file, salt) =>
+      Memtable.create(number, file, salt, keysExpected, spare),
+    )
   }
 
   // Maintenance
@@ -436,12 +536,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     checkRange(options)
     await this.flush(options)
     await abortable(this.background.compactRange(options.gte, options.lt, options.signal), options)
-    await this.live.drain()
+    await this.#drain()
   }
 
   async ingest(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>, options?: AbortOptions): Promise<number> {
     this.admitMaintenance('ingest')
-    return this.operations.run(options, (signal) => this.#ingest(records, signal))
+    return this.operations.run(options, (signal) => this.#ingest(this.#commits?.versioned(records) ?? records, signal))
   }
 
   /** Crash windows: one edit of the manifest adds all tables. After a crash before that, the next open removes them. */
@@ -456,9 +556,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       return resultOf(this.runners.onDemand, job)
     }
     let sequence: number
+    let tellReaders: (() => void) | undefined
     try {
       const written = await buildTables(records, tableBytes, build, signal)
       if (written.length === 0) return this.log.sequence
+      tellReaders = this.catalog.resetSoon()
       await this.#flushBefore(signal)
       // Call it at least once: the caller's journal may have the ingest itself. Nothing may be written between the last
       // check and the installation.
@@ -470,9 +572,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     } catch (error) {
       for (const { path } of outputs) this.storage.remove(path)
       throw error
+    } finally {
+      tellReaders?.()
     }
     this.background.schedule()
-    await this.live.drain()
+    await this.#drain()
     return sequence
   }
 
@@ -514,6 +618,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       this.fail(error)
       throw error
     }
+    this.catalog.rebuildIndexes(smallestKey, largestKey)
     const sequence = this.log.nextSequence
     const levels = this.#tree.version.levels.map((tables) => tables.map(({ meta }) => meta))
     const addTables = written.map((table) => ({
@@ -533,6 +638,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const figures = lsmStats(this.log, this.#tree, this.background, this.throttle, this.#sizes.policy)
     return {
       ...figures,
+      details: { ...figures.details, 'lsm.loads': this.loader.loads.count },
       writes: this.writes,
       readOnlyReason: this.readOnlyReason?.message,
       writesRefused: this.writesRefused,
@@ -564,6 +670,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   protected override closeFiles(): void {
     this.#reads.close()
+    this.loader.isClosed = true
     for (const memtable of [...this.log.sealed, this.log.active]) memtable.release()
     this.#tree.close()
   }

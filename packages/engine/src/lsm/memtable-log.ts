@@ -7,6 +7,7 @@ import { frameBytes, timeFlags } from '../log/segment-format.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { readRecord } from '../log/segment-record.js'
 import type { Memtable } from './memtable/memtable.js'
+import { SpareCells } from './memtable/memtable-index.js'
 import { recordsPerSort } from './memtable/memtable-order.js'
 import type { EmptyRanges } from './merge/empty-ranges.js'
 import { RangeTombstones } from './range/range-tombstones.js'
@@ -26,6 +27,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
   #onDamage: ((error: Error) => void) | undefined
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
+  readonly spareCells = new SpareCells()
   /** These are sequences: of the last scan, of the next put that sorts, and after which no put does. */
   #scannedAt = -Infinity
   #sortAt = Infinity
@@ -94,7 +96,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return sequence
   }
 
-  /** Sorts a few thousand of the records up to `sequenceMax`. Returns whether none is left. */
+  /** Sorts some hundred of the records up to `sequenceMax`. Returns whether none is left. */
   sortSome(sequenceMax: number): boolean {
     return this.sealed.every((memtable) => memtable.sortSome(sequenceMax)) && this.active.sortSome(sequenceMax)
   }

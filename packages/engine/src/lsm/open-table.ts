@@ -1,5 +1,6 @@
 import type { Storage } from '../io/storage.js'
 import type { BlockCache } from './table/block-cache.js'
+import type { BuiltIndex } from './table/block-index.js'
 import { TableReader } from './table/table-reader.js'
 
 /** The digest of a table is not the one that the manifest lists. */
@@ -13,10 +14,11 @@ export function openTable(
   cache: BlockCache,
   sequenceShift = 0,
   mapped = true,
+  built?: BuiltIndex,
 ): TableReader {
   const file = storage.open(path, mapped)
   try {
-    return TableReader.open(file, number, cache, sequenceShift)
+    return TableReader.open(file, number, cache, sequenceShift, built)
   } catch (error) {
     file.close()
     throw error

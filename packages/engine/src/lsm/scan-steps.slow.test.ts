@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { openStore, type Scan, type Store } from '../index.js'
+import { openStore, type Scan, type Store, scanSteps } from '../index.js'
 import { RunMerge } from './memtable/memtable-sort.js'
 import { RunCursor } from './memtable/run-cursor.js'
 
@@ -147,4 +147,16 @@ test('while scans come regularly the writer sorts for them, and it stops when th
   write()
   write()
   expect(sortedBy(write)).toBe(0)
+})
+
+test.each([false, true])('a visible record now and then does not put off the pause (reverse: %s)', (reverse) => {
+  for (let i = 0; i < records; i++) i % 1000 === 0 ? store.putSync(keyOf(i), value) : store.deleteSync(keyOf(i))
+  while (!store.prepareScan());
+  let most = 0
+  work.passed = 0
+  for (const entry of scanSteps(store.scan({ reverse }))) {
+    most = Math.max(most, work.passed)
+    if (entry === undefined) work.passed = 0
+  }
+  expect(most).toBeLessThan(5000)
 })

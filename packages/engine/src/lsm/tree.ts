@@ -3,16 +3,19 @@ import type { Storage } from '../io/storage.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
 import { type KeptSegmentEntry, type SegmentEntry, type TableMeta, tableEntry } from '../manifest/manifest-state.js'
+import { inNextTurn, nextTurn } from '../real-timers.js'
+import type { WrittenTable } from './lsm-jobs.js'
 import { MappingBudget } from './mapping-budget.js'
 import { openTable, otherTable } from './open-table.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import { BlockCache } from './table/block-cache.js'
+import type { BuiltIndex } from './table/block-index.js'
 import type { TableReader } from './table/table-reader.js'
 import { LiveTable, levelCount, Version } from './version/version.js'
 
 export interface TreeChange {
   sequence?: number
-  addTables?: TableMeta[]
+  addTables?: (TableMeta & Pick<WrittenTable, 'index'>)[]
   dropTables?: number[]
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
@@ -29,6 +32,9 @@ export interface PreparedChange {
   readonly opened: { meta: TableMeta; reader: TableReader | undefined }[]
 }
 
+/** Dropped tables are closed in steps of so many bytes, one table at least. To unmap 32 MiB takes some milliseconds. */
+const closedBytesPerStep = 16 << 20
+
 /** The tables of the store: those that the manifest lists are in `version`, which reads use. */
 export class Tree {
   readonly cache: BlockCache
@@ -38,6 +44,11 @@ export class Tree {
   readonly #snapshots: SnapshotSequences
   readonly #mapping: MappingBudget
   readonly #tables = new Map<number, LiveTable>()
+  /** Dropped tables that are kept open, so that not all are closed at once. */
+  readonly #closing: LiveTable[] = []
+  #isClosingLater = false
+  /** Their files are removed afterwards. Otherwise this thread would free their pages when it closes them. */
+  #unpin: (() => void) | undefined
   #version: Version
 
   constructor(
@@ -110,8 +121,8 @@ export class Tree {
     try {
       for (let bytes = 0; opened.length < addTables.length; ) {
         if (bytes >= bytesMax) return false
-        const meta = addTables[opened.length]!
-        opened.push({ meta, reader: this.#openReader(meta) })
+        const { index, ...meta } = addTables[opened.length]!
+        opened.push({ meta, reader: this.#openReader(meta, index) })
         bytes += meta.fileBytes
       }
       return true
@@ -133,17 +144,23 @@ export class Tree {
     const { change, dropped, opened } = prepared
     const kept = new Set(change.addKept?.map(({ number }) => number))
     const segments = [...(change.dropSegments ?? []), ...(change.dropKept ?? [])].filter((number) => !kept.has(number))
+    const droppedBytes = dropped.reduce((sum, number) => sum + (this.#tables.get(number)?.meta.fileBytes ?? 0), 0)
+    if (droppedBytes > closedBytesPerStep) this.#unpin ??= this.#live.pin()
     try {
-      this.#live.apply({ ...change, addTables: change.addTables?.map(tableEntry) }, [
+      this.#live.apply({ ...change, addTables: change.addTables && opened.map(({ meta }) => tableEntry(meta)) }, [
         ...dropped.map((number) => tablePath(this.#directory, number)),
         ...segments.map((number) => segmentPath(this.#directory, number)),
       ])
     } catch (error) {
       this.abandon(prepared)
+      this.closeSome()
       throw error
     }
     for (const { meta, reader } of opened) this.#setTable(meta, reader)
     for (const number of dropped) {
+      const table = this.#tables.get(number)
+      if (table !== undefined) this.#closing.push(table)
+      table?.retain()
       this.#tables.delete(number)
       this.cache.drop(number)
     }
@@ -152,15 +169,41 @@ export class Tree {
       this.#version = new Version(this.#tables.values(), this.#snapshots.distinct)
       old.release()
     }
+    this.closeSome()
   }
 
-  #openReader(meta: TableMeta): TableReader | undefined {
+  /** Closes dropped tables that no read needs. The rest follows in later turns. */
+  closeSome(bytesMax = closedBytesPerStep): void {
+    for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0; ) {
+      const table = this.#closing.pop()!
+      bytes += table.meta.fileBytes
+      table.release()
+    }
+    if (this.#closing.length === 0) {
+      const unpin = this.#unpin
+      this.#unpin = undefined
+      unpin?.()
+    }
+    if (this.#closing.length === 0 || this.#isClosingLater) return
+    this.#isClosingLater = true
+    inNextTurn(() => {
+      this.#isClosingLater = false
+      this.closeSome()
+    })
+  }
+
+  /** Resolves when `closeSome` has nothing left to do. */
+  async closed(): Promise<void> {
+    while (this.#closing.length > 0) await nextTurn()
+  }
+
+  #openReader(meta: TableMeta, index?: BuiltIndex): TableReader | undefined {
     if (this.#tables.has(meta.number)) return undefined
     const path = tablePath(this.#directory, meta.number)
     const mapped = this.#mapping.take(meta.number, meta.fileBytes, meta.level === levelCount - 1)
     let reader: TableReader | undefined
     try {
-      reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped)
+      reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
       if (reader.summary.digest !== meta.digest) throw new CorruptionError(path, 0, otherTable)
       if (meta.checked) reader.trust()
       return reader
@@ -180,6 +223,7 @@ export class Tree {
   }
 
   close(): void {
+    this.closeSome(Infinity)
     this.#version.release()
   }
 }

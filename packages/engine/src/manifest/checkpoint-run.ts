@@ -55,7 +55,7 @@ export async function writeCheckpoint(
     signal.throwIfAborted()
     addFiles()
     storage.syncDirectory(target)
-    ManifestLog.begin(storage, target, { ...state, mayBeBehind: true }).close()
+    ManifestLog.begin(storage, target, asCopy(state)).close()
     storage.remove(join(target, unfinishedName))
     storage.syncDirectory(target)
     lock.release()
@@ -69,6 +69,15 @@ export async function writeCheckpoint(
     }
     throw error
   }
+}
+
+/** The copy is a store of its own, also if the original belongs to a cluster. */
+function asCopy({ catalog, ...state }: ManifestState): ManifestState {
+  const stale = (catalog?.hasStaleIndexes === true || catalog?.handedOverAt !== undefined) && { hasStaleIndexes: true }
+  const bare = catalog?.isBare && { isBare: catalog.isBare }
+  const copied =
+    catalog && ({ value: catalog.value, reserved: catalog.reserved, past: 'copied', ...stale, ...bare } as const)
+  return { ...state, mayBeBehind: true, ...(copied && { catalog: copied }) }
 }
 
 function checkEmpty(storage: Storage, target: string): void {

@@ -1,3 +1,5 @@
+import { tagBytes } from '../io/aes-gcm.js'
+import { bytesInUse } from '../io/bytes-in-use.js'
 import type { Storage } from '../io/storage.js'
 import type { Job } from '../jobs/job-runner.js'
 
@@ -13,9 +15,17 @@ const pieceBytes = 1 << 20
 
 /** Copies the beginning of a file to a new one; it is durable, but for its name, when this returns. */
 export function runCopy(storage: Storage, { from, to, bytes }: CopyJob): void {
+  const disk = storage.encryptedOn
+  if (disk === undefined) copyBytes(storage, from, storage, to, bytes)
+  // As it is on disk, where it is longer: damage stays what it was.
+  else
+    copyBytes(disk, from, disk, to, Math.min(disk.size(from)!, Math.max(bytes, bytesInUse(disk, from, 0) + tagBytes)))
+}
+
+export function copyBytes(storage: Storage, from: string, targetStorage: Storage, to: string, bytes: number): void {
   const source = storage.open(from)
   try {
-    const target = storage.create(to)
+    const target = targetStorage.create(to)
     try {
       const piece = new Uint8Array(Math.min(pieceBytes, bytes))
       for (let at = 0; at < bytes; at += piece.length) {

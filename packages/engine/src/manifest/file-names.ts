@@ -29,10 +29,13 @@ export interface DataFile {
 
 const kinds = { sst: 'table', log: 'segment', data: 'data', hint: 'hint', keydir: 'keydir' } as const
 
+/** A file that will take the place of another one. */
+const temporaryName = /^(?:CURRENT|MANIFEST-\d{6,}|\d{6,}\.(?:sst|log))\.tmp$/
+
 /** The kind and number of a file by its name; `undefined` for files that are not the engine's. */
 export function parseFileName(name: string): DataFile | undefined {
   const match = /^(\d{6,})\.(sst|log|data|hint|keydir)$|^MANIFEST-(\d{6,})$/.exec(name)
-  if (match === null) return name === 'CURRENT.tmp' ? { kind: 'temporary', number: 0 } : undefined
+  if (match === null) return temporaryName.test(name) ? { kind: 'temporary', number: 0 } : undefined
   if (match[3] !== undefined) return { kind: 'manifest', number: Number(match[3]) }
   return { kind: kinds[match[2] as keyof typeof kinds], number: Number(match[1]) }
 }

@@ -1,6 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
-import { CorruptionError, NewerFormatError } from '../errors.js'
+import { CorruptionError, NewerFormatError, WrongKeyError } from '../errors.js'
 import type { ManifestEdit } from './manifest-state.js'
 
 /**
@@ -19,6 +19,8 @@ const manifestMagic = 0x0a4e414d444b5343n
  * would ignore a new field, and write on.
  */
 export const manifestVersion = 2
+/** Not a version of this format: an encrypted file follows the header. */
+export const encryptedManifestVersion = 256
 export const manifestHeaderBytes = 16
 const frameHeaderBytes = 8
 
@@ -62,6 +64,7 @@ export function decodeManifest(bytes: Uint8Array, file: string): ManifestContent
   if (view.getUint32(12, true) !== checksum(bytes, 0, 12, 0))
     throw new CorruptionError(file, 0, 'manifest header checksum mismatch')
   const version = view.getUint32(8, true)
+  if (version === encryptedManifestVersion) throw WrongKeyError.missing(file)
   if (version > manifestVersion) throw new NewerFormatError(file, version, manifestVersion)
   const edits: ManifestEdit[] = []
   let offset = manifestHeaderBytes

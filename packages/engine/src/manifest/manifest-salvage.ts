@@ -74,9 +74,11 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
 export const repairedFacts = ({
   format,
   leap,
-}: ManifestState): Pick<ManifestState, 'format' | 'leap' | 'mayBeBehind'> => ({
+  catalog,
+}: ManifestState): Pick<ManifestState, 'format' | 'leap' | 'mayBeBehind' | 'catalog'> => ({
   format,
   ...(leap && { leap }),
+  ...(catalog && { catalog: { past: 'repaired', ...catalog, hasStaleIndexes: true } }),
   mayBeBehind: true,
 })
 

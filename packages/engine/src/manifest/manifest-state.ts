@@ -1,3 +1,5 @@
+import type { Catalog } from '../catalog.js'
+
 /** What is known of a table without opening it. */
 export interface TableSummary {
   fileBytes: number
@@ -41,6 +43,8 @@ export interface TableMeta extends TableSummary, TableExpiry {
   level: number
   /** Number of records that only snapshots could see when the table was written. Absent: none. */
   olderVersions?: number
+  /** Its records of history and indexes, less their tombstones. Absent: 0. */
+  derivedKeys?: number
   /**
    * For an ingested table: added to every sequence in the file. `smallestSequence` and `largestSequence` include it.
    */
@@ -111,6 +115,23 @@ export interface Leap {
   earlier?: [from: number, to: number][]
 }
 
+/** The catalog, and what keeps the history right from one open to the next. Only in a manifest of version 2. */
+export interface CatalogState {
+  readonly value: Catalog
+  /** No commit and no cursor has a later hybrid time. */
+  readonly reserved: number
+  /** The store is open with history on. This is the id of a witness: if that is gone, the machine may have lost writes. */
+  readonly openIn?: string | undefined
+  /** A checkpoint or a repair has written the manifest, and the history does not show that yet. */
+  readonly past?: 'copied' | 'repaired'
+  /** Records may have changed without their indexes, by a repair or in a cluster. The next open builds them again. */
+  readonly hasStaleIndexes?: boolean
+  /** Only `Store.bareCatalog` has changed it, so the store writes as without a catalog. */
+  readonly isBare?: true
+  /** The sequence at `StoreCatalog.handOver`. */
+  readonly handedOverAt?: number
+}
+
 /** One atomic change of the set of live files. */
 export interface ManifestEdit {
   /** Numbers below this may have been used for files. */
@@ -132,6 +153,7 @@ export interface ManifestEdit {
   leap?: Leap
   /** A checkpoint or a repair has written the manifest, and there was no leap since: later writes may have existed. */
   mayBeBehind?: boolean
+  catalog?: CatalogState
   /** Always in the last edit: opening the store for writing begins a manifest without it. */
   keydir?: KeydirEntry
 }
@@ -150,6 +172,7 @@ export interface ManifestState {
   repaired?: boolean
   leap?: Leap
   mayBeBehind?: boolean
+  catalog?: CatalogState
   keydir?: KeydirEntry
 }
 
@@ -195,6 +218,7 @@ export function applyEdit(state: ManifestState, edit: ManifestEdit): void {
   if (edit.repaired !== undefined) state.repaired = edit.repaired
   if (edit.leap !== undefined) state.leap = edit.leap
   if (edit.mayBeBehind !== undefined) state.mayBeBehind = edit.mayBeBehind
+  if (edit.catalog !== undefined) state.catalog = edit.catalog
   if (edit.keydir !== undefined) state.keydir = edit.keydir
 }
 
@@ -211,5 +235,6 @@ export function snapshotEdit(state: ManifestState): ManifestEdit {
     ...(state.repaired && { repaired: true }),
     ...(state.leap && { leap: state.leap }),
     ...(state.mayBeBehind && { mayBeBehind: true }),
+    ...(state.catalog && { catalog: state.catalog }),
   }
 }

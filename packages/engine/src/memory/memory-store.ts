@@ -21,6 +21,9 @@ import { compareBytes } from '../bytes/bytes.js'
 import { writtenAtOf } from '../bytes/hybrid-time.js'
 import { CaskadeError } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
+import { derivedKeys } from '../hidden-key-format.js'
+import type { Commits } from '../history/commits.js'
+import { KeptCatalog } from '../history/kept-catalog.js'
 import { ChangeFeed } from '../log/change-feed.js'
 import { entryOf, FoundRecord, newBorrowed } from '../log/record.js'
 import { checkedSignal } from '../long-operations.js'
@@ -28,7 +31,7 @@ import { checkKnownOptions } from '../open-options.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { markedHash, PutMarks } from '../put-marks.js'
 import { systemClock } from '../real-timers.js'
-import { type KeyInterval, keysWithin, scanRange } from '../scan-range.js'
+import { isWithinDerived, type KeyInterval, keysWithin, scanRange } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
   AbortOptions,
@@ -67,6 +70,7 @@ type Records = Map<string, Stored>
 const toText = (bytes: Uint8Array, start = 0, end = bytes.length) =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 const toBytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
+const derivedTexts = { gte: toText(derivedKeys.gte), lt: toText(derivedKeys.lt) }
 
 /**
  * A store in memory only. The tests compare the other backends with it, and programs can use it in their own tests.
@@ -87,6 +91,9 @@ export class MemoryStore implements Store {
   #atomicDepth = 0
   readonly clock: StoreClock
   #marks: PutMarks | undefined
+  readonly catalog: KeptCatalog
+  /** Only while the store has a catalog of its own. */
+  #commits: Commits | undefined
 
   constructor(options: { clock?: () => number; changesBytes?: number } = {}) {
     checkKnownOptions('MemoryStore', options)
@@ -101,6 +108,27 @@ export class MemoryStore implements Store {
       watch: () => {},
     })
     this.clock = new ExpiryClock(options.clock ?? systemClock)
+    this.catalog = new KeptCatalog({
+      store: this,
+      plain: {
+        borrow: (source, start, end) => this.borrow(source, start, end),
+        borrowRange: (range) => this.borrowRange(range),
+        putFrom: (...write) => this.#put(...write),
+        deleteFrom: (source, start, end) => this.#delete(source, start, end),
+        deleteRange: (lower, upper) => this.#deleteRange(lower, upper),
+        atomic: (apply) => this.#atomic(apply),
+        // `#atomic` copies all records.
+        single: (apply) => apply(),
+      },
+      found: undefined,
+      isReadOnly: false,
+      admit: () => this.#admitMaintenance('catalog.change'),
+      note: async () => {},
+      use: (commits) => {
+        this.#commits = commits
+      },
+      isDiskFull: () => false,
+    })
   }
 
   #checkOpen(): void {
@@ -183,6 +211,13 @@ export class MemoryStore implements Store {
     checkExpiresAt(expiresAt)
     checkTag(tag)
     checkStamp(stamp)
+    this.#checkOpen()
+    const write = [keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp] as const
+    return this.#commits === undefined ? this.#put(...write) : this.#commits.put(...write)
+  }
+
+  #put(...write: Parameters<Store['putFrom']>): number {
+    const [keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp] = write
     const text = toText(keySource, keyStart, keyEnd)
     this.#live(text)
     this.#marks?.notePut(keySource, keyStart, keyEnd)
@@ -211,6 +246,11 @@ export class MemoryStore implements Store {
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
+    this.#checkOpen()
+    return this.#commits === undefined ? this.#delete(source, start, end) : this.#commits.delete(source, start, end)
+  }
+
+  #delete(source: Uint8Array, start: number, end: number): number {
     const text = toText(source, start, end)
     this.#live(text)
     if (this.#ownRecords().delete(text)) this.#sorted = undefined
@@ -233,6 +273,12 @@ export class MemoryStore implements Store {
     this.#checkOpen()
     const interval = keysWithin(scanRange(range))
     if (interval === undefined) return this.#sequence
+    const { lower, upper } = interval
+    return this.#commits === undefined ? this.#deleteRange(lower, upper) : this.#commits.deleteRange(lower, upper)
+  }
+
+  #deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number {
+    const interval = { lower, upper }
     const records = this.#ownRecords()
     for (const text of keysIn(records.keys(), interval)) records.delete(text)
     this.#sorted = undefined
@@ -277,6 +323,10 @@ export class MemoryStore implements Store {
 
   atomic<T>(apply: () => T): T {
     this.#checkOpen()
+    return this.#commits === undefined ? this.#atomic(apply) : this.#commits.atomic(apply)
+  }
+
+  #atomic<T>(apply: () => T): T {
     const before = this.#records
     const shared = this.#shared
     this.#shared = true
@@ -368,7 +418,10 @@ export class MemoryStore implements Store {
   }
 
   #entries(options: ScanOptions, records: Records): Entry[] {
-    const keys = keysIn(this.#sortedKeys(records), scanRange(options))
+    const range = scanRange(options)
+    const hidesDerived = this.#commits !== undefined && !isWithinDerived(range)
+    const all = keysIn(this.#sortedKeys(records), range)
+    const keys = hidesDerived ? all.filter((text) => text < derivedTexts.gte || text >= derivedTexts.lt) : all
     if (options.reverse) keys.reverse()
     const found: Entry[] = []
     for (const text of keys) {
@@ -385,7 +438,7 @@ export class MemoryStore implements Store {
     const signal = checkedSignal(options)
     signal?.throwIfAborted()
     const all: [text: string, stored: Stored][] = []
-    for await (const record of records) {
+    for await (const record of this.#commits?.versioned(records) ?? records) {
       signal?.throwIfAborted()
       checkWriteOptions(record)
       const { key, value, expiresAt = 0, tag = 0 } = record
@@ -404,6 +457,8 @@ export class MemoryStore implements Store {
     }
     this.#checkOpen()
     if (all.length === 0) return this.#sequence
+    this.catalog.resetSoon()()
+    this.catalog.rebuildIndexes(toBytes(all[0]![0]), toBytes(all.at(-1)![0]))
     this.#sequence++
     this.#changes.forgetUpTo(this.#sequence)
     this.#marks?.clear()
@@ -454,6 +509,8 @@ export class MemoryStore implements Store {
   async close(): Promise<void> {
     this.#closed = true
     this.#feed.close()
+    this.catalog.stop()
+    this.catalog.close(true)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,13 +1,17 @@
 import { noBytes } from '../bytes/copy-bytes.js'
 import type { SegmentFile } from '../io/storage.js'
 import { kindPut } from '../log/record.js'
+import { frameBytes } from '../log/segment-format.js'
 import type { ReadWindow } from '../log/segment-reader.js'
 import { SegmentWriter } from '../log/segment-writer.js'
+import { valueBytesMax } from '../store.js'
 import { RecordFile } from './record-file.js'
 
 /** A segment that takes records, and the same file for reading. */
 export class RecordSegment extends SegmentWriter {
   readonly reader: RecordFile
+  /** Of the record that `extend` may add to. */
+  #lastOffset = 0
 
   constructor(number: number, file: SegmentFile, salt: number, window: ReadWindow) {
     super(number, file, salt)
@@ -20,7 +24,19 @@ export class RecordSegment extends SegmentWriter {
   add(source: Uint8Array, start: number, end: number): number {
     if (this.openFrameStart === 0) this.openFrame()
     const place = this.reader.placeOf(this.end)
-    this.append(noBytes, 0, 0, source, start, end, kindPut, 0, 0, 0, place, this.openFrameStart)
+    const offset = this.append(noBytes, 0, 0, source, start, end, kindPut, 0, 0, 0, place, this.openFrameStart)
+    this.#lastOffset = (end - start) % 4 === 0 ? offset : 0
     return place
+  }
+
+  /** See `RecordLog.extend`. */
+  extend(source: Uint8Array, start: number, end: number): boolean {
+    const length = end - start
+    const offset = this.#lastOffset
+    const isOpen = this.openFrameStart !== 0 && offset > this.openFrameStart
+    if (!isOpen || length % 4 !== 0 || this.end - offset + length > valueBytesMax) return false
+    if (!this.hasRoom(frameBytes(0, length, 0))) return false
+    this.extendValue(offset, source, start, end)
+    return true
   }
 }

@@ -26,6 +26,7 @@ import { LiveFiles } from '../manifest/live-files.js'
 import type { ManifestEdit } from '../manifest/manifest-state.js'
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
 import type { StoreEvent } from '../store.js'
+import { FrameCache } from './frame-cache.js'
 import { RecordChain } from './record-chain.js'
 import { firstPlace, type RecordFile, segmentNumberEnd } from './record-file.js'
 import { RecordSegment } from './record-segment.js'
@@ -65,6 +66,8 @@ export class StoredRecordLog implements RecordLog {
   readonly #lock: StorageLock
   readonly #allocator: JobRunner
   readonly #window: ReadWindow
+  /** Only with encryption. */
+  readonly #frames: FrameCache | undefined
   readonly #live: LiveFiles
   readonly #supply: SegmentSupply
   readonly #space: DiskSpace
@@ -102,6 +105,7 @@ export class StoredRecordLog implements RecordLog {
     this.#lock = lock
     this.#allocator = allocator
     this.#window = window
+    this.#frames = storage.encryptedOn && new FrameCache(storage)
     this.#files = files
     this.#openedEnd = firstPlace(manifest.state.nextFile)
     this.#live = new LiveFiles(manifest, remover, (error) => this.#fail(error))
@@ -147,6 +151,11 @@ export class StoredRecordLog implements RecordLog {
     const bytes = frameBytes(0, length, 0)
     if (!this.#chain.active.hasRoom(bytes)) this.#chain.makeRoom(bytes)
     return this.#chain.active.add(source, start, end)
+  }
+
+  extend(source: Uint8Array, start: number, end: number): boolean {
+    if (this.#refusal !== undefined) throw this.#refusal
+    return this.#chain.active.extend(source, start, end)
   }
 
   #create(capacityMin: number): RecordSegment {
@@ -230,6 +239,8 @@ export class StoredRecordLog implements RecordLog {
     if (file === undefined || !(offset > framesStart && offset + recordHeaderBytes <= file.end))
       throw this.#noRecord(place)
     try {
+      const cached = this.#frames === undefined || file.isResident ? undefined : this.#frames.load(file, offset)
+      if (cached !== undefined) return lend(cached, offset, this.#borrowed)
       // The open frame has no checksum yet.
       return lend(file, offset < this.#wholeEnd(file) ? file.load(offset) : offset, this.#borrowed)
     } catch (error) {
@@ -484,6 +495,7 @@ export class StoredRecordLog implements RecordLog {
       if (!hasFailed) await this.#live.drain()
     } finally {
       this.#endWitness()
+      this.#frames?.clear()
       for (const file of this.#files.splice(0)) file.release()
       if (isClean) this.#cut(active)
       await this.#live.close()

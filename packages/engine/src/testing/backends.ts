@@ -1,5 +1,6 @@
 import type { Storage } from '../io/storage.js'
 import type { Durability, Store, StoreEvent } from '../store.js'
+import { type CipherName, encryptedOn } from './encrypted-disk.js'
 import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { openInline } from './inline-store.js'
@@ -23,6 +24,8 @@ export interface BackendOptions {
 /** Opens a store of one backend on any storage. */
 export interface Backend {
   name: 'lsm' | 'bitcask'
+  /** Absent: its files are plain. */
+  cipher?: CipherName
   open(
     storage: Storage,
     options?: BackendOptions,
@@ -41,6 +44,13 @@ export const lsm: Backend = {
       directory,
     ),
 }
+
+/** The LSM store with encrypted files. */
+export const encryptedLsm = (cipher: CipherName): Backend => ({
+  name: 'lsm',
+  cipher,
+  open: (storage, ...others) => lsm.open(encryptedOn(storage, cipher), ...others),
+})
 
 /** Its scans are sorted, so that tests can compare them with those of the other backend. */
 export const bitcask: Backend = {

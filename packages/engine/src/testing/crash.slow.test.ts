@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { isPassing, TooOldError } from '../errors.js'
 import { reserveName } from '../manifest/file-names.js'
 import type { Durability, Store } from '../store.js'
-import { type Backend, type BackendOptions, backends } from './backends.js'
+import { type Backend, type BackendOptions, backends, encryptedLsm } from './backends.js'
 import { crashWorkload, type Step, storeState, workloadStates } from './crash-workload.js'
 import { storeDirectory } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
@@ -151,6 +151,15 @@ function filesHash(disk: PowerCutStorage): string {
   return hash.digest('hex')
 }
 
+/** Values repeat a number, and a manifest has the first key of each table. */
+function expectNoPlainText(disk: PowerCutStorage): void {
+  for (const name of disk.list(storeDirectory).filter((each) => each !== reserveName))
+    assert.doesNotMatch(
+      Buffer.from(disk.contentOf(`${storeDirectory}/${name}`)).toString('latin1'),
+      /(?:\d+ ){6}|smallestKey/,
+    )
+}
+
 /** The store must open after the crash, with the content of the first steps of the workload, none of them half done. */
 async function recoverAndCheck(
   { disk, label, stepsMin, stepsMax }: Crash,
@@ -162,6 +171,7 @@ async function recoverAndCheck(
     const hash = filesHash(disk)
     let steps = recovered.get(hash)
     if (steps === undefined) {
+      if (backend.cipher !== undefined) expectNoPlainText(disk)
       const store = await backend.open(disk, { ...small, durability })
       steps = stepsTo.get(storeState(store))
       assert(steps, 'no number of steps leads to this content')
@@ -181,13 +191,20 @@ async function recoverAndCheck(
   }
 }
 
-const everyCase = backends.flatMap((backend) =>
-  [true, false].flatMap((mapped) =>
-    (['os', 'sync'] as Durability[]).map((durability) => ({ name: backend.name, backend, mapped, durability })),
-  ),
+const everyCase: { name: string; backend: Backend; mapped: boolean; durability: Durability }[] = backends.flatMap(
+  (backend) =>
+    [true, false].flatMap((mapped) =>
+      (['os', 'sync'] as Durability[]).map((durability) => ({ name: backend.name, backend, mapped, durability })),
+    ),
 )
 /** Few rounds: every pair of two settings is still there. */
 const cases = everyCase.filter((_, i) => rounds(1, 0) === 1 || [0, 3, 5, 6].includes(i))
+// Without koffi, files are not mapped.
+for (const [i, durability] of (['os', 'sync'] as const).entries())
+  for (const mapped of rounds(1, 0) === 1 ? [true, false] : [i === 0]) {
+    const backend = encryptedLsm(mapped ? 'koffi' : 'node:crypto')
+    cases.push({ name: `lsm encrypted by ${backend.cipher}`, backend, mapped, durability })
+  }
 
 test.each(backends)('a small store that was cleared stays empty after a power cut: $name', async ({ open }) => {
   const disk = new PowerCutStorage({ mapped: true })

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { CaskadeError } from '../errors.js'
 import { reserveName } from '../manifest/file-names.js'
 import type { Store, StoreEvent } from '../store.js'
-import { type Backend, type BackendOptions, backends, lsm } from './backends.js'
+import { type Backend, type BackendOptions, backends, encryptedLsm, lsm } from './backends.js'
 import { crashWorkload, storeState, workloadStates } from './crash-workload.js'
 import { type Fault, type FaultCall, FaultStorage } from './fault-storage.js'
 import { storeDirectory } from './inline-store.js'
@@ -93,7 +93,12 @@ async function countCalls(backend: Backend): Promise<FaultCall[]> {
   return calls
 }
 
-describe.each(backends)('$name', (backend) => {
+const withEncrypted = [...backends, encryptedLsm('koffi')].map((backend) => ({
+  title: backend.cipher === undefined ? backend.name : 'lsm, encrypted',
+  backend,
+}))
+
+describe.each(withEncrypted)('$title', ({ backend }) => {
   /** The file that background work writes when a segment is full. */
   const resultKind = backend.name === 'lsm' ? 'table' : 'hint'
 

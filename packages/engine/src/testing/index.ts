@@ -3,6 +3,7 @@
  * storage that simulates power cuts, and parts of the engine that are measured alone. It is not published.
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
+export { withIndex, withoutIndex } from '../indexes/index-policy.js'
 export { canMount } from './can-mount.js'
 export { openInlineBitcask } from './inline-bitcask.js'
 export { openInlineRecordLog } from './inline-record-log.js'
@@ -11,4 +12,6 @@ export { memoryDirectory } from './memory-directory.js'
 export { type PowerCutOptions, PowerCutStorage } from './power-cut-storage.js'
 export { rounds } from './rounds.js'
 export { SeededRandom } from './seeded-random.js'
+export { simulatedRewrites } from './simulated-rewrites.js'
+export { SlowDisk } from './slow-disk.js'
 export { tableDataEnd } from './table-data-end.js'

@@ -1,6 +1,7 @@
 import type { Storage } from '../io/storage.js'
 import type { RecordLog } from '../record-log.js'
 import { StoredRecordLog, type StoredRecordLogOptions } from '../records/stored-record-log.js'
+import { encryptedOn } from './encrypted-disk.js'
 import { inlineRunners } from './inline-jobs.js'
 
 /** Opens a record log on any storage. As with `openInline`, every run is the same. */
@@ -14,3 +15,14 @@ export function openInlineRecordLog(
   const whole = { segmentBytes: 16 << 10, salt: () => salt++, onEvent: () => {}, later, ...options }
   return StoredRecordLog.open(storage, directory, whole, inlineRunners(storage, later))
 }
+
+/** The disks that a record log is tested on, each with its `openInlineRecordLog`. */
+export const recordLogCases = [
+  { name: 'mapped', mapped: true, open: openInlineRecordLog },
+  { name: 'not mapped', mapped: false, open: openInlineRecordLog },
+  ...(['koffi', 'node:crypto'] as const).map((cipher) => {
+    const open: typeof openInlineRecordLog = (disk, ...others) =>
+      openInlineRecordLog(encryptedOn(disk, cipher), ...others)
+    return { name: `encrypted by ${cipher}`, mapped: cipher === 'koffi', open }
+  }),
+]

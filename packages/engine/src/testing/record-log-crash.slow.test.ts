@@ -4,7 +4,7 @@ import { CaskadeError, CorruptionError } from '../errors.js'
 import type { RecordLog } from '../record-log.js'
 import type { StoreEvent } from '../store.js'
 import { type Fault, FaultStorage } from './fault-storage.js'
-import { openInlineRecordLog } from './inline-record-log.js'
+import { openInlineRecordLog, recordLogCases } from './inline-record-log.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
@@ -96,7 +96,7 @@ async function expectNoHole(
   else if (last < committed) expect(log.lostUnsynced).toBe(true)
 }
 
-describe.each([true, false])('mapped %s', (mapped) => {
+describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
   test('a crash after any storage call loses at most the end of the log, and no synced record', async () => {
     const known: Known = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
     const crashes: Crash[] = []
@@ -122,7 +122,7 @@ describe.each([true, false])('mapped %s', (mapped) => {
     })
     await runWorkload(
       known,
-      () => openInlineRecordLog(storage, {}, later),
+      () => openLog(storage, {}, later),
       (opened) => {
         log = opened
       },
@@ -139,7 +139,7 @@ describe.each([true, false])('mapped %s', (mapped) => {
             const after = disk.crashClone(0.5, calls)
             again.push({ ...crash, disk: after, label: `${operation}, power`, kept: syncedEnd, isPowerCut: true })
           }
-        const opened = await openInlineRecordLog(disk)
+        const opened = await openLog(disk)
         disk.onChange = () => {}
         await expectNoHole(opened, crash)
         const { lostUnsynced } = opened
@@ -151,12 +151,12 @@ describe.each([true, false])('mapped %s', (mapped) => {
         opened.commit()
         await opened.close()
         expect(disk.openFiles).toBe(0)
-        const reopened = await openInlineRecordLog(disk)
+        const reopened = await openLog(disk)
         assert.deepEqual(contentOf(reopened), [...shown, [place, 'next']])
         expect(reopened.lostUnsynced).toBe(false)
         await reopened.close()
         for (const second of again) {
-          const log = await openInlineRecordLog(second.disk)
+          const log = await openLog(second.disk)
           if (second.isPowerCut) await expectNoHole(log, second)
           else assert.deepEqual(contentOf(log), shown, second.label)
           // No record has been committed since the loss.
@@ -172,24 +172,24 @@ describe.each([true, false])('mapped %s', (mapped) => {
 
   test('a loss is told again until a record is committed', async () => {
     const disk = new PowerCutStorage({ mapped })
-    const log = await openInlineRecordLog(disk)
+    const log = await openLog(disk)
     log.append(Buffer.from('lost'), 0, 4)
     log.commit()
     let after = disk.crashClone(0, 1)
     for (let i = 0; i < 3; i++) {
-      const opened = await openInlineRecordLog(after)
+      const opened = await openLog(after)
       expect([opened.lostUnsynced, contentOf(opened)]).toEqual([true, []])
       opened.append(Buffer.from('not committed'), 0, 3)
       after = i === 1 ? after.crashClone(1, 1) : after.processCrashClone()
     }
-    const opened = await openInlineRecordLog(after)
+    const opened = await openLog(after)
     expect(opened.lostUnsynced).toBe(true)
     opened.append(Buffer.from('loss noted'), 0, 10)
     opened.commit()
-    expect((await openInlineRecordLog(after.processCrashClone())).lostUnsynced).toBe(false)
-    expect((await openInlineRecordLog(after.crashClone(1, 1))).lostUnsynced).toBe(true)
+    expect((await openLog(after.processCrashClone())).lostUnsynced).toBe(false)
+    expect((await openLog(after.crashClone(1, 1))).lostUnsynced).toBe(true)
     await opened.close()
-    expect((await openInlineRecordLog(after.crashClone(0, 1))).lostUnsynced).toBe(false)
+    expect((await openLog(after.crashClone(0, 1))).lostUnsynced).toBe(false)
   })
 
   test('after a flipped bit anywhere, no record is wrong, and none is missing without an error', async () => {
@@ -197,10 +197,10 @@ describe.each([true, false])('mapped %s', (mapped) => {
     const known: Known = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
     await runWorkload(
       known,
-      () => openInlineRecordLog(intact),
+      () => openLog(intact),
       () => {},
     )
-    const expected = contentOf(await openInlineRecordLog(intact.processCrashClone()))
+    const expected = contentOf(await openLog(intact.processCrashClone()))
     expect(expected.length).toBeGreaterThan(20)
     const random = new SeededRandom(Number(process.env.CASKADE_SEED ?? 1))
     let found = 0
@@ -212,7 +212,7 @@ describe.each([true, false])('mapped %s', (mapped) => {
         disk.contentOf(`/records/${name}`)[at]! ^= 1 << random.below(8)
         const label = `${name}, byte ${at}`
         try {
-          const log = await openInlineRecordLog(disk)
+          const log = await openLog(disk)
           for (const [place, text] of expected) {
             try {
               const { bytes, start, end } = log.read(place)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { RecordLog } from '../record-log.js'
-import { openInlineRecordLog } from './inline-record-log.js'
+import { openInlineRecordLog, recordLogCases } from './inline-record-log.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
 import { SeededRandom } from './seeded-random.js'
@@ -14,13 +14,31 @@ const contentOf = (log: RecordLog, from?: number) =>
 
 type Model = (readonly [place: number, text: string])[]
 
-describe.each([true, false])('mapped %s', (mapped) => {
+describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
+  test('extends the last record until it is committed, by multiples of 4 bytes', async () => {
+    const log = await openLog(new PowerCutStorage({ mapped }))
+    const extend = (text: string) => log.extend(bytes(`<${text}>`), 1, text.length + 1)
+    expect(extend('none')).toBe(false)
+    const odd = add(log, 'odd')
+    expect(extend('none')).toBe(false)
+    const place = add(log, 'one ')
+    expect([extend('two '), extend('odd'), extend('six ')]).toEqual([true, false, true])
+    expect(log.end).toBeGreaterThanOrEqual(place + 3)
+    log.commit()
+    expect(extend('late')).toBe(false)
+    expect(contentOf(log)).toEqual([
+      [odd, 'odd'],
+      [place, 'one two six '],
+    ])
+    await log.close()
+  })
+
   test('does what an array does, also when it is closed and opened in between', async () => {
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     for (let round = 0; round < rounds(40, 4); round++) {
       const random = new SeededRandom(seed * 1000 + round)
       const disk = new PowerCutStorage({ mapped })
-      let log = await openInlineRecordLog(disk)
+      let log = await openLog(disk)
       let model: Model = []
       let committed = 0
       /** Forgets what `dropBefore` has removed: whole segments without a record from `place` on. */
@@ -55,7 +73,7 @@ describe.each([true, false])('mapped %s', (mapped) => {
           await log.close()
           committed = model.length
           expect(disk.openFiles, label).toBe(0)
-          log = await openInlineRecordLog(disk)
+          log = await openLog(disk)
           expect(log.lostUnsynced, label).toBe(false)
         }
         if (step % 10 === 0) {
@@ -75,7 +93,7 @@ describe.each([true, false])('mapped %s', (mapped) => {
 
   test('a commit that outgrows several segments is atomic, and its records keep their places', async () => {
     const disk = new PowerCutStorage({ mapped })
-    const log = await openInlineRecordLog(disk)
+    const log = await openLog(disk)
     add(log, 'before')
     log.commit()
     const model = contentOf(log)
@@ -85,12 +103,12 @@ describe.each([true, false])('mapped %s', (mapped) => {
     }
     expect(disk.list('/records').filter((name) => name.endsWith('.log')).length).toBeGreaterThan(2)
     expect(model.map(([place]) => textOf(log.read(place)))).toEqual(model.map(([, text]) => text))
-    for (const left of [log, await openInlineRecordLog(disk.processCrashClone())])
+    for (const left of [log, await openLog(disk.processCrashClone())])
       expect(contentOf(left)).toEqual(model.slice(0, 1))
     await log.sync()
     expect(log.syncedEnd).toBeLessThanOrEqual(model[1]![0])
     log.commit()
-    const left = await openInlineRecordLog(disk.processCrashClone())
+    const left = await openLog(disk.processCrashClone())
     for (const each of [log, left]) expect(contentOf(each)).toEqual(model)
     left.dropBefore(model[1]![0])
     expect(contentOf(left)).toEqual(model.slice(1))

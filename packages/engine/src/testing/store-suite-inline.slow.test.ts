@@ -1,9 +1,10 @@
 import { expect } from 'vitest'
 import type { BitcaskOptions } from '../bitcask/bitcask-store.js'
 import type { LsmOptions } from '../lsm/lsm-store.js'
+import { encryptedOn } from './encrypted-disk.js'
 import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'
-import { InlineStoreDisk } from './inline-store.js'
+import { InlineStoreDisk, openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { storeSuite } from './store-suite.js'
 import type { StorePlace } from './suite/suite-store.js'
@@ -44,5 +45,13 @@ for (const mapped of [true, false]) {
     onInlineDisk(mapped, { cacheBytes: 4096, tables }),
   )
 }
+storeSuite('LSM, jobs in place, encrypted without koffi', () => {
+  const disk = new PowerCutStorage({ mapped: false })
+  return {
+    persistent: true,
+    open: ({ clock }) => openInline(encryptedOn(disk, 'node:crypto'), { clock, memtableBytes, changesBytes }),
+    dispose: () => expect(disk.openFiles).toBe(0),
+  }
+})
 storeSuite('Bitcask, jobs in place, mapped, sync', bitcaskOnInlineDisk(true, { durability: 'sync' }))
 storeSuite('Bitcask, jobs in place, not mapped', bitcaskOnInlineDisk(false))

@@ -8,7 +8,9 @@ import { MergeCursor } from '../merge/merge-cursor.js'
 import { openTable } from '../open-table.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
+import { TableCursor } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
+import { shareDictionaries } from './input-dictionaries.js'
 import { LastKey } from './last-key.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
@@ -30,8 +32,9 @@ export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int3
       job.snapshots,
     )
     const deleted = RangeTombstones.merged([ranges, new RangeTombstones(job.deleted)], job.snapshots)
+    const { tables, dictionaries } = shareDictionaries(readers.map((reader) => reader.contents))
     const merge = new MergeCursor(
-      readers.map((reader) => reader.cursor('once', (block) => deleted.coversBlock(block, job.snapshots))),
+      tables.map((table) => new TableCursor(table, 'once', (block) => deleted.coversBlock(block, job.snapshots))),
       'forward',
     )
     const versions = new VisibleVersions(ranges, job.snapshots)
@@ -42,6 +45,7 @@ export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int3
       job.tableBytes,
       job.tables,
       ranges.without(droppableTo).within(job.from, job.to),
+      { dictionaries: job.renewsDictionaries === true ? [] : dictionaries, buildsIndexes: job.buildsIndexes },
     )
     const lastKey = new LastKey()
     for (merge.start(job.from); merge.current !== undefined; merge.next()) {
@@ -52,7 +56,9 @@ export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int3
       const expired = record.kind === kindPut && record.expiresAt !== 0 && record.expiresAt <= job.now
       if (record.sequence <= droppableTo && (expired || record.kind === kindDelete)) continue
       if (lastKey.changesTo(record)) output.splitIfFull(record)
-      output.add(expired ? tombstoneOf(record) : record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
+      const hash = hashKey(record.keyBytes, record.keyStart, record.keyEnd)
+      if (expired) output.add(tombstoneOf(record), hash)
+      else output.addFrom(record, hash)
     }
     return output.finish()
   } catch (error) {

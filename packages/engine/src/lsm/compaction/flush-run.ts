@@ -27,13 +27,13 @@ export function runFlush(storage: Storage, job: FlushJob): WrittenTable[] {
     if (job.keep) file.sync()
     const ranges = new RangeTombstones(job.ranges)
     sortRecords(segment, run)
-    const output = new TableOutput(storage, [job.output], Infinity, job.tables, ranges)
+    const output = new TableOutput(storage, [job.output], Infinity, job.tables, ranges, { buildsIndexes: true })
     try {
       const cursor = new RunCursor(segment, run)
       const versions = new VisibleVersions(ranges, job.snapshots)
       for (cursor.first(); cursor.valid; cursor.next()) {
         if (versions.isHidden(cursor)) continue
-        output.add(cursor, hashKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd))
+        output.add(cursor, hashKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd), segment.view)
       }
       return output.finish()
     } catch (error) {

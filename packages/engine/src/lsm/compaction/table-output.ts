@@ -8,6 +8,7 @@ import { openTable } from '../open-table.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
 import { TableBuilder } from '../table/table-builder.js'
+import type { TableCursor } from '../table/table-cursor.js'
 import type { TableOptions } from '../table/table-format.js'
 import { ExpirySample } from './expiry-sample.js'
 
@@ -16,6 +17,13 @@ interface CurrentTable {
   expiry: ExpirySample
   finish: (ranges: RangeTombstones) => void
   abandon: () => void
+}
+
+interface OutputExtras {
+  /** See `TableBuilder`. */
+  dictionaries?: readonly Uint8Array[]
+  /** See `WrittenTable.index`. */
+  buildsIndexes?: boolean | undefined
 }
 
 /** Writes sorted records to as many tables as they need. All of them are on disk when `finish` returns. */
@@ -29,6 +37,10 @@ export class TableOutput {
   #started = 0
   /** Range tombstones of the next table and all after it. */
   #ranges: RangeTombstones
+  readonly #buildsIndexes: boolean
+  readonly #dictionaries: readonly Uint8Array[]
+  /** That of the table before the current one. */
+  #lastDictionary: Uint8Array | undefined
 
   constructor(
     storage: Storage,
@@ -36,7 +48,10 @@ export class TableOutput {
     tableBytes: number,
     options: TableOptions,
     ranges: RangeTombstones,
+    { dictionaries = [], buildsIndexes = false }: OutputExtras = {},
   ) {
+    this.#buildsIndexes = buildsIndexes
+    this.#dictionaries = dictionaries
     this.#storage = storage
     this.#files = files
     this.#tableBytes = tableBytes
@@ -57,10 +72,23 @@ export class TableOutput {
     this.#ranges = this.#ranges.within(next, undefined)
   }
 
-  add(record: RecordFields, hash: number): void {
+  /** `view`: see `TableBuilder.add`. */
+  add(record: RecordFields, hash: number, view?: DataView): void {
     this.#current ??= this.#start()
-    this.#current.builder.add(record, hash)
+    this.#current.builder.add(record, hash, view)
     this.#current.expiry.add(record.expiresAt, hash)
+  }
+
+  /** Adds the record of a cursor that has not decompressed it. If both tables have one dictionary, the value is only copied. */
+  addFrom(cursor: TableCursor, hash: number): void {
+    const current = this.#current
+    if (current?.builder.dictionary === cursor.dictionary) {
+      current.builder.addStored(cursor, hash, cursor.valueView, cursor.valueSize)
+      current.expiry.add(cursor.expiresAt, hash)
+    } else {
+      cursor.decompress()
+      this.add(cursor, hash, cursor.valueView)
+    }
   }
 
   finish(): WrittenTable[] {
@@ -77,18 +105,18 @@ export class TableOutput {
 
   /**
    * Checks every block of a new table through the page cache, before its inputs are dropped, and so that no later read
-   * has to. (As RocksDB does with `verify_output_flags`.) Throws if one is damaged. Returns false if blocks are not
+   * has to. (As RocksDB does with `verify_output_flags`.) Throws if one is damaged. It does nothing if blocks are not
    * mapped: then each read checks its own.
    */
-  #readBack(path: string, number: number): boolean {
-    if (!this.#storage.mapped) return false
+  #readBack(path: string, number: number): Pick<WrittenTable, 'checked' | 'index'> {
+    if (!this.#storage.mapped) return { checked: false }
     const reader = openTable(this.#storage, path, number, new BlockCache(0))
     try {
       reader.check()
+      return { checked: true, ...(this.#buildsIndexes && { index: reader.builtIndex() }) }
     } finally {
       reader.close()
     }
-    return true
   }
 
   /** Call after an error. Closes and removes all tables that were begun or written. */
@@ -101,19 +129,26 @@ export class TableOutput {
     const { path, number } = this.#files[this.#started++]!
     this.#storage.remove(path)
     const file = this.#storage.create(path)
-    const builder = new TableBuilder(file, this.#options, number)
+    // Tables that share a dictionary are cheaper to compact together.
+    const dictionaries = new Set([...this.#dictionaries, ...(this.#lastDictionary ? [this.#lastDictionary] : [])])
+    const builder = new TableBuilder(file, this.#options, number, [...dictionaries])
     const expiry = new ExpirySample()
     return {
       builder,
       expiry,
       finish: (ranges: RangeTombstones) => {
         const summary = builder.finish(ranges)
+        this.#lastDictionary = builder.dictionary
         file.sync()
         file.close()
-        const checked = this.#readBack(path, number)
-        const { olderVersions } = builder
-        const known = { ...expiry.of(summary), ...(olderVersions > 0 && { olderVersions }) }
-        this.#written.push({ ...summary, ...known, number, checked })
+        const readBack = this.#readBack(path, number)
+        const { olderVersions, derivedKeys } = builder
+        const known = {
+          ...expiry.of(summary),
+          ...(olderVersions > 0 && { olderVersions }),
+          ...(derivedKeys !== 0 && { derivedKeys }),
+        }
+        this.#written.push({ ...summary, ...known, number, ...readBack })
         this.#current = undefined
       },
       abandon: () => file.close(),

@@ -18,12 +18,12 @@ export class MemtableIndex {
 
   /**
    * Offsets are less than `segmentBytes`. The index has room for `keysExpected` keys before it grows. Cells that are
-   * never touched take no memory.
+   * never touched take no memory, unless they are those of an earlier index.
    */
-  constructor(segmentBytes: number, keysExpected = 0) {
+  constructor(segmentBytes: number, keysExpected = 0, spare?: SpareCells) {
     this.#segmentBytes = segmentBytes
     const capacity = capacityFor(keysExpected)
-    this.#cells = newCells(capacity)
+    this.#cells = spare?.take(2 * capacity) ?? newCells(capacity)
     this.#mask = capacity - 1
     this.#growAt = keysMax(capacity)
     this.#stepAt = this.#growAt >>> 1
@@ -143,6 +143,40 @@ class NextCells {
     const end = Math.min(this.#touched + this.#perStep, this.cells.length)
     for (; this.#touched < end; this.#touched += pageWords) this.cells[this.#touched] = 0
     return end < this.cells.length
+  }
+}
+
+/** `SpareCells.clearSome` clears so many words, in some 0.1 ms. */
+const clearedPerStep = 1 << 18
+
+/**
+ * The cells of a flushed memtable, kept for the next one. New ones would hold up the writer: either the allocator clears them
+ * at once, or the first puts wait for a new page each.
+ */
+export class SpareCells {
+  #cells: Uint32Array | undefined
+  #cleared = 0
+
+  get byteLength(): number {
+    return this.#cells?.byteLength ?? 0
+  }
+
+  /** Nothing may use them afterwards. */
+  give(cells: Uint32Array): void {
+    this.#cells = cells
+    this.#cleared = 0
+  }
+
+  clearSome(): void {
+    if (this.#cells === undefined || this.#cleared >= this.#cells.length) return
+    this.#cells.fill(0, this.#cleared, this.#cleared + clearedPerStep)
+    this.#cleared += clearedPerStep
+  }
+
+  take(length: number): Uint32Array | undefined {
+    const cells = this.#cells
+    this.#cells = undefined
+    return cells?.length === length ? cells.fill(0, this.#cleared) : undefined
   }
 }
 

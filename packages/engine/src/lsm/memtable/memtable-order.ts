@@ -6,7 +6,7 @@ import { RunMerge, sortRecords } from './memtable-sort.js'
 /** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
 /** `sortSome` takes so many records. */
-export const recordsPerSort = 2048
+export const recordsPerSort = 512
 
 /**
  * The sorted order of a memtable, made only when somebody needs it. It consists of sorted runs of record offsets, the

@@ -1,6 +1,7 @@
 import { compareBytes, compareSlices, viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
+import { isDerivedKey } from '../../hidden-key-format.js'
 import type { SegmentFile } from '../../io/storage.js'
 import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../../log/record.js'
 import { framesStart, keyLengthAt, previousAt, type Watermark } from '../../log/segment-format.js'
@@ -18,7 +19,7 @@ import type { KeyInterval } from '../../scan-range.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import type { PrefetchedKeys } from '../table-prefetch.js'
 import { MemtableCheck } from './memtable-check.js'
-import { MemtableIndex, newestOffsets } from './memtable-index.js'
+import { MemtableIndex, newestOffsets, type SpareCells } from './memtable-index.js'
 import { MemtableOrder } from './memtable-order.js'
 import { sortRecords } from './memtable-sort.js'
 import { lowerBound, RunCursor } from './run-cursor.js'
@@ -58,8 +59,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /** The index starts with room for `keysExpected` keys. */
-  static create(number: number, file: SegmentFile, salt: number, keysExpected = 0): Memtable {
-    const memtable = new Memtable(number, file, salt, new MemtableIndex(file.capacity, keysExpected))
+  static create(number: number, file: SegmentFile, salt: number, keysExpected = 0, spare?: SpareCells): Memtable {
+    const memtable = new Memtable(number, file, salt, new MemtableIndex(file.capacity, keysExpected, spare))
     memtable.writeHeader()
     return memtable
   }
@@ -255,6 +256,8 @@ export class Memtable extends SegmentWriter {
   /** By how much the newest record of a key changes `#live`. */
   #addedBy(offset: number): number {
     const { view } = this
+    const start = recordKeyStart(view, offset)
+    if (isDerivedKey(this.bytes, start, start + view.getUint16(offset + keyLengthAt, true))) return 0
     const previous = view.getUint32(offset + previousAt, true)
     // Most tombstones without a record before them here hide one in an older memtable or table.
     const wasLive = previous === 0 ? isTombstone(view, offset) : !isTombstone(view, previous)

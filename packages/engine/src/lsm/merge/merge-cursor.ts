@@ -5,19 +5,19 @@ import type { RecordCursor } from '../record-cursor.js'
  * Merges sorted runs, in one direction: forward by key ascending and newest first, or the exact reverse. The runs are
  * in a binary heap, so a step costs O(log runs). If the next record is from the same run, it costs two comparisons.
  */
-export class MergeCursor {
-  readonly #sources: readonly RecordCursor[]
+export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
+  readonly #sources: readonly Cursor[]
   readonly #sign: 1 | -1
   /** Valid sources; the first has the current record. */
-  readonly #heap: RecordCursor[] = []
+  readonly #heap: Cursor[] = []
 
-  constructor(sources: readonly RecordCursor[], direction: 'forward' | 'reverse') {
+  constructor(sources: readonly Cursor[], direction: 'forward' | 'reverse') {
     this.#sources = sources
     this.#sign = direction === 'forward' ? 1 : -1
   }
 
   /** The current record, borrowed until `next`; `undefined` at the end. */
-  get current(): RecordCursor | undefined {
+  get current(): Cursor | undefined {
     return this.#heap[0]
   }
 

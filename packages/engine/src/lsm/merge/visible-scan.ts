@@ -1,5 +1,6 @@
 import { compareSlices, sameSlices } from '../../bytes/bytes.js'
 import { copyBytes, keptCopy, noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
+import { derivedKeys, isDerivedKey } from '../../hidden-key-format.js'
 import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../../log/record.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
 import type { BorrowedEntry, StoreClock } from '../../store.js'
@@ -30,10 +31,12 @@ export interface VisibleScanOptions<T extends object> {
   emptyKeysMin: number
   /** Called when `prepareStep` returns false. */
   onPause?: () => void
+  /** The scan jumps over `derivedKeys`. */
+  hidesDerived?: boolean
 }
 
 /** `prepareStep` passes so many records that are not visible. */
-export const skippedPerStep = 4096
+export const skippedPerStep = 2048
 /** In place of a number of records: a count that goes down from it never reaches 0. */
 const unlimited = -1
 const paused: unique symbol = Symbol('paused')
@@ -57,6 +60,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   #result: IteratorResult<T, undefined> = { done: true, value: undefined }
   /** The result of the next step, if `prepareStep` has found it. */
   #ahead: T | undefined | typeof paused = paused
+  /** How many more records `prepareStep` passes before it pauses. Visible records in between do not raise it. */
+  #skipsLeft = skippedPerStep
   #started = false
   #released = false
   /** Forward: whether the merge is still at the record of the last step, which may be lent. */
@@ -98,8 +103,9 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   /** See `Scan.prepareStep`. */
   prepareStep(): boolean {
     if (this.#released || this.#ahead !== paused) return true
-    this.#ahead = this.#step(skippedPerStep)
+    this.#ahead = this.#step(this.#skipsLeft)
     if (this.#ahead !== paused) return true
+    this.#skipsLeft = skippedPerStep
     this.#options.onPause?.()
     return false
   }
@@ -155,6 +161,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
       }
       if (entry !== undefined) {
         this.#isTaken = true
+        if (left > 0) this.#skipsLeft = left
         return entry
       }
       merge.next(this.#passed && !isNewest)
@@ -176,7 +183,10 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
         this.#merge.nextSeen(sequenceMax)
         record = this.#merge.current
       }
-      if (entry !== undefined) return entry
+      if (entry !== undefined) {
+        if (left > 0) this.#skipsLeft = left
+        return entry
+      }
       this.#skip()
     }
     return paused
@@ -184,8 +194,15 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
 
   /** The last key is not visible. If it lies in an empty range, jumps to the end of that. */
   #skip(): void {
+    const { reverse, hidesDerived } = this.#options
+    if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
+      // These are not reported as empty: other scans read them.
+      this.#skipped = 0
+      this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
+      this.#sameRun = false
+      return
+    }
     if (this.#skipped++ === 0) this.#skippedFrom = ownedCopy(this.#key, 0, this.#keyLength)
-    const { reverse } = this.#options
     for (let range = this.#emptyAhead.at(-1); range !== undefined; range = this.#emptyAhead.at(-1)) {
       const { lower, upper } = range
       const fromLower = compareSlices(this.#key, 0, this.#keyLength, lower, 0, lower.length)
@@ -211,9 +228,10 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   }
 
   #isVisible(record: RecordFields): boolean {
-    const { now, clock, isDeleted } = this.#options
+    const { now, clock, isDeleted, hidesDerived } = this.#options
     const { kind, expiresAt } = record
-    if (kind !== kindPut) return false
+    if (kind !== kindPut || (hidesDerived && isDerivedKey(record.keyBytes, record.keyStart, record.keyEnd)))
+      return false
     if (expiresAt !== 0 && (clock?.hasExpired(expiresAt, now) ?? expiresAt <= now)) return false
     return !(isDeleted?.(record) ?? false)
   }

@@ -17,6 +17,8 @@ export interface LsmHealingParts {
   readonly runner: JobRunner
   /** Throws if the store is closed. */
   readonly checkOpen: () => void
+  /** Called before and after damage is discarded. */
+  readonly mayLoseRecords: () => void
 }
 
 /** A file that was live when a check began. */
@@ -71,6 +73,7 @@ export class LsmHealing implements StoreHealing {
 
   async discardDamaged(): Promise<void> {
     const { background } = this.#parts
+    this.#parts.mayLoseRecords()
     // Tables that are written meanwhile have only records whose checksums were checked.
     for (const file of this.#liveFiles())
       if (file.job.tables.length > 0 && (await this.#damageOf(file)) !== undefined)
@@ -80,8 +83,10 @@ export class LsmHealing implements StoreHealing {
 
   async discardDamagedLog(): Promise<void> {
     const { log, background, live } = this.#parts
+    this.#parts.mayLoseRecords()
     log.rotate()
     await background.flushReadable()
+    this.#parts.mayLoseRecords()
     await live.drain()
   }
 

@@ -1,6 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
+import { checkKeys } from '../../encryption/key-check.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
 import { FoundRecord, kindDeleteRange } from '../../log/record.js'
@@ -60,6 +61,8 @@ export async function repairDirectory(
 /** The same for a caller that holds the lock of the directory. */
 export function repairLocked(storage: Storage, directory: string, options: RepairOptions): Promise<RepairReport> {
   refuseUnfinished(storage, directory)
+  // Without its key, each encrypted file would seem damaged.
+  if (storage.encryptedOn === undefined) checkKeys(storage, directory, undefined, true)
   return new Repair(storage, directory, options).run()
 }
 

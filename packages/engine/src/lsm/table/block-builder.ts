@@ -1,4 +1,5 @@
-import { copyBytes } from '../../bytes/copy-bytes.js'
+import { compareSlices, viewOf } from '../../bytes/bytes.js'
+import { copyBytes, copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
 import type { RecordFields } from '../../log/record.js'
 import {
   blockEntriesMax,
@@ -14,6 +15,7 @@ import type { ValueCompressor } from './value-compressor.js'
 export class BlockBuilder {
   count = 0
   #records = Buffer.allocUnsafeSlow(8192)
+  #view = viewOf(this.#records)
   #recordsLength = 0
   #offsets = new Uint32Array(256)
   #fingerprints = new Uint8Array(256)
@@ -45,27 +47,37 @@ export class BlockBuilder {
     return this.count === blockEntriesMax
   }
 
-  /** With a compressor, the value is compressed if that saves enough. */
-  add(fields: RecordFields, hash: number, compressor: ValueCompressor | undefined): void {
+  /**
+   * With a compressor, the value is compressed if that saves enough. If `fields` has fewer bytes of the value than `size`,
+   * they are compressed already. `view` is over `fields.valueBytes`.
+   */
+  add(
+    fields: RecordFields,
+    hash: number,
+    size: number,
+    view: DataView | undefined,
+    compressor: ValueCompressor | undefined,
+  ): void {
     const { valueBytes, valueStart, valueEnd } = fields
-    const compressed = compressor?.compress(valueBytes, valueStart, valueEnd) ?? 0
+    const compressed = compressor?.compress(valueBytes, valueStart, valueEnd, view) ?? 0
     if (compressor === undefined || compressed === 0) {
-      this.#addHeader(fields, hash, valueEnd - valueStart)
-      this.#addValue(valueBytes, valueStart, valueEnd)
+      this.#addHeader(fields, hash, valueEnd - valueStart, size)
+      this.#addValue(valueBytes, view, valueStart, valueEnd)
     } else {
-      this.#addHeader(fields, hash, compressed)
-      this.#addValue(compressor.output, 0, compressed)
+      this.#addHeader(fields, hash, compressed, size)
+      this.#addValue(compressor.output, compressor.outputView, 0, compressed)
     }
   }
 
-  #addValue(bytes: Uint8Array, start: number, end: number): void {
-    const at = this.#ensure(end - start)
-    this.#recordsLength = copyBytes(bytes, start, end, this.#records, at)
+  #addValue(bytes: Uint8Array, view: DataView | undefined, start: number, end: number): void {
+    const at = this.#ensure(end - start + wideBytes)
+    this.#recordsLength = copyViewed(bytes, view, start, end, this.#records, this.#view, at)
   }
 
   /** Finishes a block that has only this record, without the value: the caller writes that after it. */
   finishWithoutValue(fields: RecordFields, hash: number): Buffer {
-    this.#addHeader(fields, hash, fields.valueEnd - fields.valueStart)
+    const size = fields.valueEnd - fields.valueStart
+    this.#addHeader(fields, hash, size, size)
     return this.finish()
   }
 
@@ -102,7 +114,12 @@ export class BlockBuilder {
     return this.#records.subarray(this.#keyStart, this.#keyEnd)
   }
 
-  #addHeader(fields: RecordFields, hash: number, storedBytes: number): void {
+  /** Compares the key of a record with `lastKey`. */
+  compareToLast({ keyBytes, keyStart, keyEnd }: RecordFields): number {
+    return compareSlices(keyBytes, keyStart, keyEnd, this.#records, this.#keyStart, this.#keyEnd)
+  }
+
+  #addHeader(fields: RecordFields, hash: number, storedBytes: number, size: number): void {
     if (this.count === 0) this.#baseSequence = fields.sequence
     if (this.#baseStamp === 0) this.#baseStamp = fields.stamp
     if (this.count === this.#offsets.length) this.#grow()
@@ -110,7 +127,15 @@ export class BlockBuilder {
     this.#fingerprints[this.count] = fingerprintOf(hash)
     this.count++
     const start = this.#ensure(recordHeaderBytesMax + fields.keyEnd - fields.keyStart)
-    const keyStart = encodeRecordHeader(this.#records, start, fields, storedBytes, this.#baseSequence, this.#baseStamp)
+    const keyStart = encodeRecordHeader(
+      this.#records,
+      start,
+      fields,
+      storedBytes,
+      size,
+      this.#baseSequence,
+      this.#baseStamp,
+    )
     this.#keyStart = keyStart
     this.#keyEnd = copyBytes(fields.keyBytes, fields.keyStart, fields.keyEnd, this.#records, keyStart)
     this.#recordsLength = this.#keyEnd
@@ -123,6 +148,7 @@ export class BlockBuilder {
       const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.#records.length * 2))
       larger.set(this.#records.subarray(0, this.#recordsLength))
       this.#records = larger
+      this.#view = viewOf(larger)
     }
     return this.#recordsLength
   }

@@ -63,6 +63,12 @@ export class BlockCache {
     return file
   }
 
+  /** Unlike `find`, it does not count as a use. If the block is missing, it counts as a miss. */
+  has(file: Int32Array, block: number): boolean {
+    if (file[block] === none) this.#misses++
+    return file[block] !== none
+  }
+
   find(file: Int32Array, block: number): CachedBlock | undefined {
     const cell = file[block]!
     if (cell === none) {

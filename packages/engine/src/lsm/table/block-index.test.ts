@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { bytes } from '../../testing/memory-table.js'
-import { BlockIndex } from './block-index.js'
+import { BlockIndex, buildIndex } from './block-index.js'
 import { blockContinues, decodeIndex, encodeIndex, type IndexEntry } from './index-section.js'
 
 const prefix = bytes('p/')
@@ -14,7 +14,8 @@ function indexOf(separators: readonly Uint8Array[], continues: ReadonlySet<numbe
     flags: continues.has(i) ? blockContinues : 0,
     separator: full(separator),
   }))
-  return new BlockIndex(decodeIndex(encodeIndex(entries, prefix), 24, 4)!)
+  const bytes = encodeIndex(entries, prefix)
+  return new BlockIndex(bytes, buildIndex(decodeIndex(bytes, 24, 4)!))
 }
 
 /**

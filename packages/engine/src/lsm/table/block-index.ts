@@ -2,12 +2,43 @@ import { compareSlices, sameSlices } from '../../bytes/bytes.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
 import { blockEntries, blockOffset, entryHigh, entryLow, entryWords, fourBytes, hasFlag } from './block-entries.js'
 import { blockContinues, type IndexColumns } from './index-section.js'
-import { KeyRank } from './key-rank.js'
+import { KeyRank, type RankDigits, rankDigits } from './key-rank.js'
 
 /** The average. With evenly spread keys a guess within a bucket is off by one or two blocks. */
 const blocksPerBucket = 16
 /** `KeyRank` should have so many different numbers for each block. */
 const ranksPerBlock = 64
+
+/** What a `BlockIndex` needs besides the bytes of the index section. It is plain data, so another thread can build it. */
+export interface BuiltIndex extends Pick<IndexColumns, 'commonPrefix' | 'separatorStarts' | 'separatorEnds'> {
+  readonly entries: Uint32Array
+  readonly digits: RankDigits
+  readonly leastRank: number
+  readonly bucketsPerRank: number
+  /** `buckets[b]`: how many separators lie before bucket `b`. */
+  readonly buckets: Uint32Array
+}
+
+export function buildIndex(columns: IndexColumns): BuiltIndex {
+  const { bytes, flags, separatorStarts, separatorEnds } = columns
+  const blocks = flags.length
+  // Block 0 has no separator.
+  const digits = rankDigits(bytes, separatorStarts.subarray(1), separatorEnds.subarray(1), ranksPerBlock * blocks)
+  const rank = new KeyRank(digits)
+  const rankOf = (block: number) => rank.of(bytes, separatorStarts[block]!, separatorEnds[block]!)
+  const leastRank = blocks > 1 ? rankOf(1) : 0
+  const ranks = blocks > 1 ? rankOf(blocks - 1) - leastRank + 1 : 1
+  const bucketCount = Math.ceil(blocks / blocksPerBucket)
+  const bucketsPerRank = bucketCount / ranks
+  const buckets = new Uint32Array(bucketCount + 1).fill(blocks - 1)
+  const place = (block: number) => (rankOf(block) - leastRank) * bucketsPerRank
+  let bucket = 0
+  for (let block = 1; block < blocks; block++)
+    for (const own = Math.min(place(block), bucketCount); bucket <= own; bucket++) buckets[bucket] = block - 1
+  const commonPrefix = new Uint8Array(columns.commonPrefix)
+  const entries = blockEntries(columns)
+  return { commonPrefix, separatorStarts, separatorEnds, entries, digits, leastRank, bucketsPerRank, buckets }
+}
 
 /**
  * Finds the block that may hold a key. `KeyRank` makes a number of the key. Interpolation between those of the
@@ -27,30 +58,19 @@ export class BlockIndex {
   readonly #rank: KeyRank
   readonly #leastRank: number
   readonly #bucketsPerRank: number
-  /** `buckets[b]`: how many separators lie before bucket `b`. */
   readonly #buckets: Uint32Array
 
-  constructor(columns: IndexColumns) {
-    const { bytes, commonPrefix, flags, separatorStarts, separatorEnds } = columns
-    const blocks = flags.length
-    this.blocks = blocks
-    this.entries = blockEntries(columns)
+  constructor(bytes: Uint8Array, built: BuiltIndex) {
+    this.blocks = built.separatorStarts.length
+    this.entries = built.entries
     this.#bytes = bytes
-    this.#commonPrefix = commonPrefix
-    this.#separatorStarts = separatorStarts
-    this.#separatorEnds = separatorEnds
-    // Block 0 has no separator.
-    this.#rank = new KeyRank(bytes, separatorStarts.subarray(1), separatorEnds.subarray(1), ranksPerBlock * blocks)
-    const rankOf = (block: number) => this.#rank.of(bytes, separatorStarts[block]!, separatorEnds[block]!)
-    this.#leastRank = blocks > 1 ? rankOf(1) : 0
-    const ranks = blocks > 1 ? rankOf(blocks - 1) - this.#leastRank + 1 : 1
-    const buckets = Math.ceil(blocks / blocksPerBucket)
-    this.#bucketsPerRank = buckets / ranks
-    this.#buckets = new Uint32Array(buckets + 1).fill(blocks - 1)
-    const place = (block: number) => (rankOf(block) - this.#leastRank) * this.#bucketsPerRank
-    let bucket = 0
-    for (let block = 1; block < blocks; block++)
-      for (const own = Math.min(place(block), buckets); bucket <= own; bucket++) this.#buckets[bucket] = block - 1
+    this.#commonPrefix = built.commonPrefix
+    this.#separatorStarts = built.separatorStarts
+    this.#separatorEnds = built.separatorEnds
+    this.#rank = new KeyRank(built.digits)
+    this.#leastRank = built.leastRank
+    this.#bucketsPerRank = built.bucketsPerRank
+    this.#buckets = built.buckets
   }
 
   /**

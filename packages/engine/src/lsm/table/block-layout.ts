@@ -26,19 +26,19 @@ export function fingerprintOf(hash: number): number {
 
 /**
  * Writes a record up to its key, and returns the offset after that. The value will take `storedBytes`. If these are
- * fewer than its size, the record is marked as compressed.
+ * fewer than its `size`, the record is marked as compressed.
  */
 export function encodeRecordHeader(
   bytes: Uint8Array,
   at: number,
   fields: RecordFields,
   storedBytes: number,
+  size: number,
   baseSequence: number,
   baseStamp: number,
 ): number {
   at = putVarint(bytes, at, fields.keyEnd - fields.keyStart)
   at = putVarint(bytes, at, storedBytes)
-  const size = fields.valueEnd - fields.valueStart
   const compressed = storedBytes !== size
   bytes[at++] =
     (fields.kind === kindDelete ? metaDelete : 0) |

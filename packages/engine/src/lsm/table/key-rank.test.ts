@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { KeyRank } from './key-rank.js'
+import { KeyRank, rankDigits } from './key-rank.js'
 
 function rankOf(sample: readonly Uint8Array[], wanted: number): (key: Uint8Array) => number {
   const ends = sample.map((_, i) => sample.slice(0, i + 1).reduce((sum, { length }) => sum + length, 0))
   const starts = [0, ...ends.slice(0, -1)].slice(0, sample.length)
-  const rank = new KeyRank(Buffer.concat(sample), Uint32Array.from(starts), Uint32Array.from(ends), wanted)
+  const rank = new KeyRank(rankDigits(Buffer.concat(sample), Uint32Array.from(starts), Uint32Array.from(ends), wanted))
   return (key) => rank.of(Buffer.concat([Buffer.from('<'), key, Buffer.from('>')]), 1, 1 + key.length)
 }
 

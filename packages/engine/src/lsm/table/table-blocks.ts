@@ -1,10 +1,12 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
+import { sleep } from '../../real-timers.js'
 import type { BlockCache, CachedBlock } from './block-cache.js'
 import { blockOffset, clearFlag, hasFlag, setFlag } from './block-entries.js'
 import type { BlockIndex } from './block-index.js'
 import { checkBlock } from './block-layout.js'
+import type { BlockLoads } from './block-loads.js'
 import { type BlockPlace, FileWindow } from './block-memory.js'
 import { PartChecksum } from './checksum.js'
 import { checksumBytes, headerBytes, partBlock } from './table-format.js'
@@ -16,15 +18,24 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 const checked = 0x80
 const readaheadBytes = 256 * 1024
 /**
+ * A scan asks the kernel to read ahead only after so many blocks, if this process has had them in memory. The kernel looks
+ * at each page of that range, in each table, and a short scan needs one or two of them.
+ */
+const unadvisedBlocks = 4
+/**
  * A mapped table is cold while more than this part of its blocks (a sixteenth) is unread. Below that, prefetching no
  * longer pays: it costs a third of a read.
  */
 const coldShift = 4
+/** A load of a mapped block looks so often, a millisecond apart, whether the kernel has read it. */
+const looksMax = 1000
+/** The number of a block in `BlockLoads` is that of its file times this, plus its own. */
+const blocksPerTableMax = 2 ** 24
 
 /**
  * How a cursor reads a table. `random`: only the blocks it is asked for. `sequential`, for scans: it reads ahead, and
- * values are only to be had with `own`, which decompresses them. `once`: it reads ahead, and releases the pages of the
- * mapping behind it. Without that, a compaction would make all of its inputs resident.
+ * values are only to be had with `own` or after `decompress`. `once`: the same, and it releases the pages of the mapping
+ * behind it. Without that, a compaction would make all of its inputs resident.
  */
 export type AccessPattern = 'random' | 'sequential' | 'once'
 
@@ -36,6 +47,8 @@ export class BlockScratch {
   advisedTo = 0
   /** The kernel has been told to drop the mapping up to here. */
   releasedTo = 0
+  /** How often the cursor has entered a mapped block, going forward. */
+  entered = 0
 
   constructor(pattern: AccessPattern) {
     this.pattern = pattern
@@ -52,6 +65,7 @@ export class BlockScratch {
  */
 export class TableBlocks {
   readonly #file: ReadFile
+  readonly #fileNumber: number
   readonly #entries: Uint32Array
   readonly #count: number
   #unchecked: number
@@ -65,6 +79,7 @@ export class TableBlocks {
 
   constructor(file: ReadFile, fileNumber: number, index: BlockIndex, cache: BlockCache) {
     this.#file = file
+    this.#fileNumber = fileNumber
     this.#entries = index.entries
     this.#count = index.blocks
     this.#unchecked = index.blocks
@@ -88,11 +103,7 @@ export class TableBlocks {
       this.#readInPlace(block, this.#mapping, place)
       return
     }
-    let content = this.#cache.find(this.#cached, block)
-    if (content === undefined) {
-      content = this.#fetch(block)
-      this.#cache.keep(this.#cached, block, content)
-    }
+    const content = this.#cache.find(this.#cached, block) ?? this.#fetch(block)
     place.bytes = content.bytes
     place.view = content.view
     place.start = 0
@@ -118,6 +129,50 @@ export class TableBlocks {
       return undefined
     }
     return this.#cache.find(this.#cached, block) === undefined ? this.#fetchLater(block) : undefined
+  }
+
+  /**
+   * `undefined`: `read` does not wait for the disk. Otherwise the block is on its way. `isMemoryShort`: mapped blocks that
+   * were read before may have been evicted, and the blocks around this one are not worth their memory.
+   */
+  load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
+    const isMapped = this.#mapping !== undefined
+    if (isMapped ? !isMemoryShort && hasFlag(this.#entries, block, checked) : this.#cache.has(this.#cached, block))
+      return undefined
+    const number = this.#fileNumber * blocksPerTableMax + block
+    const pending = loads.pending(number)
+    if (pending !== undefined) return pending
+    if (!isMapped) return this.#fetchNow(block) ? undefined : loads.begin(number, () => this.#fetchLater(block))
+    if (this.#isResident(block)) return undefined
+    // As a page fault would: a store that fits into the memory gets there in few reads.
+    const around = isMemoryShort ? 0 : readaheadBytes / 2
+    const from = Math.max(0, this.offsetOf(block) - around)
+    this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
+    return loads.begin(number, () => this.#untilResident(block))
+  }
+
+  #isResident(block: number): boolean {
+    return this.#file.isResident?.(this.offsetOf(block), this.storedBytes(block) + checksumBytes) ?? true
+  }
+
+  async #untilResident(block: number): Promise<void> {
+    for (let looks = 0; looks < looksMax && !this.#isResident(block); looks++) await sleep(1)
+  }
+
+  /** Brings a block from the page cache into the cache. False: it is not there. */
+  #fetchNow(block: number): boolean {
+    if (this.#file.readNow === undefined) return true
+    const length = this.storedBytes(block)
+    const content = this.#cache.reserve(length + checksumBytes)
+    if (!this.#file.readNow(content.bytes, 0, length + checksumBytes, this.offsetOf(block))) return false
+    this.#keep(block, content)
+    return true
+  }
+
+  #keep(block: number, content: CachedBlock): void {
+    this.#verify(block, content.bytes, 0)
+    this.#checkShape(block, content.bytes, 0, this.storedBytes(block))
+    this.#cache.keep(this.#cached, block, content)
   }
 
   /**
@@ -185,9 +240,7 @@ export class TableBlocks {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     await this.#file.readLater(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
-    this.#verify(block, content.bytes, 0)
-    this.#checkShape(block, content.bytes, 0, length)
-    this.#cache.keep(this.#cached, block, content)
+    this.#keep(block, content)
   }
 
   /** The checksum is cached with the block, though nothing uses it again. */
@@ -195,8 +248,7 @@ export class TableBlocks {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     this.#file.read(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
-    this.#verify(block, content.bytes, 0)
-    this.#checkShape(block, content.bytes, 0, length)
+    this.#keep(block, content)
     return content
   }
 
@@ -211,7 +263,8 @@ export class TableBlocks {
     const offset = this.offsetOf(block)
     const end = start + this.storedBytes(block)
     const expected = (bytes[end]! | (bytes[end + 1]! << 8) | (bytes[end + 2]! << 16) | (bytes[end + 3]! << 24)) >>> 0
-    if (this.#checksum.of(partBlock, offset, bytes.subarray(start, end)) !== expected) {
+    const isForged = this.#file.isForged?.(offset, end - start + checksumBytes) === true
+    if (isForged || this.#checksum.of(partBlock, offset, bytes.subarray(start, end)) !== expected) {
       throw this.#damaged(block, 'the block does not match its checksum')
     }
   }
@@ -226,6 +279,8 @@ export class TableBlocks {
   }
 
   #advise(block: number, scratch: BlockScratch): void {
+    const isShort = ++scratch.entered <= unadvisedBlocks && scratch.pattern === 'sequential'
+    if (isShort && hasFlag(this.#entries, block, checked)) return
     const offset = this.offsetOf(block)
     if (scratch.advisedTo === 0) scratch.advisedTo = this.#advisedTo
     if (offset < scratch.advisedTo && offset >= scratch.advisedTo - 2 * readaheadBytes) return

@@ -1,6 +1,7 @@
 import { compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { versionMax } from '../../bytes/hybrid-time.js'
+import { isDerivedKey } from '../../hidden-key-format.js'
 import type { AppendFile } from '../../io/storage.js'
 import { kindDelete, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
@@ -29,7 +30,7 @@ import {
   type TableProperties,
 } from './table-format.js'
 import { compressedValueBytesMax, ValueCompressor } from './value-compressor.js'
-import { makeDictionary } from './value-dictionary.js'
+import { chooseDictionary } from './value-dictionary.js'
 
 /**
  * Files are written in pieces of this size, at multiples of it. Then Linux (ext4 from 6.16 on, XFS) caches them in huge
@@ -55,6 +56,8 @@ export class TableBuilder {
   readonly #block = new BlockBuilder()
   /** The first records, until the dictionary is made. */
   #sample: RecordSample | undefined
+  readonly #dictionaries: readonly Uint8Array[]
+  #dictionary: Uint8Array | undefined
   #compressor: ValueCompressor | undefined
   /** Of the block being built. */
   #separator: Uint8Array = new Uint8Array(0)
@@ -70,12 +73,16 @@ export class TableBuilder {
   #lastKey: Uint8Array = new Uint8Array(0)
   #lastSequence = 0
   #olderVersions = 0
+  /** See `TableMeta`. */
+  derivedKeys = 0
   /** Records given to `add`. The properties do not count those in the sample yet. */
   #entries = 0
   #finished = false
   readonly #properties: TableProperties
 
-  constructor(file: AppendFile, options: TableOptions, fileNumber: number) {
+  /** `dictionaries`: of other tables. It takes the first one that fits its values, if there is one. */
+  constructor(file: AppendFile, options: TableOptions, fileNumber: number, dictionaries: readonly Uint8Array[] = []) {
+    this.#dictionaries = dictionaries
     this.#file = file
     this.#options = options
     this.#fileNumber = fileNumber
@@ -104,46 +111,70 @@ export class TableBuilder {
 
   /**
    * Throws a `RangeError` unless keys ascend, and sequences of the same key descend. `hash` is `hashKey` of the key.
-   * The record is copied or written before this returns.
+   * The record is copied or written before this returns. That is faster with a `view` over `fields.valueBytes`.
    */
-  add(fields: RecordFields, hash: number): void {
-    if (this.#finished) throw new Error('this table is finished: add records to another one')
-    checkLimits(fields)
-    const first = this.#entries === 0
-    const order = first ? 1 : this.#compareToLast(fields)
-    if (order < 0 || (order === 0 && fields.sequence >= this.#lastSequence)) {
-      throw new RangeError('records of a table must have ascending keys, and descending sequences under one key')
-    }
-    this.#entries++
-    this.#lastSequence = fields.sequence
-    const streamed = fields.valueEnd - fields.valueStart >= streamedBytesMin
+  add(fields: RecordFields, hash: number, view?: DataView): void {
+    const order = this.#admit(fields)
+    const size = fields.valueEnd - fields.valueStart
     if (this.#sample !== undefined) {
-      if (streamed) this.#endSample()
+      if (size >= streamedBytesMin) this.#endSample()
       else {
         this.#sample.add(fields, hash, order)
         if (this.#sample.full) this.#endSample()
         return
       }
     }
-    this.#append(fields, hash, order, streamed)
+    this.#append(fields, hash, order, size, view, this.#compressor)
   }
 
-  /** Makes and writes the dictionary, then the records that it was made from. */
+  /** As `add`, for a value as it is stored in a table with the same `dictionary`. `size` is its uncompressed size. */
+  addStored(fields: RecordFields, hash: number, view: DataView, size: number): void {
+    this.#append(fields, hash, this.#admit(fields), size, view, undefined)
+  }
+
+  /** `undefined`: it is not chosen yet, or values are not compressed. */
+  get dictionary(): Uint8Array | undefined {
+    return this.#dictionary
+  }
+
+  /** Returns 0 if the record has the key of the one before it. */
+  #admit(fields: RecordFields): number {
+    if (this.#finished) throw new Error('this table is finished: add records to another one')
+    checkLimits(fields)
+    const order = this.#entries === 0 ? 1 : this.#compareToLast(fields)
+    if (order < 0 || (order === 0 && fields.sequence >= this.#lastSequence)) {
+      throw new RangeError('records of a table must have ascending keys, and descending sequences under one key')
+    }
+    this.#entries++
+    this.#lastSequence = fields.sequence
+    return order
+  }
+
+  /** Chooses and writes the dictionary, then the records that it was chosen for. */
   #endSample(): void {
     const sample = this.#sample!
     this.#sample = undefined
-    const dictionary = makeDictionary(sample.values())
+    // The dictionary of another table may be larger than all values of a small one.
+    const dictionary = chooseDictionary(sample.values(), sample.full ? this.#dictionaries : [])
+    this.#dictionary = dictionary
     this.#compressor = new ValueCompressor(dictionary)
     this.#properties.dictionaryBytes = dictionary.length
     if (dictionary.length > 0) this.#writeSection(partDictionary, dictionary)
     sample.forEach((fields, hash, order) => {
-      this.#append(fields, hash, order, false)
+      this.#append(fields, hash, order, fields.valueEnd, undefined, this.#compressor)
     })
   }
 
-  #append(fields: RecordFields, hash: number, order: number, streamed: boolean): void {
+  #append(
+    fields: RecordFields,
+    hash: number,
+    order: number,
+    size: number,
+    view: DataView | undefined,
+    compressor: ValueCompressor | undefined,
+  ): void {
     const first = this.#properties.entries === 0
-    const valueBytes = fields.valueEnd - fields.valueStart
+    const streamed = fields.valueEnd - fields.valueStart >= streamedBytesMin
     const { blockBytes } = this.#options
     if (this.#block.count > 0 && (streamed || this.#block.full || this.#block.lengthWith(fields) > blockBytes)) {
       this.#finishBlock()
@@ -157,9 +188,9 @@ export class TableBuilder {
     }
     if (order !== 0) this.#addHash(hash)
     else this.#olderVersions++
-    this.#count(fields, valueBytes, first)
+    this.#count(fields, size, first)
     if (streamed) this.#stream(fields, hash)
-    else this.#block.add(fields, hash, this.#compressor)
+    else this.#block.add(fields, hash, size, view, compressor)
   }
 
   /** How many records have a newer one of the same key in the table, so that only snapshots see them. */
@@ -224,7 +255,8 @@ export class TableBuilder {
   }
 
   #compareToLast(fields: RecordFields): number {
-    const last = this.#sample?.lastKey ?? (this.#block.count > 0 ? this.#block.lastKey : this.#lastKey)
+    if (this.#block.count > 0) return this.#block.compareToLast(fields)
+    const last = this.#sample?.lastKey ?? this.#lastKey
     return compareSlices(fields.keyBytes, fields.keyStart, fields.keyEnd, last, 0, last.length)
   }
 
@@ -233,6 +265,8 @@ export class TableBuilder {
     if (first) properties.smallestKey = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)
     properties.entries++
     if (fields.kind === kindDelete) properties.tombstones++
+    if (isDerivedKey(fields.keyBytes, fields.keyStart, fields.keyEnd))
+      this.derivedKeys += fields.kind === kindDelete ? -1 : 1
     if (fields.sequence < properties.smallestSequence) properties.smallestSequence = fields.sequence
     if (fields.sequence > properties.largestSequence) properties.largestSequence = fields.sequence
     properties.keyBytes += fields.keyEnd - fields.keyStart

@@ -22,7 +22,7 @@ export type DamageGuard = (block: DamagedBlock) => boolean
 export interface TableContents {
   readonly blocks: TableBlocks
   readonly index: BlockIndex
-  readonly sections: Omit<TableSections, 'index'>
+  readonly sections: TableSections
   /** Added to every sequence in the file. */
   readonly sequenceShift: number
 }
@@ -127,7 +127,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     const size = this.#compressedSize
     const valueLength = size === 0 ? valueEnd - valueStart : size
     if (keyEnd - keyStart > ownedTogetherMax || valueLength > ownedTogetherMax) {
-      if (!keysOnly) this.#decompress()
+      if (!keysOnly) this.decompress()
       return super.own(keysOnly)
     }
     const { bytes, view } = this.#place
@@ -138,9 +138,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     if (!keysOnly) {
       const at = ownedMemory.reserve(valueLength)
       const target = ownedMemory.view
-      // A value that is lent may have been decompressed already.
-      const source = this.valueBytes === bytes ? view : this.#decoder!.view
-      if (size === 0) copyWide(source, this.valueBytes.length, valueStart, valueEnd, target, at)
+      if (size === 0) copyWide(this.valueView, this.valueBytes.length, valueStart, valueEnd, target, at)
       else {
         this.#decoder ??= new ValueDecoder(this.#table.sections.dictionary)
         if (!this.#decoder.decodeTo(target, at, bytes, view, valueStart, valueEnd, size))
@@ -152,7 +150,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
   }
 
   override lendEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
-    if (!keysOnly) this.#decompress()
+    if (!keysOnly) this.decompress()
     return super.lendEntry(borrowed, keysOnly)
   }
 
@@ -238,10 +236,25 @@ export class TableCursor extends FoundRecord implements RecordCursor {
 
   #lendAt(at: number): void {
     this.#decodeAt(at)
-    if (this.#pattern !== 'sequential') this.#decompress()
+    if (this.#pattern === 'random') this.decompress()
   }
 
-  #decompress(): void {
+  /** Of the table. */
+  get dictionary(): Uint8Array {
+    return this.#table.sections.dictionary
+  }
+
+  /** Of the value when it is not compressed. */
+  get valueSize(): number {
+    return this.#compressedSize || this.valueEnd - this.valueStart
+  }
+
+  /** Over `valueBytes`. */
+  get valueView(): DataView {
+    return this.valueBytes === this.#place.bytes ? this.#place.view : this.#decoder!.view
+  }
+
+  decompress(): void {
     const size = this.#compressedSize
     if (size === 0) return
     this.#decoder ??= new ValueDecoder(this.#table.sections.dictionary)

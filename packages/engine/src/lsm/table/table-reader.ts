@@ -1,21 +1,24 @@
 import { compareBytes, sameSlices } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
-import type { RecordFields } from '../../log/record.js'
+import { FoundRecord, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import type { KeyInterval } from '../../scan-range.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { BlockCache } from './block-cache.js'
-import { BlockIndex } from './block-index.js'
+import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
+import type { BlockLoads } from './block-loads.js'
 import { type BlockPlace, newPlace } from './block-memory.js'
 import { filterMayContain } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
-import { readSections, type TableSections } from './table-sections.js'
+import { indexColumns, readSections, type TableSections } from './table-sections.js'
 import { verifyTable } from './table-verify.js'
 import { ValueDecoder } from './value-decoder.js'
+
+const unused = new FoundRecord()
 
 /**
  * An open table, which owns its file and closes it. Reads lend bytes of the mapping, the cache or a cursor. None of
@@ -24,12 +27,13 @@ import { ValueDecoder } from './value-decoder.js'
 export class TableReader {
   readonly #file: ReadFile
   readonly #fileNumber: number
-  readonly #sections: Omit<TableSections, 'index'>
+  readonly #sections: TableSections
   readonly #filter: Uint8Array
   readonly #filterProbes: number
   readonly #baseStamp: number
   /** Added to every sequence in the file: an ingested table is written before its sequence is known. */
   readonly #sequenceShift: number
+  readonly #built: BuiltIndex
   readonly #index: BlockIndex
   readonly #blocks: TableBlocks
   readonly #contents: TableContents
@@ -42,22 +46,35 @@ export class TableReader {
 
   /**
    * Verifies header, footer, properties, filter and index. Data blocks are verified when they are first read. If this
-   * throws (`CorruptionError` or `NewerFormatError`), the caller has to close the file.
+   * throws (`CorruptionError` or `NewerFormatError`), the caller has to close the file. `built`: see `builtIndex`.
    */
-  static open(file: ReadFile, fileNumber: number, cache: BlockCache, sequenceShift = 0): TableReader {
-    return new TableReader(file, fileNumber, cache, sequenceShift)
+  static open(
+    file: ReadFile,
+    fileNumber: number,
+    cache: BlockCache,
+    sequenceShift = 0,
+    built?: BuiltIndex,
+  ): TableReader {
+    return new TableReader(file, fileNumber, cache, sequenceShift, built)
   }
 
-  private constructor(file: ReadFile, fileNumber: number, cache: BlockCache, sequenceShift: number) {
+  private constructor(
+    file: ReadFile,
+    fileNumber: number,
+    cache: BlockCache,
+    sequenceShift: number,
+    built: BuiltIndex | undefined,
+  ) {
     this.#file = file
     this.#sequenceShift = sequenceShift
     this.#fileNumber = fileNumber
-    const { index, ...sections } = readSections(file, fileNumber)
+    const sections = readSections(file, fileNumber)
     this.#sections = sections
     this.#filter = sections.filter
     this.#filterProbes = sections.properties.filterProbes
     this.#baseStamp = sections.properties.baseStamp
-    this.#index = new BlockIndex(index)
+    this.#built = built ?? buildIndex(indexColumns(file.path, sections))
+    this.#index = new BlockIndex(sections.index, this.#built)
     this.#anyContinues = this.#index.anyContinues
     this.#blocks = new TableBlocks(file, fileNumber, this.#index, cache)
     this.#contents = { blocks: this.#blocks, index: this.#index, sections, sequenceShift }
@@ -80,6 +97,26 @@ export class TableReader {
   /** Call ahead of `find` for a key whose block may have to come from the disk. `undefined`: there is nothing to wait for. */
   fetch(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     return this.#blocks.fetch(this.#index.locate(source, start, end))
+  }
+
+  /**
+   * Whether the table has a record of the key. If finding that out would wait for the disk, it returns the load of the block:
+   * see `TableBlocks.load`.
+   */
+  load(
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    loads: BlockLoads,
+    isMemoryShort: boolean,
+  ): Promise<void> | boolean {
+    if (!this.mayHave(hash)) return false
+    const block = this.#index.locate(source, start, end)
+    const loading = this.#blocks.load(block, loads, isMemoryShort)
+    if (loading !== undefined) return loading
+    this.#blocks.read(block, this.#place)
+    return this.findInBlock(this.#place, hash, source, start, end, Infinity, unused) >= 0
   }
 
   /** See `TableBlocks.peek`, for the block that may have this key. */
@@ -195,6 +232,13 @@ export class TableReader {
   /** Skips the check of mapped blocks. Call it if another reader has checked them since the file was written. */
   trust(): void {
     this.#blocks.trust()
+  }
+
+  /** For the next reader of this table, which then need not build it. This one must not read afterwards. */
+  builtIndex(): BuiltIndex {
+    // Whether a block has been checked is noted in the index.
+    this.distrust()
+    return this.#built
   }
 
   /** Makes the next read of each block check it again. */

@@ -33,7 +33,9 @@ export interface TableSections {
   dictionary: Uint8Array
   filter: Uint8Array
   filterOffset: number
-  index: IndexColumns
+  /** The section, which is not decoded yet. */
+  index: Uint8Array
+  indexOffset: number
 }
 
 /** Reads and verifies all sections. Checks each length against the file's size before it allocates memory. */
@@ -56,28 +58,32 @@ export function readSections(file: ReadFile, fileNumber: number): TableSections 
   if (filter.length % filterLineBytes !== 0 || (filter.length === 0) !== (properties.filterProbes === 0)) {
     throw new CorruptionError(file.path, footer.filter.offset, 'the filter has an impossible size')
   }
-  const index = decodeIndex(
-    readSection(file, footer.index, partIndex, checksum, 'index'),
-    blocksStart(properties.dictionaryBytes),
-    checksumBytes,
-  )
-  const blocks = index?.flags.length ?? 0
-  const padding = footer.filter.offset - (index?.offsets[blocks] ?? 0)
-  if (
-    index === undefined ||
-    blocks === 0 ||
-    blocks !== properties.blocks ||
-    padding < 0 ||
-    padding >= filterAlignment
-  ) {
-    throw new CorruptionError(file.path, footer.index.offset, 'the index does not fit the data blocks')
-  }
+  const index = readSection(file, footer.index, partIndex, checksum, 'index')
   const { dictionaryBytes } = properties
   const dictionary =
     dictionaryBytes === 0
       ? noBytes
       : readSection(file, { offset: headerBytes, length: dictionaryBytes }, partDictionary, checksum, 'dictionary')
-  return { properties, dictionary, filter, filterOffset: footer.filter.offset, index }
+  return { properties, dictionary, filter, filterOffset: footer.filter.offset, index, indexOffset: footer.index.offset }
+}
+
+/** Decodes the index, and verifies that it fits the other sections. */
+export function indexColumns(
+  path: string,
+  { properties, filterOffset, index, indexOffset }: TableSections,
+): IndexColumns {
+  const columns = decodeIndex(index, blocksStart(properties.dictionaryBytes), checksumBytes)
+  const blocks = columns?.flags.length ?? 0
+  const padding = filterOffset - (columns?.offsets[blocks] ?? 0)
+  if (
+    columns === undefined ||
+    blocks === 0 ||
+    blocks !== properties.blocks ||
+    padding < 0 ||
+    padding >= filterAlignment
+  )
+    throw new CorruptionError(path, indexOffset, 'the index does not fit the data blocks')
+  return columns
 }
 
 /** Returns a view of the mapping, or else a copy. */
@@ -97,7 +103,8 @@ export function readSection(
 ): Uint8Array {
   const part = readPart(file, section.offset, section.length + checksumBytes)
   const bytes = part.subarray(0, section.length)
-  if (viewOf(part).getUint32(section.length, true) !== checksum.of(kind, section.offset, bytes)) {
+  const isForged = file.isForged?.(section.offset, part.length) === true
+  if (isForged || viewOf(part).getUint32(section.length, true) !== checksum.of(kind, section.offset, bytes)) {
     throw new CorruptionError(file.path, section.offset, `the ${name} does not match its checksum`)
   }
   return bytes

@@ -11,7 +11,7 @@ import { filterMayContain } from './bloom-filter.js'
 import { extendChecksum } from './checksum.js'
 import { BlockScratch, type TableBlocks } from './table-blocks.js'
 import { checksumBytes, headerBytes } from './table-format.js'
-import { readPart, readSections } from './table-sections.js'
+import { indexColumns, readPart, readSections } from './table-sections.js'
 import { ValueDecoder } from './value-decoder.js'
 
 /**
@@ -24,7 +24,9 @@ export function verifyTable(
   index: BlockIndex,
   blocks: TableBlocks,
 ): { records: number; bytes: number } {
-  const { properties, dictionary, filter, filterOffset, index: columns } = readSections(file, fileNumber)
+  const sections = readSections(file, fileNumber)
+  const { properties, dictionary, filter, filterOffset } = sections
+  const columns = indexColumns(file.path, sections)
   blocks.distrust()
   const place = newPlace()
   const scratch = new BlockScratch('once')

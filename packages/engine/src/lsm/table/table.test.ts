@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { versionMax, versionMin } from '../../bytes/hybrid-time.js'
 import { kindDelete, kindPut } from '../../log/record.js'
@@ -147,7 +147,7 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
             expect(cursor.repeatsKey()).toBe(isRepeated)
             expect(ownedAt(cursor)).toEqual(model[at])
             // A scan's cursor lends no values.
-            if (pattern !== 'sequential') expect(owned(cursor)).toEqual(model[at])
+            if (pattern === 'random') expect(owned(cursor)).toEqual(model[at])
           }
         },
       ),
@@ -275,4 +275,22 @@ test('scans that go on where others ended do not ask the kernel again for the sa
   for (const key of keys) reader.cursor('sequential').seek(key, 0, key.length)
   expect(advise).toHaveBeenCalledTimes(Math.ceil(table.bytes.length / (512 * 1024)))
   advise.mockRestore()
+})
+
+test('a short scan reads ahead only from blocks that are new to the process, and a long one always', () => {
+  const model = sorted(Array.from({ length: 600 }, (_, i) => put(`key${1000 + i}`, new Uint8Array(4000))))
+  const reader = openTable(buildTable(model, { blockBytes: 4096, compression: 'none' }).bytes, true)
+  const advise = vi.spyOn(MemoryReadFile.prototype, 'advise')
+  onTestFinished(() => advise.mockRestore())
+  const advicesOf = (from: number, records: number) => {
+    advise.mockClear()
+    const cursor = reader.cursor('sequential')
+    const { key } = model[from]!
+    cursor.seek(key, 0, key.length)
+    for (let i = 1; i < records; i++) cursor.next()
+    return advise.mock.calls.length
+  }
+  expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([1, 1])
+  expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([0, 0])
+  expect([advicesOf(0, 50), advicesOf(300, 50), advicesOf(0, 50)]).toEqual([1, 1, 1])
 })

@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { copyBytes } from '../../bytes/copy-bytes.js'
+import { copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
 
 /** A match stores its distance in two bytes. */
 const distanceMax = 65_535
@@ -17,6 +17,7 @@ export const compressedValueBytesMax = 1 << 20
 export class ValueCompressor {
   /** What `compress` has made: `output[0, length)`, valid until the next call. */
   output = Buffer.allocUnsafeSlow(512)
+  outputView: DataView = viewOf(this.output)
   /** The dictionary, then the value that is being compressed. */
   #window: Buffer
   #view: DataView
@@ -39,12 +40,15 @@ export class ValueCompressor {
       this.#dictionaryPlaces[hashOf(this.#view.getInt32(at, true))] = at + 1
   }
 
-  /** Returns the length of the compressed value in `output`, or 0 if compression saves less than an eighth. */
-  compress(source: Uint8Array, start: number, end: number): number {
+  /**
+   * Returns the length of the compressed value in `output`, or 0 if compression saves less than an eighth. It is faster with
+   * a view over `source`.
+   */
+  compress(source: Uint8Array, start: number, end: number, sourceView?: DataView): number {
     const size = end - start
     const most = size - (size >>> 3) - 1
     if (size < 2 * matchMin || size > compressedValueBytesMax) return 0
-    this.#load(source, start, end)
+    this.#load(source, sourceView, start, end)
     const view = this.#view
     const dictionaryPlaces = this.#dictionaryPlaces
     const valuePlaces = this.#valuePlaces
@@ -86,9 +90,9 @@ export class ValueCompressor {
     return to > most ? 0 : to
   }
 
-  #load(source: Uint8Array, start: number, end: number): void {
+  #load(source: Uint8Array, sourceView: DataView | undefined, start: number, end: number): void {
     const base = this.#dictionaryBytes
-    const needed = base + end - start
+    const needed = base + end - start + wideBytes
     if (needed > this.#window.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(needed, 2 * this.#window.length))
       larger.set(this.#window.subarray(0, base))
@@ -99,23 +103,24 @@ export class ValueCompressor {
       this.#valuePlaces.fill(0)
       this.#epoch = 1
     }
-    copyBytes(source, start, end, this.#window, base)
+    copyViewed(source, sourceView, start, end, this.#window, this.#view, base)
   }
 
   /** Writes a sequence and returns its end. The last one has no match (`length` 0). */
   #sequence(to: number, literals: number, literalsEnd: number, distance: number, length: number): number {
     const count = literalsEnd - literals
-    const needed = to + count + count / 255 + length / 255 + 16
+    const needed = to + count + count / 255 + length / 255 + 16 + wideBytes
     if (needed > this.output.length) {
       const larger = Buffer.allocUnsafeSlow(Math.ceil(2 * needed))
       larger.set(this.output.subarray(0, to))
       this.output = larger
+      this.outputView = viewOf(larger)
     }
     const { output } = this
     const extra = length === 0 ? 0 : length - matchMin
     output[to++] = (Math.min(count, 15) << 4) | Math.min(extra, 15)
     if (count >= 15) to = putLength(output, to, count - 15)
-    to = copyBytes(this.#window, literals, literalsEnd, output, to)
+    to = copyViewed(this.#window, this.#view, literals, literalsEnd, output, this.outputView, to)
     if (length === 0) return to
     output[to++] = distance
     output[to++] = distance >>> 8

@@ -4,6 +4,7 @@ import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
+import type { BlockLoads } from '../table/block-loads.js'
 import type { DamageGuard } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
 import { LevelCursor } from './level-cursor.js'
@@ -65,6 +66,8 @@ export class Version {
   readonly ranges: RangeTombstones
   /** Whether some table is read with pread. */
   readonly anyUnmapped: boolean
+  /** The tables that were cold when `anyCold` last looked. */
+  readonly #cold: TableReader[]
   #references = 1
 
   /** Keeps only deleted ranges that some read can see. `snapshots` are the snapshot sequences, ascending. */
@@ -83,6 +86,7 @@ export class Version {
       })
     }
     this.levels = levels
+    this.#cold = levels.flatMap((level) => level.map(({ reader }) => reader))
     const ranges = levels.flatMap((level) => level.map(({ reader }) => reader.ranges))
     this.ranges = RangeTombstones.merged(ranges, snapshots)
     this.anyUnmapped = levels.some((level) => level.some(({ reader }) => !reader.mapped))
@@ -129,8 +133,25 @@ export class Version {
 
   /** Whether reads of some table may often wait for the disk. */
   get anyCold(): boolean {
-    for (const level of this.levels) for (const { reader } of level) if (reader.anyCold) return true
-    return false
+    const cold = this.#cold
+    while (cold.length > 0 && !cold[cold.length - 1]!.anyCold) cold.pop()
+    return cold.length > 0
+  }
+
+  /** Takes the way of `find`, up to the first block that has to come from the disk. Returns the load of that block. */
+  load(hash: number, source: Uint8Array, start: number, end: number, loads: BlockLoads): Promise<void> | undefined {
+    const { levels, anyUnmapped } = this
+    const level0 = levels[0]!
+    let found: Promise<void> | boolean = false
+    for (let i = 0; i < level0.length && found === false; i++)
+      found = level0[i]!.reader.load(hash, source, start, end, loads, anyUnmapped)
+    for (let level = 1; level < levels.length && found === false; level++) {
+      const tables = levels[level]!
+      if (tables.length === 0) continue
+      found =
+        tables[tableFor(tables, source, start, end)]?.reader.load(hash, source, start, end, loads, anyUnmapped) ?? false
+    }
+    return typeof found === 'boolean' ? undefined : found
   }
 
   /** The table that most likely has the newest record of a key: the first one whose filter does not exclude it. */

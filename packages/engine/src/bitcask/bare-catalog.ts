@@ -1,0 +1,25 @@
+import type { Catalog } from '../catalog.js'
+import { newCatalog } from '../history/kept-catalog.js'
+import type { LiveFiles } from '../manifest/live-files.js'
+import type { Store } from '../store.js'
+
+/** See `Store.bareCatalog`. `admit` throws unless the store takes changes, and `fail` gets the error of a sync. */
+export const bareCatalogOf = (
+  live: LiveFiles,
+  admit: () => void,
+  fail: (error: unknown) => void,
+): Store['bareCatalog'] => ({
+  get value(): Catalog | undefined {
+    return live.manifest.state.catalog?.value
+  },
+  async change(edit) {
+    admit()
+    const value = edit(live.manifest.state.catalog?.value ?? newCatalog())
+    live.raiseFormat()
+    live.manifest.append({ catalog: { value, reserved: 0, isBare: true } })
+    await live.sync().catch((error: unknown) => {
+      fail(error)
+      throw error
+    })
+  },
+})

@@ -1,0 +1,71 @@
+import { CorruptionError, WrongKeyError } from '../errors.js'
+import { newAesGcm } from '../io/aes-gcm.js'
+import { type EncryptionOptions, keyRingOf } from '../key-ring.js'
+import { checkKeyIsGiven, headerBytes, keyIdsIn, newHeader, openHeader, partOverhead } from './encrypted-file-format.js'
+
+/*
+ * For a file beside a store that is a list of blocks, none of them empty. Encrypted, it is a list of blocks again: the header, a
+ * part for each block with its number as the offset, and a part without content, so that a cut is noticed.
+ */
+
+type Blocks = AsyncIterable<Uint8Array>
+
+/** `name`: of the kind of file. Without `encryption` the blocks stay as they are. */
+export async function* encryptBlocks(blocks: Blocks, name: string, encryption: EncryptionOptions | undefined): Blocks {
+  if (encryption === undefined) return yield* blocks
+  const [header, cipher] = newHeader({ keys: keyRingOf(encryption), newCipher: newAesGcm }, name)
+  let number = 0
+  const seal = (block: Uint8Array): Uint8Array => {
+    const part = new Uint8Array(block.length + partOverhead)
+    cipher.seal(number++, block, 0, block.length, part, 0)
+    return part
+  }
+  try {
+    yield header
+    for await (const block of blocks) yield seal(block)
+    yield seal(new Uint8Array(0))
+  } finally {
+    cipher.close()
+  }
+}
+
+/** The id of the key, from the first block. `undefined`: the blocks are plain. */
+export const keyIdOfBlocks = (first: Uint8Array): string | undefined =>
+  first.length === headerBytes ? keyIdsIn(first)[0] : undefined
+
+/** Throws `WrongKeyError` as a store does, and `CorruptionError`. `path` is for them. */
+export async function* decryptBlocks(
+  blocks: Blocks,
+  name: string,
+  encryption: EncryptionOptions | undefined,
+  path: string,
+): Blocks {
+  const keys = keyRingOf(encryption)
+  let header: ReturnType<typeof openHeader>
+  let number = -1
+  try {
+    for await (const block of blocks) {
+      if (number === -1) {
+        number++
+        const isPlain = keyIdOfBlocks(block) === undefined
+        if (isPlain && keys !== undefined) throw WrongKeyError.plain(path)
+        if (!isPlain) checkKeyIsGiven(keys, block, path)
+        header = keys && openHeader({ keys, newCipher: newAesGcm }, block, name, path)
+        if (keys !== undefined && header?.isIntact !== true) throw new CorruptionError(path, 0, 'its header is wrong')
+        if (keys !== undefined) continue
+      }
+      if (header === undefined) {
+        yield block
+        continue
+      }
+      const plain = new Uint8Array(Math.max(block.length - partOverhead, 0))
+      if (block.length < partOverhead || !header.cipher.open(number++, plain.length, block, 0, plain, 0))
+        throw new CorruptionError(path, 0, `block ${number} does not match its tag`)
+      if (plain.length === 0) return
+      yield plain
+    }
+    if (keys !== undefined) throw new CorruptionError(path, 0, 'its last blocks are missing')
+  } finally {
+    header?.cipher.close()
+  }
+}

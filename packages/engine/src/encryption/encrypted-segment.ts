@@ -1,0 +1,167 @@
+import { CaskadeError, isDiskFull } from '../errors.js'
+import type { SegmentFile } from '../io/storage.js'
+import { framesStart, sealBytes } from '../log/segment-format.js'
+import { newHeader, type PartCipher, partOverhead, type Secrets } from './encrypted-file-format.js'
+import {
+  capacityIn,
+  firstPlace,
+  type PartPlace,
+  passPart,
+  plainHeaderAt,
+  plainHeaderBytes,
+  sealPartBytes,
+  watermarks,
+} from './segment-layout.js'
+
+/** What a segment of an earlier process has. */
+export interface ResumedSegment {
+  readonly cipher: PartCipher
+  readonly capacity: number
+  placeOf(offset: number): PartPlace
+  close(): void
+}
+
+/**
+ * A segment that is written. Its `bytes` are private memory. `commit` encrypts a frame into the file's mapping, so it needs no
+ * system call either. Frames must be committed in order, one with each call.
+ */
+export class EncryptedSegment implements SegmentFile {
+  readonly capacity: number
+  allocated: number
+  readonly #file: SegmentFile
+  readonly #secrets: Secrets
+  readonly #name: string
+  readonly #resumed: ResumedSegment | undefined
+  #cipher: PartCipher | undefined
+  #bytes: Uint8Array | undefined
+  #place = firstPlace()
+  #isClosed = false
+
+  /** Without `resumed` the file is blank. */
+  constructor(file: SegmentFile, secrets: Secrets, name: string, allocated: number, resumed?: ResumedSegment) {
+    this.#file = file
+    this.#secrets = secrets
+    this.#name = name
+    this.#resumed = resumed
+    this.#cipher = resumed?.cipher
+    this.capacity = resumed?.capacity ?? capacityIn(file.capacity)
+    this.allocated = Math.min(allocated, this.capacity)
+  }
+
+  get path(): string {
+    return this.#file.path
+  }
+
+  get bytes(): Uint8Array {
+    if (this.#isClosed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
+    this.#bytes ??= new Uint8Array(this.capacity)
+    return this.#bytes
+  }
+
+  /** As much more as the parts so far have added. If the next ones add more, `commit` allocates that. */
+  allocate(end: number): void {
+    const { offset, at } = this.#place
+    this.#file.allocate(Math.min(end + at - offset + 2 * partOverhead, this.#file.capacity))
+    this.allocated = Math.max(this.allocated, end)
+  }
+
+  commit(start: number, end: number): void {
+    if (start < framesStart) {
+      this.#commitFirstPage(start, end)
+      return
+    }
+    const file = this.#file
+    if (start !== this.#place.offset) this.#moveTo(start)
+    const { at } = this.#place
+    const storedEnd = at + end - start + partOverhead
+    const needed = end - start < sealBytes ? storedEnd : storedEnd + 4 + sealPartBytes
+    if (needed > file.allocated) this.#allocateStored(needed)
+    this.#cipher!.seal(start, this.bytes, start, end - start, file.bytes, at)
+    file.commit(at, storedEnd)
+    passPart(this.#place, end - start)
+  }
+
+  /** The seal of a segment that an earlier process has written. */
+  #moveTo(offset: number): void {
+    const place = this.#resumed?.placeOf(offset)
+    if (place?.offset !== offset)
+      throw new CaskadeError('CASKADE_IO', `cannot write to ${this.path} at ${offset}: its frames do not end there`)
+    this.#place = place
+  }
+
+  #allocateStored(needed: number): void {
+    const file = this.#file
+    if (needed > file.capacity) throw new CaskadeError('CASKADE_IO', `cannot write to ${this.path}: it is too short`)
+    try {
+      file.allocate(Math.min(needed + Math.floor(needed / 8), file.capacity))
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      file.allocate(needed)
+    }
+  }
+
+  #commitFirstPage(start: number, end: number): void {
+    const { bytes } = this
+    const file = this.#file
+    const { shift } = watermarks
+    if (start > 0) {
+      file.bytes.set(bytes.subarray(start, end), start + shift)
+      file.commit(start + shift, end + shift)
+      return
+    }
+    const [header, cipher] = newHeader(this.#secrets, this.#name, this.capacity)
+    this.#cipher?.close()
+    this.#cipher = cipher
+    // In one copy: a process that dies leaves all of it, or nothing.
+    const page = new Uint8Array(watermarks.end + shift)
+    page.set(header)
+    cipher.seal(0, bytes, 0, plainHeaderBytes, page, plainHeaderAt)
+    page.set(bytes.subarray(watermarks.start, watermarks.end), watermarks.start + shift)
+    if (file.allocated < framesStart + sealPartBytes) this.#allocateStored(framesStart + sealPartBytes)
+    file.bytes.set(page)
+    file.commit(0, page.length)
+  }
+
+  get isSlowToSync(): boolean {
+    return this.#file.isSlowToSync === true
+  }
+
+  sync(): void {
+    this.#file.sync()
+  }
+
+  syncLater(): Promise<void> {
+    return this.#file.syncLater()
+  }
+
+  releasePages(): boolean {
+    return this.#file.releasePages(this.#place.at)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#bytes = undefined
+    this.#cipher?.close()
+    this.#resumed?.close()
+    this.#file.close()
+  }
+}
+
+/** A segment of an earlier process, decrypted into memory. `file` is open only for syncs. */
+export function decryptedSegment(file: SegmentFile, bytes: Uint8Array): SegmentFile {
+  const refuse = () => {
+    throw new TypeError(`${file.path} was opened for reading: commit to a segment made by createSegment`)
+  }
+  return {
+    path: file.path,
+    capacity: bytes.length,
+    bytes,
+    allocated: 0,
+    allocate: refuse,
+    commit: refuse,
+    sync: () => file.sync(),
+    syncLater: () => file.syncLater(),
+    releasePages: () => false,
+    close: () => file.close(),
+  }
+}

@@ -1,0 +1,183 @@
+import { CaskadeError } from '../errors.js'
+import { type NewAesGcm, newAesGcm } from '../io/aes-gcm.js'
+import type { AppendFile, ReadFile, SegmentFile, Storage } from '../io/storage.js'
+import type { KeyRing } from '../key-ring.js'
+import { type OpenedHeader, openHeader, type Secrets } from './encrypted-file-format.js'
+import { decryptManifest, EncryptedManifestWriter } from './encrypted-manifest.js'
+import { readHeader, type SecretFile, secretFileOf } from './encrypted-names.js'
+import { decryptedSegment, EncryptedSegment, type ResumedSegment } from './encrypted-segment.js'
+import { EncryptedSegmentReader } from './encrypted-segment-reader.js'
+import { EncryptedTable, EncryptedTableWriter, tableBytesIn } from './encrypted-table.js'
+import { sealPartBytes, storedCapacityFor } from './segment-layout.js'
+
+/**
+ * A storage that encrypts the tables, segments and manifests on `disk`, and shows them as the plain files. So nothing above it
+ * knows of encryption, and a wrong tag is damage like any other. Without keys it is `disk` itself.
+ */
+export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCipher: NewAesGcm = newAesGcm): Storage {
+  if (keys === undefined) return disk
+  const files = new EncryptedFiles(disk, { keys, newCipher })
+  return {
+    mapped: false,
+    encryptedOn: disk,
+    witnesses: disk.witnesses,
+    makeDirectory: (path) => disk.makeDirectory(path),
+    removeDirectory: (path) => disk.removeDirectory(path),
+    space: (directory) => disk.space(directory),
+    identify: (path) => disk.identify(path),
+    everySecond: (run) => disk.everySecond(run),
+    list: (directory) => disk.list(directory),
+    remove: (path) => disk.remove(path),
+    removeLater: (path) => disk.removeLater(path),
+    rename: (from, to) => disk.rename(from, to),
+    link: (from, to) => disk.link(from, to),
+    syncFile: (path) => disk.syncFile(path),
+    syncDirectory: (directory) => disk.syncDirectory(directory),
+    lock: (path, mode) => disk.lock(path, mode),
+    size: (path) => files.size(path),
+    create: (path) => files.create(path),
+    append: (path, length) => files.append(path, length),
+    open: (path, mapped) => files.open(path, mapped),
+    createSegment: (path, capacity, allocated) => files.createSegment(path, capacity, allocated),
+    resumeSegment: (path, allocated, had) => files.resumeSegment(path, allocated, had),
+    openSegment: (path) => files.openSegment(path),
+  }
+}
+
+/** The calls of `Storage` that touch the content of files. */
+class EncryptedFiles {
+  readonly #disk: Storage
+  readonly #secrets: Secrets
+
+  constructor(disk: Storage, secrets: Secrets) {
+    this.#disk = disk
+    this.#secrets = secrets
+  }
+
+  /** Of a segment or a manifest it is that of the file, which is larger than what was written. */
+  size(path: string): number | undefined {
+    const size = this.#disk.size(path)
+    return size !== undefined && secretFileOf(path)?.kind === 'table' ? tableBytesIn(size) : size
+  }
+
+  create(path: string): AppendFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.create(path)
+    if (secret.kind === 'segment') throw unsupported('create', path)
+    const Writer = secret.kind === 'table' ? EncryptedTableWriter : EncryptedManifestWriter
+    return new Writer(this.#disk.create(path), this.#secrets, secret.name)
+  }
+
+  /** Only cuts a segment, behind the frames that begin before `length`. */
+  append(path: string, length: number): AppendFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.append(path, length)
+    if (secret.kind !== 'segment') throw unsupported('append to', path)
+    const { at } = using(this.#segmentReader(path, secret), (reader) => reader.placeOf(length))
+    const file = this.#disk.append(path, Math.min(Math.max(at, length), this.#disk.size(path)!))
+    const append = () => {
+      throw unsupported('append to', path)
+    }
+    return {
+      path,
+      length,
+      append,
+      sync: () => file.sync(),
+      syncLater: () => file.syncLater(),
+      close: () => file.close(),
+    }
+  }
+
+  open(path: string, mapped?: boolean): ReadFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.open(path, mapped)
+    if (secret.kind === 'segment') return this.#segmentReader(path, secret)
+    const [file, header] = this.#open(path, secret)
+    if (secret.kind === 'table') return new EncryptedTable(file, header)
+    try {
+      return fileOf(path, decryptManifest(file, header))
+    } finally {
+      header?.cipher.close()
+      file.close()
+    }
+  }
+
+  #open(path: string, secret: SecretFile): [ReadFile, OpenedHeader | undefined] {
+    const file = this.#disk.open(path, false)
+    try {
+      return [file, openHeader(this.#secrets, readHeader(file, secret), secret.name, path)]
+    } catch (error) {
+      file.close()
+      throw error
+    }
+  }
+
+  #segmentReader(path: string, secret: SecretFile): EncryptedSegmentReader {
+    return new EncryptedSegmentReader(...this.#open(path, secret))
+  }
+
+  createSegment(path: string, capacity: number, allocated?: number): SegmentFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.createSegment(path, capacity, allocated)
+    if (secret.kind !== 'segment') throw unsupported('create', path)
+    const file = this.#disk.createSegment(path, storedCapacityFor(capacity), allocated ?? capacity)
+    return new EncryptedSegment(file, this.#secrets, secret.name, allocated ?? capacity)
+  }
+
+  resumeSegment(path: string, allocated: number, had?: number): SegmentFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.resumeSegment(path, allocated, had)
+    if (secret.kind !== 'segment') throw unsupported('open', path)
+    // With `had`, it only gets space.
+    const resumed = had === undefined ? this.#resumed(path, secret) : undefined
+    try {
+      // Allocating beyond it may write zeros, so it must cover all frames.
+      const stored = resumed === undefined ? allocated : resumed.placeOf(allocated).at + sealPartBytes
+      const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), had)
+      return new EncryptedSegment(file, this.#secrets, secret.name, allocated, resumed)
+    } catch (error) {
+      resumed?.close()
+      throw error
+    }
+  }
+
+  /** `undefined`: the segment is blank. */
+  #resumed(path: string, secret: SecretFile): ResumedSegment | undefined {
+    const [file, header] = this.#open(path, secret)
+    if (header === undefined) {
+      file.close()
+      return undefined
+    }
+    const reader = new EncryptedSegmentReader(file, header)
+    return { ...header, placeOf: (offset) => reader.placeOf(offset), close: () => reader.close() }
+  }
+
+  openSegment(path: string): SegmentFile {
+    const secret = secretFileOf(path)
+    if (secret === undefined) return this.#disk.openSegment(path)
+    const bytes = using(this.#segmentReader(path, secret), (reader) => {
+      const plain = new Uint8Array(reader.size)
+      reader.readIntoZeros(plain, 0)
+      return plain
+    })
+    return decryptedSegment(this.#disk.openSegment(path, false), bytes)
+  }
+}
+
+function using<F extends { close(): void }, T>(file: F, use: (file: F) => T): T {
+  try {
+    return use(file)
+  } finally {
+    file.close()
+  }
+}
+
+function fileOf(path: string, bytes: Uint8Array): ReadFile {
+  const read: ReadFile['read'] = (target, start, length, offset) =>
+    target.set(bytes.subarray(offset, offset + length), start)
+  const readLater: ReadFile['readLater'] = async (...given) => read(...given)
+  return { path, size: bytes.length, mapping: undefined, read, readLater, advise() {}, close() {} }
+}
+
+const unsupported = (operation: string, path: string): CaskadeError =>
+  new CaskadeError('CASKADE_IO', `cannot ${operation} ${path} in this way: it is encrypted`)

@@ -1,0 +1,73 @@
+import { join } from 'node:path'
+import { CaskadeError, WrongKeyError } from '../errors.js'
+import type { Storage } from '../io/storage.js'
+import type { KeyRing } from '../key-ring.js'
+import { checkKeyIsGiven } from './encrypted-file-format.js'
+import { type FileStart, readStart, type SecretFile, secretFileOf } from './encrypted-names.js'
+import { withEncryption } from './encrypted-storage.js'
+
+export interface FoundFile extends SecretFile, FileStart {
+  readonly path: string
+  readonly bytes: number
+}
+
+/** The files of a directory that can have keys or values, manifests first. Those that vanish meanwhile are left out. */
+export function* secretFilesIn(disk: Storage, directory: string, kind?: SecretFile['kind']): Generator<FoundFile> {
+  const names = unlessMissing(() => disk.list(directory)) ?? []
+  // Sorted, so the names of manifests are the last ones.
+  for (const name of names.reverse()) {
+    const secret = secretFileOf(name)
+    if (secret === undefined || name.endsWith('.tmp') || (kind ?? secret.kind) !== secret.kind) continue
+    const path = join(directory, name)
+    const file = unlessMissing(() => disk.open(path, false))
+    if (file === undefined) continue
+    let start: FileStart
+    try {
+      start = readStart(file, secret)
+    } finally {
+      file.close()
+    }
+    yield { ...secret, ...start, path, bytes: file.size }
+  }
+}
+
+/**
+ * Throws a `WrongKeyError` unless these keys, or none, open the files of the directory. It takes no lock, and changes no
+ * file. Without keys it looks only at manifests, unless it `distrusts` them.
+ */
+export function checkKeys(disk: Storage, directory: string, keys: KeyRing | undefined, distrusts = false): void {
+  const kind = keys === undefined && !distrusts ? 'manifest' : undefined
+  try {
+    for (const { path, header, isPlain } of secretFilesIn(disk, directory, kind)) {
+      if (isPlain && keys !== undefined) throw WrongKeyError.plain(path)
+      checkKeyIsGiven(keys, header, path)
+    }
+  } catch (error) {
+    // The open tells why it cannot read the manifest, and refuses an encrypted one too.
+    if (kind === undefined || error instanceof WrongKeyError) throw error
+  }
+}
+
+/** For looking at one file, which may be plain although there are keys. Throws if it needs a key and there is none. */
+export function storageOfFile(disk: Storage, path: string, keys: KeyRing | undefined): Storage {
+  const secret = secretFileOf(path)
+  if (secret === undefined) return disk
+  const file = disk.open(path, false)
+  try {
+    const { header, isPlain } = readStart(file, secret)
+    checkKeyIsGiven(keys, header, path)
+    return isPlain ? disk : withEncryption(disk, keys)
+  } finally {
+    file.close()
+  }
+}
+
+function unlessMissing<T>(call: () => T): T | undefined {
+  try {
+    return call()
+  } catch (error) {
+    const code = error instanceof CaskadeError ? (error.cause as NodeJS.ErrnoException | undefined)?.code : undefined
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    throw error
+  }
+}

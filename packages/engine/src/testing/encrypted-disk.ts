@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { crc32 } from 'node:zlib'
+import { withEncryption } from '../encryption/encrypted-storage.js'
+import { type NewAesGcm, newAesGcm, PortableAesGcm } from '../io/aes-gcm.js'
+import type { Storage } from '../io/storage.js'
+import { type KeyRing, keyRingOf } from '../key-ring.js'
+
+export const testKey = '5c'.repeat(32)
+export const otherTestKey = 'a7'.repeat(32)
+
+/** `koffi`: direct calls of OpenSSL, where they are possible. */
+export type CipherName = 'koffi' | 'node:crypto'
+
+/** The checksum of what was sealed, by key and nonce. It is shared by all disks, because a clone has the keys of its original. */
+const sealed = new Map<string, Map<string, number>>()
+
+/** A cipher that throws if a key and a nonce are used for two contents. */
+export function checkedCipher(name: CipherName): NewAesGcm {
+  return (key) => {
+    const cipher = name === 'koffi' ? newAesGcm(key) : new PortableAesGcm(key)
+    const keyText = Buffer.from(key).toString('latin1')
+    return {
+      seal(nonce, source, start, length, target, at) {
+        const contents = sealed.get(keyText) ?? new Map<string, number>()
+        const nonceText = String.fromCharCode(...nonce)
+        const content = crc32(source.subarray(start, start + length))
+        assert.equal(contents.get(nonceText) ?? content, content, 'a key and a nonce have sealed two contents')
+        sealed.set(keyText, contents.set(nonceText, content))
+        cipher.seal(nonce, source, start, length, target, at)
+      },
+      open: (...given) => cipher.open(...given),
+      close: () => cipher.close(),
+    }
+  }
+}
+
+/** Encrypts the files on a simulated disk. */
+export const encryptedOn = (
+  disk: Storage,
+  cipher: CipherName = 'koffi',
+  keys: KeyRing = keyRingOf({ keys: [testKey] }),
+): Storage => withEncryption(disk, keys, checkedCipher(cipher))

@@ -1,0 +1,62 @@
+import { chooseCompaction, defaultPolicy, type PolicyTable } from '../lsm/compaction/compaction-policy.js'
+import { memtableBytesMaxFor, sizesFor } from '../lsm/compaction/growth-policy.js'
+
+const MiB = 2 ** 20
+/** Of a record with a 20-byte key and a 100-byte value of which half compresses. */
+const recordBytes = { log: 152, flushed: 122, compacted: 82 }
+
+/** It has records of `entries` keys, spread evenly over the keys from `from` to before `to`. */
+type Table = PolicyTable & { from: number; to: number }
+let number = 0
+
+function tableOf(from: number, to: number, entries: number, bytes: number): Table {
+  const [smallestKey, largestKey] = [from, to - 1].map((key) => Buffer.from(String(key).padStart(10, '0')))
+  const rest = { tombstones: 0, smallestSequence: 0, largestSequence: 0, fileBytes: entries * bytes }
+  return { number: ++number, from, to, entries, smallestKey: smallestKey!, largestKey: largestKey!, ...rest }
+}
+
+const sum = (tables: Table[], field: 'entries' | 'fileBytes') => tables.reduce((all, table) => all + table[field], 0)
+
+function merged(inputs: Table[]): Table[] {
+  const full = (32 * MiB) / recordBytes.compacted
+  const [first, ...bounds] = [...new Set(inputs.flatMap(({ from, to }) => [from, to]))].sort((a, b) => a - b)
+  const outputs: Table[] = []
+  let [from, at, entries] = [first!, first!, 0]
+  for (const bound of bounds) {
+    const covering = inputs.filter((table) => table.from <= at && at < table.to)
+    const density = 1 - covering.reduce((absent, table) => absent * (1 - table.entries / (table.to - table.from)), 1)
+    while (entries + (bound - at) * density > full + 1) {
+      at += Math.ceil((full - entries) / density)
+      outputs.push(tableOf(from, at, full, recordBytes.compacted))
+      from = at
+      entries = 0
+    }
+    entries += (bound - at) * density
+    at = bound
+  }
+  return from < at ? [...outputs, tableOf(from, at, entries, recordBytes.compacted)] : outputs
+}
+
+/** Records that compactions write for each write to a random key, once the levels have settled, by the real policy. */
+export function simulatedRewrites(keys: number, memoryBytes: number): number {
+  const options = { memtableBytes: 64 * MiB, memtableBytesMax: memtableBytesMaxFor(memoryBytes), policy: defaultPolicy }
+  let levels = [[], [], [], [], [], [], merged([tableOf(0, keys, keys, recordBytes.compacted)])]
+  const sizes = () => sizesFor(sum(levels.flat(), 'fileBytes'), options)
+  let [writes, rewrites] = [0, 0]
+  for (let flush = -100; flush < 100; flush++) {
+    if (flush === 0) [writes, rewrites] = [0, 0]
+    const records = sizes().memtableBytes / recordBytes.log
+    writes += records
+    levels[0]!.unshift(tableOf(0, keys, keys * (1 - Math.exp(-records / keys)), recordBytes.flushed))
+    for (;;) {
+      const choice = chooseCompaction(levels, new Set(), sizes().policy)
+      if (choice === undefined) break
+      const inputs = levels.flat().filter((table) => choice.inputs.includes(table.number))
+      const outputs = choice.move ? inputs : merged(inputs)
+      if (!choice.move) rewrites += sum(outputs, 'entries')
+      levels = levels.map((tables) => tables.filter((table) => !inputs.includes(table)))
+      levels[choice.outputLevel]!.push(...outputs)
+    }
+  }
+  return rewrites / writes
+}
