@@ -12,6 +12,8 @@ const bounded = [
   'beat',
   'release',
   'snapshot',
+  'block',
+  'notice',
   'restart',
   'powerCut',
   'loseDisk',
@@ -32,6 +34,8 @@ export const smallSettings: readonly Bounds[] = [
   { nodes: 3, owners: 3, row: 1, write: 1, read: 1 },
   { nodes: 3, owners: 3, row: 1, beat: 1, release: 1 },
   { nodes: 3, owners: 3, row: 1, write: 1, snapshot: 2 },
+  { nodes: 3, owners: 3, row: 1, write: 1, block: 1, notice: 1 },
+  { nodes: 2, owners: 2, row: 1, write: 2, block: 2, notice: 1, restart: 1, delay: 1 },
   { nodes: 2, owners: 1, changes: true, row: 3, write: 1 },
   { nodes: 3, owners: 3, row: 1, beat: 1, restart: 1 },
   { nodes: 2, owners: 2, changes: true, row: 1, write: 1, delay: 1 },
@@ -102,7 +106,8 @@ function movesOf({ world, left }: State, changes: boolean): Step[][] {
     for (let kept = 1; kept <= Math.max(journal.length, 1); kept++) local.push(['powerCut', id, kept])
     if (!world.rows.some(({ leader }) => leader === id)) continue
     for (const to of ids.filter((other) => other !== id)) {
-      for (const name of ['ask', 'append', 'snapshot', 'beat', 'release'] as const) sending.push([name, id, to])
+      for (const name of ['ask', 'append', 'block', 'notice', 'snapshot', 'beat', 'release'] as const)
+        sending.push([name, id, to])
       if (office) sending.push(['hello', to, id])
     }
   }

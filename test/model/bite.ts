@@ -24,6 +24,11 @@ const exactHistories: Partial<Record<Rule, readonly [number, string]>> = {
   'one-owner-at-a-time': [3, 'row 0 0, heal 0'],
   'compare-all-unsettled-rows': [3, 'row 0 0 1, row 0 0, heal 0'],
   'owners-may-change-back': [2, 'row 0 0, takeUp 0 2, settle, row 0 0 1, heal 1'],
+  'no-drop-for-old-row': [
+    2,
+    `row 0 0, takeUp 0 2, settle, row 0 0 1, takeUp 0 3, ${copy(0, 1)}, drop 1 2, settle, row 0 0 1, row 1 1, row 1 1,
+    takeUp 1 6`,
+  ],
   'new-term-after-restart': [5, `write 0, ${copy(0, 1)}, powerCut 0 1, ${elect(0, 1, 2, 3, 4)}, ${copy(0, 2, 3, 1)}`],
   'promise-waits-for-lease': [3, `beat 0 2, pass, ${failover}`],
   'promise-waits-after-start': [3, `beat 0 2, pass, restart 2, ${failover}`],
@@ -64,6 +69,26 @@ const exactHistories: Partial<Record<Rule, readonly [number, string]>> = {
     3,
     `write 0, ${copy(0, 1)}, powerCut 0 1, powerCut 1 1, ${wait}, row 0 0 1 2, ${elect(0, 2, 1, 2)},
     hello 1 0, pass, append 0 1, pass 1, row 1 0 1 2, ${elect(1, 3, 2)}`,
+  ],
+  'block-entry-follows-own-term': [
+    3,
+    `write 0, row 1 0 1 2, ${elect(1, 2, 2, 0)}, ${copy(1, 2)}, write 1, block 1 0, pass, notice 1 0, pass`,
+  ],
+  'block-answer-names-boot': [
+    3,
+    `write 0, block 0 1, pass 1, delay 0, restart 0, ${wait}, row 0 0 1 2, ${elect(0, 2, 2)}, ${copy(0, 2)},
+    write 0, block 0 1, resend 0, pass, row 1 0 1 2, ${elect(1, 3, 2)}, ${copy(1, 2)}`,
+  ],
+  'block-answer-counts-in-its-term': [
+    5,
+    `write 0, write 0, block 0 1 2, pass, block 0 1 3, pass 1, delay 0, row 2 0 1 2 3 4, ${elect(2, 2, 3, 4)},
+    ${copy(2, 3, 4)}, row 0 0 1 2 3 4, ${elect(0, 3, 3, 4)}, resend 0, pass, ${copy(0, 3)},
+    row 4 0 1 2 3 4, ${elect(4, 4, 1, 2)}`,
+  ],
+  'notice-names-boot': [
+    5,
+    `write 0, block 0 1, pass, restart 0, ${wait}, row 2 0 1 2 3 4, ${elect(2, 2, 3, 4)}, ${copy(2, 3, 4)},
+    row 0 0 1 2 3 4, ${elect(0, 3, 3, 4)}, write 0, ${copy(0, 3, 4)}, write 0, block 0 3, notice 0 1, pass`,
   ],
 }
 

@@ -1,6 +1,8 @@
 import { parseArgs } from 'node:util'
 import { allStates, smallSettings } from './all-states.js'
 import { bite } from './bite.js'
+import { biteHistory, type HistoryFinding, searchHistories } from './history/search.js'
+import { historyRules } from './history/world.js'
 import { type Finding, randomHistories } from './random-histories.js'
 import { type Rule, rules } from './rules.js'
 
@@ -12,6 +14,7 @@ Prints one JSON object per line. If it finds a violation, the exit code is 1.
   --histories N   default 10000
   --seed N        of the first history, default 1
   --all-states    goes through all states of some small settings
+  --history       the model of the history (docs/cluster/history.md) instead; not with --all-states
   --bite          leaves out one rule at a time; the exit code is 1 if that leads to no violation
   --without RULE  leaves out this rule, and prints a history with a violation; --bite lists the names
 `
@@ -26,14 +29,22 @@ function readOptions() {
   const text = { type: 'string' } as const
   try {
     return parseArgs({
-      options: { histories: text, seed: text, without: text, 'all-states': flag, bite: flag, help: flag },
+      options: {
+        histories: text,
+        seed: text,
+        without: text,
+        'all-states': flag,
+        bite: flag,
+        history: flag,
+        help: flag,
+      },
     }).values
   } catch (error) {
     return refuse((error as Error).message)
   }
 }
 
-function report(head: object, found: Partial<Finding> = {}): void {
+function report(head: object, found: Partial<Finding> | HistoryFinding = {}): void {
   const history = found.history?.map((step) => step.join(' ')).join(', ')
   console.log(JSON.stringify({ ...head, ...found, violation: found.violation ?? null, history }))
   if (found.violation !== undefined) process.exitCode = 1
@@ -43,17 +54,26 @@ const options = readOptions()
 const histories = Number(options.histories ?? 10_000)
 const seed = Number(options.seed ?? 1)
 const without = options.without as Rule | undefined
+/** Each checks the names of its own rules. */
+const model: {
+  rules: Record<string, number>
+  bite(rule: string): Finding | HistoryFinding | undefined
+  search(seed: number, count: number): Finding | HistoryFinding | undefined
+} = options.history
+  ? { rules: historyRules, bite: biteHistory, search: searchHistories }
+  : { rules, bite, search: randomHistories }
 if (![histories, seed].every((number) => Number.isSafeInteger(number) && number > 0))
   refuse('--histories and --seed must be whole numbers above 0')
-if (without !== undefined && !Object.hasOwn(rules, without)) refuse(`There is no rule '${without}'`)
+if (without !== undefined && !Object.hasOwn(model.rules, without)) refuse(`There is no rule '${without}'`)
+if (options.history && options['all-states']) refuse('The model of the history has no search of all states')
 
 if (options.help) process.stdout.write(usage)
 else if (options.bite)
-  for (const [name, rule] of Object.entries(rules)) {
-    const violation = bite(name as Rule)?.violation ?? null
+  for (const [name, rule] of Object.entries(model.rules)) {
+    const violation = model.bite(name)?.violation ?? null
     console.log(JSON.stringify({ rule, without: name, violation }))
     if (violation === null) process.exitCode = 1
   }
 else if (options['all-states']) for (const bounds of smallSettings) report({ bounds }, allStates(bounds, without))
-else if (without !== undefined) report({ without }, bite(without))
-else report({ histories, seed }, randomHistories(seed, histories))
+else if (without !== undefined) report({ without }, model.bite(without))
+else report({ histories, seed }, model.search(seed, histories))

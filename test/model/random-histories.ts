@@ -31,7 +31,7 @@ export function randomHistories(
     const rates = Array.from({ length: random.pick([2, 3, 3, 4, 5]) }, () => random.pick([2, 3]))
     const setting = { rates, owners: random.pick([rates.length, 1 + random.below(rates.length)]) }
     const world = newWorld(setting, without)
-    const moves = randomMoves(world, random)
+    const moves = randomMoves(world, random, seed % 3 === 0)
     const history: Step[] = []
     for (let left = 200; left >= 0; left--) {
       const steps: Step[] = left > 0 ? random.pick(moves)() : [['heal', random.pick([-1, random.below(rates.length)])]]
@@ -44,7 +44,7 @@ export function randomHistories(
 }
 
 /** Each move is listed several times, and differently often in each history. */
-function randomMoves(world: World, random: SeededRandom): (() => Step[])[] {
+function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean): (() => Step[])[] {
   const ids = world.nodes.map(({ id }) => id)
   const any = () => random.pick(ids)
   const leader = () => random.pick(world.nodes.filter(({ office }) => office))?.id ?? any()
@@ -90,7 +90,13 @@ function randomMoves(world: World, random: SeededRandom): (() => Step[])[] {
     [1, () => [['damage', any()]]],
     [1, () => (random.chance(0.8) ? ids.map(powerCut) : [['loseDisk', any()]])],
   ]
-  const chosen = [...work, ...optional.filter(() => random.chance(0.5))]
+  const next = (id: number) => world.nodes[id]!.journal.length + 1
+  const blocks: typeof work = [
+    [4, (id = leader()) => [['write', id], ...toSome('block', id)]],
+    [4, (to = any()) => send(['block', leader(), to, next(to)])],
+    [4, (id = leader()) => send(['notice', id, any(), random.below(world.nodes[id]!.sentBlocks.length + 1)])],
+  ]
+  const chosen = [...work, ...optional.filter(() => random.chance(0.5)), ...(hasBlocks ? blocks : [])]
   return chosen.flatMap(([weight, move]) => Array(weight * random.pick([1, 2, 4])).fill(move))
 }
 

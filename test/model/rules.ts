@@ -46,6 +46,15 @@ export const rules = {
   'damaged-records-do-not-lead': 29,
   'journal-of-damaged-owner-counts': 30,
   'giving-up-ends-whole': 31,
+  'block-only-of-promised-term': 35,
+  'block-entry-is-next': 35,
+  'block-entry-follows-own-term': 35,
+  'block-answer-names-boot': 36,
+  'block-answer-names-refusals': 36,
+  'block-answer-counts-in-its-term': 36,
+  'notice-names-exceptions': 37,
+  'notice-names-boot': 37,
+  'notice-only-for-its-blocks': 37,
 } as const
 
 export type Rule = keyof typeof rules

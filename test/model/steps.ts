@@ -1,3 +1,4 @@
+import { block, notice, onBlock, onNotice, onTook } from './blocks.js'
 import { checkReads, endTurn, leaveOffice, read } from './commands.js'
 import { beat, onBeat, onBeaten, onRelease, promise, release, tick } from './promises.js'
 import { append, giveUp, hello, onAppend, onAppended, onHello, onSnapshot, snapshot, write } from './replicating.js'
@@ -14,6 +15,9 @@ const receivers = {
   fetched: onFetched,
   append: onAppend,
   appended: onAppended,
+  block: onBlock,
+  took: onTook,
+  notice: onNotice,
   snapshot: onSnapshot,
   hello: onHello,
   beat: onBeat,
@@ -64,6 +68,8 @@ const nodeSteps = {
   takeUp,
   ask,
   append,
+  block,
+  notice,
   snapshot,
   hello,
   beat,

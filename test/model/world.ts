@@ -33,6 +33,9 @@ export type Message = { readonly from: number; readonly to: number; readonly ter
   | { kind: 'append'; journal: Journal; before: number; commit: number; last: number; toBoot: number }
   | { kind: 'snapshot'; journal: Journal }
   | { kind: 'appended'; has: number }
+  | { kind: 'block'; boot: number; block: number; number: number; entry: Entry }
+  | { kind: 'took'; boot: number; block: number; isRefused: boolean }
+  | { kind: 'notice'; boot: number; after: number; upTo: number; isException: boolean }
   | { kind: 'hello'; boot: number }
   | { kind: 'beat'; left: number }
   | { kind: 'beaten'; left: number }
@@ -75,6 +78,9 @@ export const emptyMemory = {
   boots: {} as ByNode<number>,
   /** The most that it has acknowledged in the promised term. */
   acknowledged: 0,
+  /** The first one is block 1. */
+  sentBlocks: [] as readonly { readonly to: number; readonly number: number; readonly term: number }[],
+  takenBlocks: [] as readonly Readonly<Record<'from' | 'boot' | 'block' | 'number' | 'term', number>>[],
   /** Commands that wait until an entry is committed. */
   waits: [] as readonly { readonly command: Command; readonly number: number; readonly entry: Entry }[],
 }

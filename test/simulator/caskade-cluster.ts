@@ -16,7 +16,10 @@ import {
   type Topology,
 } from '@caskade/cluster/testing'
 import { slotOfKey } from '@caskade/engine'
+import { SimulatedServer } from '@caskade/server/simulated'
 import type { MakeCluster } from './cluster-under-test.js'
+import { firstCatalog } from './history-load.js'
+import { isIndexCommand, runIndexCommand } from './index-commands.js'
 import type { Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { wallClockBeginsMs } from './simulated-node.js'
@@ -61,7 +64,8 @@ function topologyOf(plan: Plan): Topology {
       Array.from({ length: Math.min(owners, nodes) }, (_, i) => number(partition * 7 + i)),
     )
   const claim = claimOf(replicas)
-  return { ...topology, claim, target: claim, rows: strong === undefined ? [] : firstRows(claimOf(strong.owners)) }
+  const rows = strong === undefined ? [] : firstRows(claimOf(strong.owners))
+  return { ...topology, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }
 }
 
 /** The real cluster. Its first nodes start with the same topology. */
@@ -74,10 +78,14 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     ...defaultCoordinatedNodeConfig,
     node: { ...defaultCoordinatedNodeConfig.node, ...repairConfig(plan.seed) },
   }
+  const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
-    factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random }) =>
-      new Node({
+    factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
+      const server = plan.strong?.collections
+        ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, random, node: () => node })
+        : undefined
+      const node: CoordinatedNode = new Node({
         clusterId: identity.clusterId,
         id: identity.id,
         host: `host${index}`,
@@ -97,11 +105,19 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
               strong: {
                 config: { ...defaultStrongConfig, ...plan.strong.config },
                 storage: strongDisk.storage,
-                store: strongDisk.store,
-                run: runCommand,
+                store: Object.assign(strongDisk.store, { partitions }),
+                run: (view, command, partition) => {
+                  if (isIndexCommand(command)) return runIndexCommand(view, command, node.topology!)
+                  return server === undefined || isJson(command)
+                    ? runCommand(view, command)
+                    : server.run(view, command, partition)
+                },
+                ...(server && { tell: server.tell, told: server.told }),
               },
             }),
-      }),
+      })
+      return Object.assign(node, { server })
+    },
     owners: (world, bucket, key) => ownersOf(world.topology ?? topology, world, bucket, partitionOf(key)),
     copies(world, bucket, key): ReplicaCopy[] {
       const bytes = Buffer.from(key, 'latin1')
@@ -115,6 +131,8 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     },
   }
 }
+
+const isJson = (command: Uint8Array) => command[0] === 0x7b
 
 function partitionOf(key: string): number {
   const bytes = Buffer.from(key, 'latin1')

@@ -9,6 +9,7 @@ import type {
   Topology,
   TopologyChangeRequest,
 } from '@caskade/cluster/testing'
+import type { ProcessHost, SimulatedServer } from '@caskade/server/simulated'
 import type { StrongDisk } from './strong-disk.js'
 
 /** The methods that the simulator uses. `CoordinatedNode` implements them. */
@@ -26,6 +27,8 @@ export interface NodeProcess {
   change?(request: TopologyChangeRequest, now: Now): void
   /** Absent if the cluster has no strong partitions. */
   readonly strong?: StrongPartitions | undefined
+  /** Only in runs with collections. */
+  readonly server?: SimulatedServer | undefined
   /** If set, the process must end. */
   readonly halted?: string | undefined
 }
@@ -41,6 +44,7 @@ export interface ProcessOptions {
   /** False if the node's original disk was replaced by an empty one. */
   readonly isFirstDisk: boolean
   readonly sink: CoordinatedNodeSink
+  readonly host: ProcessHost
   /** In [0, 1). */
   readonly random: () => number
 }

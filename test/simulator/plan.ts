@@ -36,6 +36,12 @@ export interface StrongPlan {
   readonly config: Partial<StrongConfig>
   /** How many owners each partition has at the beginning. The cluster brings it to `Plan.replicas`. */
   readonly owners: number
+  /** History is on, and has readers. */
+  readonly history?: boolean
+  /** Indexes are created and dropped, and their records are written. */
+  readonly indexes?: boolean
+  /** Each node has the server's commands over collections and its collector, and clients use them. */
+  readonly collections?: boolean
 }
 
 /** All input of a run. The same plan gives the same run. */

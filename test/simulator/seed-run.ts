@@ -2,8 +2,10 @@ import type { Violation } from '@caskade/cluster/checking'
 import { withAlteredBuckets } from './altering-policy.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
+import { hasCollections, withCollections } from './collection-plans.js'
 import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
+import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
 import { withShapes } from './shape-policy.js'
@@ -56,7 +58,9 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
-  const plan = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
+  const drawn = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
+  const indexed = hasIndexes(drawn) ? withIndexes(drawn) : drawn
+  const plan = hasCollections(indexed) ? withCollections(indexed) : indexed
   return faults === undefined && seed % 8 === 0 ? withAlteredBuckets(plan) : plan
 }
 

@@ -12,21 +12,20 @@ export interface SeedsReport {
 /** Most objects of a run live for a short time. With more room for them, fewer are copied. */
 const resourceLimits = { maxYoungGenerationSizeMb: 96 }
 
-/** Runs the seeds from `first` to `last` on several threads. `onSeed` is called after each run, in any order. */
+/** Runs the seeds on several threads. `onSeed` is called after each run, in any order. */
 export async function seedsRun(
-  first: number,
-  last: number,
+  seeds: readonly number[],
   threads: number,
   options: SeedRunOptions,
   onSeed: (summary: SeedSummary) => void,
 ): Promise<SeedsReport> {
   const report: SeedsReport = { seeds: 0, violations: 0, failingSeeds: [], counts: {} }
-  let next = first
+  let next = 0
   const work = async () => {
     const worker = new Worker(new URL('./sim-worker.js', import.meta.url), { workerData: options, resourceLimits })
     try {
-      while (next <= last) {
-        const summary = await ask(worker, next++)
+      while (next < seeds.length) {
+        const summary = await ask(worker, seeds[next++]!)
         tally(report, summary)
         onSeed(summary)
       }
@@ -34,7 +33,7 @@ export async function seedsRun(
       await worker.terminate()
     }
   }
-  await Promise.all(Array.from({ length: Math.min(threads, last - first + 1) }, work))
+  await Promise.all(Array.from({ length: Math.min(threads, seeds.length) }, work))
   report.failingSeeds.sort((a, b) => a - b)
   return report
 }

@@ -5,6 +5,7 @@ import { shrinkPlan } from './plan-shrink.js'
 import { describeHistory, describePlan } from './run-report.js'
 import { isFidelity, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
 import { seedsRun } from './seeds-run.js'
+import { hasStrong } from './swarm-policy.js'
 
 const usage = `npm run -s sim -- [options]
 
@@ -14,6 +15,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
 
   --seeds A..B     seeds to run, default 1..100
   --seed S         one seed
+  --only KIND      only those of the seeds that have strong partitions (strong) or collections (collections), or
+                   only those without strong partitions (multi-master)
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -34,6 +37,7 @@ const { values } = (() => {
       options: {
         seeds: { type: 'string', default: '1..100' },
         seed: { type: 'string' },
+        only: { type: 'string' },
         trace: { type: 'boolean', default: false },
         nodes: { type: 'string' },
         faults: { type: 'string' },
@@ -67,17 +71,24 @@ if (!(Number.isInteger(threads) && threads >= 1)) fail(`--threads must be 1 or m
 const faults = values.faults?.split(',').filter((name) => name !== '')
 for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no fault ${fault}`)
 
-const { fidelity } = values
+const { fidelity, only } = values
+if (only !== undefined && !['strong', 'collections', 'multi-master'].includes(only))
+  fail(`--only must be strong, collections or multi-master, not ${only}`)
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
 const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
+const seeds = Array.from({ length: last - first + 1 }, (_, i) => first + i).filter((seed) =>
+  only === 'collections'
+    ? planOf(seed, options).strong?.collections
+    : only === undefined || hasStrong(seed) === (only === 'strong'),
+)
 const print = (line: string) => values.json || console.log(line)
 
 let ended = 0
 
 function printSeed({ seed, features, violations, counts, traceHash }: SeedSummary): void {
   ended++
-  if (values.json && ended % 50 === 0) console.error(`${ended} of ${last - first + 1} seeds have ended`)
+  if (values.json && ended % 50 === 0) console.error(`${ended} of ${seeds.length} seeds have ended`)
   if (values.json) return
   const injected = Object.entries(counts).filter(([name]) => name.startsWith('fault.'))
   const faults = injected.map(([name, count]) => `${name.slice('fault.'.length)} ${count}`).join(', ')
@@ -107,7 +118,7 @@ async function main(): Promise<void> {
     const verdict = await runPlan(plan, options, (line) => console.log(line))
     for (const line of describeHistory(verdict)) print(line)
   }
-  const report = await seedsRun(first, last, threads, options, printSeed)
+  const report = await seedsRun(seeds, threads, options, printSeed)
   const [failing] = report.failingSeeds
   if (failing !== undefined && !values['no-shrink'] && !values.json) await printShrunk(failing)
   console.log(JSON.stringify({ ...report, nodes }))

@@ -5,9 +5,11 @@ import {
   Command,
   type CoordinatedNodeSink,
   deliver,
+  type ListedPage,
   type NodeId,
   type NodeIdentity,
   type Now,
+  type PageRange,
   type ReplicaStore,
   type Result,
   type StrongPartitions,
@@ -16,6 +18,7 @@ import {
   type TopologyChange,
 } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
+import type { ProcessHost } from '@caskade/server/simulated'
 import type { After, Disk } from './disk.js'
 import type { NodeFactory, NodeProcess } from './node-process.js'
 import type { StrongDisk } from './strong-disk.js'
@@ -25,6 +28,8 @@ import type { Trace } from './trace.js'
 export interface Surroundings {
   readonly nowMs: () => number
   readonly after: After
+  /** The running task may have settled promises. */
+  readonly settled: () => void
   readonly trace: Trace
   /** The node's process has ended. */
   readonly ended: (node: SimulatedNode) => void
@@ -261,6 +266,22 @@ export class SimulatedNode {
     )
   }
 
+  /** A page of a listing. `listed` gets `undefined` if there is none in time, also if the node ends. */
+  list(range: PageRange, timeoutMs: number, listed: (page: ListedPage | undefined) => void): boolean {
+    let page: ListedPage | undefined
+    return this.#submit(
+      timeoutMs,
+      (outcome) => listed(outcome && page),
+      (strong, asker, id, deadlineMs) => {
+        const answer = (found: ListedPage | undefined) => {
+          page = found
+          asker.answered(id, 'ok', new Uint8Array(), 0)
+        }
+        strong.list(range, deadlineMs, answer, this.#now())
+      },
+    )
+  }
+
   #submit(
     timeoutMs: number,
     answered: CommandAnswered,
@@ -307,6 +328,7 @@ export class SimulatedNode {
         isFirstDisk: !this.hasLostDisk,
         random: () => this.#random.next(),
         sink: this.#sink(start),
+        host: this.#host(start),
       })
     } catch (error) {
       if (storeErrorCode(error) === undefined) this.#around.failed(this, error)
@@ -318,6 +340,22 @@ export class SimulatedNode {
     }
     trace.log(nowMs(), `node ${this.index} starts`)
     this.#scheduleTurn()
+  }
+
+  #host(start: number): ProcessHost {
+    const act = (task: () => void) => {
+      if (start !== this.#starts) return
+      this.#input(() => {
+        this.#around.settled()
+        task()
+      })
+    }
+    return {
+      now: () => this.#now(),
+      act,
+      after: (ms, task) => this.#around.after(ms / this.clockSpeed, () => act(task)),
+      failed: (error) => this.#around.failed(this, error),
+    }
   }
 
   #sink(start: number): CoordinatedNodeSink {
@@ -365,6 +403,7 @@ export class SimulatedNode {
     this.#starts++
     this.#disturbed()
     this.#around.ended(this)
+    this.process?.server?.end()
     this.process = undefined
     this.#waiting = []
     this.#turnScheduled = false

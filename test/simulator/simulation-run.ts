@@ -4,7 +4,10 @@ import { defaultStrongConfig, lww, movesWanted, type Topology, wantedOwners } fr
 import { partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
+import { CollectionLoad } from './collection-load.js'
 import { diskLost } from './faults/disk.js'
+import { HistoryLoad } from './history-load.js'
+import { IndexLoad } from './index-load.js'
 import { Nemesis } from './nemesis.js'
 import { OperationLog } from './operation-log.js'
 import type { Plan, PlannedOperation } from './plan.js'
@@ -64,6 +67,9 @@ class SimulationRun {
   #requestMessages = 0
   #strong: StrongLoad | undefined
   #transactions: TransactionLoad | undefined
+  #history: HistoryLoad | undefined
+  #indexes: IndexLoad | undefined
+  #collections: CollectionLoad | undefined
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
 
   constructor(plan: Plan, options: RunOptions) {
@@ -107,6 +113,9 @@ class SimulationRun {
     strong?.start(isQuick)
     const transactions = plan.strong === undefined ? undefined : new TransactionLoad(world, partitions)
     this.#transactions = transactions
+    this.#history = plan.strong?.history ? new HistoryLoad(world, partitions) : undefined
+    this.#indexes = plan.strong?.indexes ? new IndexLoad(world, partitions) : undefined
+    this.#collections = plan.strong?.collections ? new CollectionLoad(world, partitions) : undefined
     const done = () => clients.every(({ isDone }) => isDone)
     await world.run(plan.healAtMs)
     nemesis.heal()
@@ -114,6 +123,9 @@ class SimulationRun {
     for (const client of clients) client.stop()
     strong?.stop()
     transactions?.stop()
+    this.#history?.stop()
+    this.#indexes?.stop()
+    this.#collections?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + recoveryMs)
@@ -128,6 +140,9 @@ class SimulationRun {
     if (strong !== undefined && (durability === 'process' || messageBytes > 100)) world.failures.push(...strong.refused)
     if (strong !== undefined) world.failures.push(...(await strong.check(world.nowMs + phaseMs)), ...this.#longTurns())
     if (transactions !== undefined) world.failures.push(...(await transactions.check(world.nowMs + phaseMs)))
+    if (this.#indexes !== undefined) world.failures.push(...(await this.#indexes.check()))
+    if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
+    if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
     const probes = await this.#phase('probe')
     await this.#changeOnceMore()
     // A read repairs the differences that it finds. Two reads of every key repair all differences.
@@ -291,6 +306,9 @@ class SimulationRun {
         contested: history.operations.filter(({ kind, contested }) => kind !== 'get' && contested).length,
         ...(this.#strong && prefixed('strong', this.#strong.counts)),
         ...(this.#transactions && { 'strong.transactions': this.#transactions.answered }),
+        ...(this.#history && prefixed('history', this.#history.counts)),
+        ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),
+        ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),
         ...prefixed('event', world.events),

@@ -5,14 +5,16 @@ const framesMax = 5
 /** Of a message, besides the writes in it. */
 const messageBytesMax = 30
 
-/** Counts what the owners of strong partitions send each other, besides heartbeats. */
+/** Counts what the owners of strong partitions send each other, besides heartbeats and what readers of the history cause. */
 export class StrongCosts {
   frames = 0
   messages = 0
   bytes = 0
 
   note(frame: Uint8Array): void {
-    const counted = strongMessagesIn(frame).filter(({ message: { kind } }) => kind !== 'beat' && kind !== 'beaten')
+    const counted = strongMessagesIn(frame).filter(
+      ({ message: { kind } }) => !['beat', 'beaten', 'note', 'noted'].includes(kind),
+    )
     if (counted.length > 0) this.frames++
     this.messages += counted.length
     for (const { bytes } of counted) this.bytes += bytes

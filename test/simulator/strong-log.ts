@@ -1,5 +1,6 @@
 import { WriteCursor } from '@caskade/cluster'
 import type { Entry } from '@caskade/cluster/testing'
+import { type HistoryChange, isIndexKey, readHistoryRecord, valueTag } from '@caskade/engine'
 
 type Value = string | null
 
@@ -19,9 +20,17 @@ export class StrongLog {
   readonly lastTime: number[] = []
   /** Partitions of which too few owners remembered everything: writes may be lost. */
   readonly lost = new Set<number>()
+  /** Those of them whose next leader has reported it. */
+  readonly uncertain = new Set<number>()
+  /** The changes in the history records, in no order. */
+  readonly history: HistoryChange[] = []
+  /** Those of clients, after the last entries. */
+  readonly records = new Map<string, { value: string; version: number }>()
   /** Entries with writes. */
   writes = 0
   writtenBytes = 0
+  /** Called once with each entry, when the first node applies it. */
+  onCommit: ((partition: number, entry: Entry) => void) | undefined
 
   applied(partition: number, number: number, entry: Entry): void {
     if (this.lost.has(partition)) return
@@ -36,11 +45,20 @@ export class StrongLog {
     this.lastTime[partition] = entry.time
     if (entry.writes.length > 0) this.writes++
     this.writtenBytes += entry.writes.length
+    this.onCommit?.(partition, entry)
     const cursor = new WriteCursor().begin(entry.writes)
     while (cursor.next()) {
-      const { bytes, isDelete, keyStart, keyEnd, valueStart, valueEnd } = cursor
+      const { bytes, isDelete, keyStart, keyEnd, valueStart, valueEnd, tag, stamp } = cursor
+      if (isIndexKey(bytes, keyStart, keyEnd)) continue
+      if (tag === valueTag.derived) {
+        readHistoryRecord(bytes, keyStart, bytes, valueStart, valueEnd, this.history)
+        continue
+      }
+      const key = Buffer.from(bytes.subarray(keyStart, keyEnd)).toString('latin1')
       const value = isDelete ? null : Buffer.from(bytes.subarray(valueStart, valueEnd)).toString('latin1')
-      this.#statesOf(Buffer.from(bytes.subarray(keyStart, keyEnd)).toString('latin1')).push({ time: entry.time, value })
+      this.#statesOf(key).push({ time: entry.time, value })
+      if (value === null) this.records.delete(key)
+      else if (tag !== valueTag.hidden) this.records.set(key, { value, version: stamp || entry.time })
     }
   }
 

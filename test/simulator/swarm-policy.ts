@@ -104,6 +104,7 @@ export function drawPlan(options: SwarmOptions): Plan {
     features: [
       ...buckets.map(({ rule, r, w }) => `${rule} r=${r} w=${w}`),
       ...(strong === undefined ? [] : [`strong ${strong.config.durability}`, `owners ${strong.owners} to ${replicas}`]),
+      ...(strong?.history ? ['history'] : []),
       ...(clockDrift === 0 ? [] : [`clocks ${clockDrift * 100} % wrong`]),
       ...enabled.map(({ name }) => name),
     ],
@@ -123,7 +124,7 @@ export function drawNodes(seed: number): number {
 }
 
 /** Only a quarter of the runs, as they take longer. */
-const hasStrong = (seed: number) => randomStream(seed, 'strong').chance(0.25)
+export const hasStrong = (seed: number) => randomStream(seed, 'strong').chance(0.25)
 
 /** The sizes are small, so that everything happens that needs many writes. */
 function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pick<Plan, 'replicas' | 'strong'> {
@@ -141,7 +142,8 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
     // Pieces are so short here that there are many, and the network loses some.
     pieceRetryMs: 50,
   }
-  return { replicas, strong: { config, owners: Math.min(owners, nodes) } }
+  const history = randomStream(seed, 'has history').chance(0.5)
+  return { replicas, strong: { config, owners: Math.min(owners, nodes), history } }
 }
 
 /** Their own random numbers leave those of all others as they are. */

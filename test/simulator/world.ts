@@ -209,6 +209,9 @@ export class World {
     return {
       nowMs: () => this.#nowMs,
       after: (delayMs, task) => this.after(delayMs, task),
+      settled: () => {
+        this.hasPromises = true
+      },
       trace,
       ended: (node) => {
         this.endedProcesses++
@@ -230,6 +233,7 @@ export class World {
       },
       event: (node, name, details) => {
         if (name === 'writes-may-be-lost') this.#noteLoss(Number(details.partition))
+        if (name === 'writes-may-be-lost' && 'after' in details) this.strongLog.uncertain.add(Number(details.partition))
         this.events[name] = (this.events[name] ?? 0) + 1
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index}: ${name} ${JSON.stringify(details)}`)
       },

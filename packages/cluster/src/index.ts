@@ -17,36 +17,50 @@ export {
   type Bucket,
   type BucketPrefix,
   type ClientAddresses,
+  type ClientPorts,
   defaultSettings,
   presentMembers,
   type Topology,
 } from './port/topology.js'
 export type { ClusterOverview } from './rebalance/cluster-overview.js'
 export { type Address, addressFrom, addressText } from './runtime/address.js'
+export type { ClusterHistory } from './runtime/cluster-history.js'
 export { hiddenKeys, isReservedKey, type RecordListener, tokenKeys } from './runtime/engine-strong-store.js'
 export type { EtcdOptions } from './runtime/etcd/etcd-client.js'
 export { foundTogether } from './runtime/founding.js'
 export { markKeys } from './runtime/mark-keys.js'
 export type { CheckedBytes, MemberDamage } from './runtime/member-files.js'
+export type { PeerCredential, PeerSecret } from './runtime/peer-tls.js'
 export {
   RunningNode,
   type RunningNodeOptions,
   type RunningNodeSink,
 } from './runtime/running-node.js'
-export { descriptorOf, queuedBytes, receiveBytes, receiveInto, sendNow } from './runtime/socket-io.js'
+export { descriptorOf, isTls, queuedBytes, receiveBytes, receiveInto, sendNow } from './runtime/socket-io.js'
+export { readStoredMember } from './runtime/stored-member.js'
 export { endStoredTransactions } from './runtime/stored-transactions.js'
 export { type StrangerMark, watchPeerPort } from './runtime/stranger-watch.js'
 export { type CopyReading, type CopyVerdict, judgeCopies } from './scrub/copy-policy.js'
 export { digestRange, markRange, type RangeDigests, type ScrubRange } from './scrub/record-marks.js'
-export type { Asker, CommandOutcome, RunCommand } from './strong/commands/command-router.js'
+export type {
+  Asker,
+  CommandOutcome,
+  EncodedCommand,
+  HereOutcome,
+  PrefetchCommands,
+  RunCommand,
+} from './strong/commands/command-router.js'
 export type { ListedPage } from './strong/commands/listing.js'
 export type { PageRange } from './strong/commands/page-format.js'
 export type { Transaction } from './strong/commands/transactions.js'
 export {
   type CommandStore,
+  hasEffect,
+  notLent,
   type PartitionStore,
   type RecordView,
   sharedVersionOf,
+  unappliedKeys,
   writeNothing,
 } from './strong/journal/command-view.js'
 export { tokenMs } from './strong/journal/locks.js'

@@ -1,3 +1,4 @@
+import type { Catalog } from '@caskade/engine'
 import { claimPartitions } from '../placement/claim-policy.js'
 import type { NodeId } from '../port/identity.js'
 import { highestProtocol, unnamedProtocol } from '../port/protocol.js'
@@ -26,6 +27,8 @@ export interface NewCluster {
   readonly etcd?: string | undefined
   /** Default: the highest protocol of this program. */
   readonly protocol?: number | undefined
+  /** Of the store whose records the cluster begins with. */
+  readonly catalog?: Catalog | undefined
 }
 
 export const firstLife = '0'.repeat(16)
@@ -42,6 +45,7 @@ export function createTopology({
   strong = false,
   etcd,
   protocol = highestProtocol,
+  catalog,
 }: NewCluster): Topology {
   const members = nodes.map(
     ({ id, host, zone, address }, index): Member => ({
@@ -70,6 +74,7 @@ export function createTopology({
     rows: strong ? firstRows(claim) : [],
     buckets,
     settings,
+    ...(catalog && { catalog: { revision: 1, value: catalog } }),
     voters,
     previousVoters: voters,
     recentChanges: [],

@@ -1,7 +1,8 @@
 import { claimPartitions } from '../placement/claim-policy.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
+import { protocolOf } from '../port/protocol.js'
 import { ownsAny } from '../port/row.js'
-import type { Member, MemberState, Topology } from '../port/topology.js'
+import type { ClientAddresses, ClientPorts, Member, MemberState, Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { topologyLimits } from './topology-limits.js'
@@ -84,7 +85,15 @@ export function hasAddresses(member: Member, { address, clientAddresses: wanted 
   const known = member.clientAddresses
   if (member.address !== address) return false
   if (wanted === undefined) return true
-  return known?.resp === wanted.resp && known.http === wanted.http && known.clusterClient === wanted.clusterClient
+  return samePorts(known, wanted) && samePorts(known?.tls, wanted.tls)
+}
+
+const samePorts = (a: ClientPorts | undefined, b: ClientPorts | undefined) =>
+  a?.resp === b?.resp && a?.http === b?.http && a?.clusterClient === b?.clusterClient
+
+/** What the topology can hold of them: protocol 5 has no TLS addresses. */
+export function storableAddresses(topology: Topology, { tls, ...plain }: ClientAddresses): ClientAddresses {
+  return tls === undefined || protocolOf(topology) < 6 ? plain : { ...plain, tls }
 }
 
 /** A node tells its addresses for the first time, or has restarted with others. */

@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topology.js'
 import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
+import { type SetCatalog, setCatalog } from './catalog-change.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { type GiveUp, giveUp } from './give-up-changes.js'
@@ -51,6 +52,7 @@ export type TopologyChange =
   | { readonly type: 'rows'; readonly steps: readonly RowStep[] }
   | GiveUp
   | RaiseProtocol
+  | SetCatalog
 
 /**
  * Computes the next topology, or why the change is refused. A pure function. Changes of members recompute the whole
@@ -93,10 +95,12 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'replace':
       checkNode(change.node, change.life)
       return replace(topology, change.member, change.node, change.life)
-    case 'readdress':
-      for (const address of [change.address, ...Object.values(change.clientAddresses ?? {})])
+    case 'readdress': {
+      const { tls = {}, ...plain } = change.clientAddresses ?? {}
+      for (const address of [change.address, ...Object.values<string>(plain), ...Object.values<string>(tls)])
         checkLabel('address', address)
       return readdress(topology, change.member, change)
+    }
     case 'createBucket':
       return createBucket(topology, change.name, change.options)
     case 'alterBucket':
@@ -115,6 +119,8 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       return giveUp(topology, change)
     case 'raiseProtocol':
       return raiseProtocol(topology, change)
+    case 'setCatalog':
+      return setCatalog(topology, change)
   }
 }
 

@@ -15,7 +15,7 @@ const fetchAgainMs = 250
 const helloFanout = 4
 
 /** Reads the topology from this node's disk. @throws CASKADE_CORRUPTION, CASKADE_IO, MalformedFrameError */
-export function storedTopology(store: ReplicaStore): Topology | undefined {
+export function storedTopology(store: Pick<ReplicaStore, 'getMeta'>): Topology | undefined {
   const bytes = store.getMeta(metaName)
   return bytes === undefined ? undefined : decodeTopology(bytes)
 }

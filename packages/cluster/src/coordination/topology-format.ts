@@ -6,7 +6,7 @@ import { type MemberNumber, sameMembers } from '../port/identity.js'
 import { highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
 import type { Row, Rows } from '../port/row.js'
-import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology } from '../port/topology.js'
+import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, TopologyCatalog } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
@@ -22,7 +22,7 @@ import { topologyLimits } from './topology-limits.js'
  *
  * That is version 1, for protocol 5: rows and prefixes may be absent. Version 2, "CPT2", is for all later protocols:
  *
- *   … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol
+ *   … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol | the catalog, if there is one
  */
 export const topologyMagic = 0x31545043
 const topologyMagic2 = 0x32545043
@@ -33,6 +33,8 @@ const withEtcd = 128
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained']
 /** Added to the state of a member. */
 const withClientAddresses = 128
+/** Added too, only in version 2. */
+const withTlsAddresses = 64
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
@@ -81,7 +83,7 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
-    for (const member of topology.members) writeMember(writer, member)
+    for (const member of topology.members) writeMember(writer, member, !isVersion1)
     placementStart = writer.length
     if (before === undefined) writePlacement(writer, topology)
     else writer.bytes(before.placement)
@@ -97,7 +99,11 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     if (isVersion1 && topology.prefixes === undefined) return
     writer.u16(topology.prefixes?.length ?? 0)
     for (const prefix of topology.prefixes ?? []) writePrefix(writer, prefix)
-    if (!isVersion1) writer.u8(protocolOf(topology))
+    if (isVersion1) return
+    writer.u8(protocolOf(topology))
+    if (topology.catalog === undefined) return
+    writer.u53(topology.catalog.revision)
+    writer.longBytes(Buffer.from(JSON.stringify(topology.catalog.value)))
   })
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(4, crc32(bytes.subarray(8)), true)
   return { topology, bytes, placement: bytes.subarray(placementStart, placementEnd), rowStarts }
@@ -157,7 +163,9 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const register = flagged >= withEtcd && { etcd: readText(reader) }
   const replicas = atMost(reader, flagged % withEtcd, topologyLimits.replicas, 'replicas')
   const settings = { replicas: atLeast(reader, replicas, 1, 'replicas'), movesMax: reader.u32() }
-  const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, readMember)
+  const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, () =>
+    readMember(reader, !isVersion1),
+  )
   expectAscending(
     reader,
     members.map(({ number }) => number),
@@ -186,6 +194,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
   const named = !isVersion1 && { protocol: readProtocol(reader) }
+  const catalog = !isVersion1 && reader.remaining > 0 && { catalog: readCatalog(reader) }
   reader.expectEnd()
   const topology = {
     epoch,
@@ -201,6 +210,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     buckets,
     ...(prefixes.length > 0 && { prefixes }),
     settings,
+    ...catalog,
     voters,
     ...register,
     previousVoters,
@@ -214,6 +224,16 @@ function readHasRows(reader: ByteReader, partitions: number): boolean {
   if (count !== 0 && count !== partitions)
     throw new MalformedFrameError(reader.position, `rows of ${count} partitions, not of 0 or ${partitions}`)
   return count > 0
+}
+
+function readCatalog(reader: ByteReader): TopologyCatalog {
+  const revision = atLeast(reader, reader.u53(), 1, 'revision of the catalog')
+  const text = Buffer.from(reader.longBytes()).toString()
+  try {
+    const value = JSON.parse(text)
+    if (typeof value.id === 'string') return { revision, value }
+  } catch {}
+  throw new MalformedFrameError(reader.position, 'a catalog that is no JSON object with an id')
 }
 
 const readProtocol = (reader: ByteReader): number =>
@@ -263,28 +283,37 @@ function readAllRows(reader: ByteReader, claim: Claim, known: Members, starts: U
   return all
 }
 
-function writeMember(writer: ByteWriter, member: Member): void {
+function writeMember(writer: ByteWriter, member: Member, takesTls: boolean): void {
   writer.u32(member.number)
   writeHex(writer, member.id)
   writer.u32(member.incarnation)
   writeHex(writer, member.life)
   const clients = member.clientAddresses
-  writer.u8(states.indexOf(member.state) + (clients === undefined ? 0 : withClientAddresses))
+  const tls = takesTls ? clients?.tls : undefined
+  writer.u8(states.indexOf(member.state) + (clients ? withClientAddresses : 0) + (tls ? withTlsAddresses : 0))
   writeText(writer, member.host)
   writeText(writer, member.zone)
   writeText(writer, member.address)
-  if (clients !== undefined)
-    for (const text of [clients.resp, clients.http, clients.clusterClient]) writeText(writer, text)
+  for (const ports of [clients, tls])
+    if (ports !== undefined) for (const text of [ports.resp, ports.http, ports.clusterClient]) writeText(writer, text)
 }
 
-function readMember(reader: ByteReader): Member {
+const readPorts = (reader: ByteReader) => ({
+  resp: readText(reader),
+  http: readText(reader),
+  clusterClient: readText(reader),
+})
+
+function readMember(reader: ByteReader, takesTls: boolean): Member {
   const identity = {
     number: atMost(reader, reader.u32(), memberNumberMax, 'member'),
     id: readHex(reader),
     incarnation: reader.u32(),
     life: readHex(reader),
   }
-  const state = reader.u8()
+  const flagged = reader.u8()
+  const hasTls = takesTls && flagged >= withClientAddresses + withTlsAddresses
+  const state = hasTls ? flagged - withTlsAddresses : flagged
   return {
     ...identity,
     state: states[atMost(reader, state % withClientAddresses, states.length - 1, 'state')]!,
@@ -292,7 +321,7 @@ function readMember(reader: ByteReader): Member {
     zone: readText(reader),
     address: readText(reader),
     ...(state >= withClientAddresses && {
-      clientAddresses: { resp: readText(reader), http: readText(reader), clusterClient: readText(reader) },
+      clientAddresses: { ...readPorts(reader), ...(hasTls && { tls: readPorts(reader) }) },
     }),
   }
 }

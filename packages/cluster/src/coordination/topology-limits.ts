@@ -8,6 +8,8 @@ export const topologyLimits = {
   prefixes: 256,
   replicas: 15,
   voters: 7,
+  /** As JSON. */
+  catalogBytes: 1 << 20,
   recentChanges: 64,
   moves: 16384,
   /** Of a partition. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
+import { Command } from '../strong/commands/command-router.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
 import { ModelReplicaStore } from '../testing/model-replica-store.js'
 import { idOf } from '../testing/small-cluster.js'
@@ -152,4 +153,40 @@ test('two nodes that join an empty cluster own all strong partitions within a se
     expect(row!.owners).toEqual([1, 2, 3])
     expect(others.every(({ owners }) => owners.length === 3)).toBe(true)
   }
+})
+
+/** Sends a write to a partition that node 3 leads, and returns what becomes of it within a second. */
+function writeAtLeader3(cluster: CoordinatedCluster, from: number, meanwhile = () => {}) {
+  const partition = cluster.node(from).topology!.rows.findIndex((rows) => rows.at(-1)!.leader === 3)
+  expect(partition).not.toBe(-1)
+  const outcomes: string[] = []
+  const asker = { answered: (_: number, outcome: string) => outcomes.push(outcome) }
+  const now = { monotonicMs: cluster.nowMs, wallMs: 1_700_000_000_000 + cluster.nowMs }
+  cluster.node(from).strong!.submit(new Command(asker, 0, partition, new Uint8Array(), true, cluster.nowMs + 5000), now)
+  cluster.node(from).tick(now)
+  meanwhile()
+  cluster.run(1000)
+  return outcomes
+}
+
+test('a command of a new member is answered by a leader that has not heard of the member yet', () => {
+  const cluster = new CoordinatedCluster(3, { strong: true })
+  cluster.run(3000)
+  cluster.link = (_, to) => to !== 3
+  cluster.start(4)
+  cluster.run(1500, () => cluster.node(4).strong !== undefined)
+  expect(cluster.node(3).topology!.members).toHaveLength(3)
+  cluster.link = () => true
+  expect(writeAtLeader3(cluster, 4)).toEqual(['ok'])
+})
+
+test('a command is answered that reaches its leader between its start and its first turn', () => {
+  const cluster = new CoordinatedCluster(3, { strong: true })
+  cluster.run(3000)
+  const restart = () => {
+    cluster.nowMs++
+    cluster.crash(3)
+    cluster.start(3)
+  }
+  expect(writeAtLeader3(cluster, 1, restart)).toEqual(['ok'])
 })

@@ -1,7 +1,7 @@
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
 import type { EtcdKey } from '../coordination/etcd-key.js'
-import { hasAddresses } from '../coordination/member-changes.js'
+import { hasAddresses, storableAddresses } from '../coordination/member-changes.js'
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
@@ -14,6 +14,7 @@ import type { NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
+import { protocolOf } from '../port/protocol.js'
 import { type ClientAddresses, presentMembers, type Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
@@ -99,6 +100,8 @@ export class CoordinatedNode {
   #bootAtMs = 0
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
+  /** Of the topology with which the addresses were compared last. A later protocol may hold more of them. */
+  #readdressProtocol = Number.POSITIVE_INFINITY
   readonly #early: TopologyChangeRequest[] = []
   #halted: string | undefined
 
@@ -397,6 +400,7 @@ export class CoordinatedNode {
     const { strong } = this.#options
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
+    this.#node!.passEarly(now)
     this.#strong?.tick(now)
   }
 
@@ -450,6 +454,7 @@ export class CoordinatedNode {
     const newest = presentMembers(topology)
     this.#membership!.follow([...newest.values()], now)
     this.#strong?.adopt(topology, now)
+    if (protocolOf(topology) > this.#readdressProtocol) this.#readdressAtMs = 0
     if (newest.get(this.#identity.id)?.number !== this.#identity.member) this.#halt('removed')
   }
 
@@ -457,8 +462,11 @@ export class CoordinatedNode {
   #readdress(now: Now): void {
     const { member } = this.#identity
     const { address } = this.#options
-    const change = { type: 'readdress', member, address, clientAddresses: this.#clientAddresses } as const
-    const { members } = this.#node!.topology
+    const { topology } = this.#node!
+    const clientAddresses = this.#clientAddresses && storableAddresses(topology, this.#clientAddresses)
+    const change = { type: 'readdress', member, address, clientAddresses } as const
+    const { members } = topology
+    this.#readdressProtocol = protocolOf(topology)
     this.#readdressAtMs = Number.POSITIVE_INFINITY
     if (!members.some((each) => each.number === member && !hasAddresses(each, change))) return
     const ended = ({ status }: ChangeResult) => {

@@ -17,6 +17,7 @@ import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageType } from '../wire/message-type.js'
 import { asker, type Reply, readCopy, readKeyMessage, readReply, readWrite } from '../wire/replication-messages.js'
+import { EarlyRequests } from './early-requests.js'
 
 /** The state machines that receive messages of client requests. */
 export interface Receivers {
@@ -43,6 +44,7 @@ export class FrameReceiver {
     epoch: 0,
   }
   readonly #reader = new ByteReader()
+  readonly #early = new EarlyRequests()
 
   constructor(parts: SharedParts, own: FrameHeader, to: Receivers) {
     this.#parts = parts
@@ -56,12 +58,34 @@ export class FrameReceiver {
 
   /** `frame` is valid until this returns. Whoever needs a part of it later copies that part. */
   receive(from: NodeId, frame: Uint8Array, now: Now): void {
+    this.passEarly(now)
     try {
       this.#take(from, frame, now)
     } catch (error) {
-      if (!(error instanceof MalformedFrameError || error instanceof RecordError)) throw error
-      this.#parts.sink.event('frame-refused', { from, reason: error.message })
+      this.#refuse(from, error)
     }
+  }
+
+  /** Passes on the requests that have waited for a newer topology, or for their receiver. */
+  passEarly(now: Now): void {
+    if (this.#early.isEmpty) return
+    const ready = this.#early.take(
+      ({ from, header, type }) => this.#isEarly(this.#memberOf(from, header), header, type),
+      now,
+    )
+    for (const { from, header, type, body } of ready) {
+      try {
+        this.#reader.reset(body)
+        this.#pass(from, this.#memberOf(from, header), type, now)
+      } catch (error) {
+        this.#refuse(from, error)
+      }
+    }
+  }
+
+  #refuse(from: NodeId, error: unknown): void {
+    if (!(error instanceof MalformedFrameError || error instanceof RecordError)) throw error
+    this.#parts.sink.event('frame-refused', { from, reason: error.message })
   }
 
   #take(from: NodeId, frame: Uint8Array, now: Now): void {
@@ -80,12 +104,25 @@ export class FrameReceiver {
       if (length > end - start)
         throw new MalformedFrameError(start, `a message of ${length} bytes, ${end - start} left`)
       reader.end = start + length
+      if (this.#isEarly(member, header, type))
+        this.#early.keep({ from, header, type, body: frame.subarray(start, reader.end) }, now)
       // A request keeps its key and value, and the records that owners have answered.
       if (type === messageType.forward || type === messageType.reply) reader.reset(ownedCopy(frame, start, reader.end))
-      if (type >= 32) this.#cold.get(type)?.receive(from, type, reader.bytes(length), now, member)
-      else if (member !== 0) this.#hot(type, member, now)
+      this.#pass(from, member, type, now)
       reader.reset(frame, start + length, end)
     }
+  }
+
+  /** Its sender may be a member in the next topology, or its receiver has not started yet. */
+  #isEarly(member: MemberNumber, { epoch }: FrameHeader, type: number): boolean {
+    return member === 0 ? epoch > this.#own.epoch : type >= 32 && !this.#cold.has(type)
+  }
+
+  /** The reader has the body. */
+  #pass(from: NodeId, member: MemberNumber, type: number, now: Now): void {
+    const reader = this.#reader
+    if (type >= 32) this.#cold.get(type)?.receive(from, type, reader.bytes(reader.remaining), now, member)
+    else if (member !== 0) this.#hot(type, member, now)
   }
 
   /** The sender's member number, or 0 if it is not a present member. Messages about records are ignored then. */

@@ -20,7 +20,7 @@ export interface StoredIdentity extends NodeIdentity {
 }
 
 /** @throws CASKADE_CORRUPTION if the stored identity is unreadable. The node must not start then. */
-export function storedIdentity(store: ReplicaStore): StoredIdentity | undefined {
+export function storedIdentity(store: Pick<ReplicaStore, 'getMeta'>): StoredIdentity | undefined {
   const bytes = store.getMeta(identityName)
   if (bytes === undefined) return undefined
   const identity = decodeIdentity(bytes)

@@ -179,6 +179,11 @@ export class MultiMasterNode {
     this.#frames.receive(from, frame, inWholeMs(now))
   }
 
+  /** See `FrameReceiver.passEarly`. */
+  passEarly(now: Now): void {
+    this.#frames.passEarly(inWholeMs(now))
+  }
+
   /** The answer is given to `NodeSink.reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
     this.#intake.request(request, inWholeMs(now))

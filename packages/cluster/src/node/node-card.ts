@@ -41,6 +41,8 @@ export interface MemberCard {
   readonly address: string
   /** Of its topology. 0: it is alone. */
   readonly epoch: number
+  /** Of its cluster. A node with another number cannot join it. Absent: not known. */
+  readonly partitions?: number
   /** Without removed ones. */
   readonly members: readonly CardMember[]
   /** It takes part in its cluster, and considers a majority of the voters alive. */
@@ -65,6 +67,12 @@ export interface CardMember {
   readonly state: MemberState
   readonly isDead: boolean
 }
+
+/** Why a node with this setting cannot be in a cluster with that number of partitions. `undefined`: it can. */
+export const partitionsRefusal = (own: number, ofCluster = own): string | undefined =>
+  own === ofCluster
+    ? undefined
+    : `the cluster has ${ofCluster} partition${ofCluster === 1 ? '' : 's'}, and this node is set to ${own}: start it with --partitions ${ofCluster}. The number cannot change`
 
 /** The cluster of a node. One that is alone has no members. */
 export type Belonging = Pick<MemberCard, 'clusterId' | 'members'>

@@ -1,6 +1,6 @@
 import type { NewNode } from '../coordination/create-topology.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
-import type { Founding, MemberCard, NewCard, NodeCard } from './node-card.js'
+import { type Founding, type MemberCard, type NewCard, type NodeCard, partitionsRefusal } from './node-card.js'
 
 /*
  * What a node with `--join` does while it is no member: docs/cluster/topology.md#founding.
@@ -105,6 +105,8 @@ function follow({ card: own, clusterId }: Starter, members: readonly Holder<Memb
   )
   const seeds = byRank.filter(({ card }) => card.clusterId === byRank[0]!.card.clusterId)
   const { card } = seeds.reduce((best, each) => (each.card.epoch > best.card.epoch ? each : best))
+  const mismatch = partitionsRefusal(own.terms.partitions, card.partitions)
+  if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
   // It may have promised another plan since, but that one lacks the promise of the member.
   const founding = [own.promise, ...seeds.map((each) => each.card.founding)].find(
     (each) =>
@@ -140,7 +142,7 @@ function found({ card: own, hasListened }: Starter, fresh: readonly Holder<NewCa
   const other = fresh.find(({ card }) => !same(card.terms, terms))
   if (other !== undefined)
     return wait(
-      `it waits for the same --join, --etcd and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
+      `it waits for the same --join, --etcd, --partitions and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
     )
   const cards = [...new Map(fresh.map(({ id, card }) => [id, card])).values()]
   const ways = new Set(fresh.map(({ entry, id }) => `${entry} ${id}`))

@@ -27,6 +27,10 @@ const mends: readonly ProtocolMend[] = [
     protocol: 6,
     text: 'A node with damaged records helps to choose the next leader, so its partitions go on while another node is away.',
   },
+  { protocol: 6, text: 'Writes are replicated in blocks, which takes much less processor time.' },
+  { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
+  { protocol: 6, text: 'History can be switched on, for change streams.' },
+  { protocol: 6, text: 'Clients with TLS learn the TLS ports of all nodes, and go straight to the leaders.' },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

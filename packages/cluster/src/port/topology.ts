@@ -1,3 +1,4 @@
+import type { Catalog } from '@caskade/engine'
 import type { Claim } from './claim.js'
 import type { MemberNumber, NodeId } from './identity.js'
 import type { Resolution } from './resolution.js'
@@ -37,6 +38,8 @@ export interface Topology {
   /** The buckets that clients see. Absent: there are none. Only in a cluster with strong partitions. */
   readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
+  /** Since protocol 6. Absent: no feature of it has ever been switched on. */
+  readonly catalog?: TopologyCatalog
   /** The register is in etcd, and the voters do not vote: etcd's cluster id in hex, a colon, and the prefix of the key. */
   readonly etcd?: string
   /** The members that keep the register. A majority of them has accepted this value, and must accept the next one. */
@@ -45,6 +48,12 @@ export interface Topology {
   readonly previousVoters: readonly MemberNumber[]
   /** The ids of the latest changes, the newest last, so that a repeated change is recognized. */
   readonly recentChanges: readonly ChangeId[]
+}
+
+export interface TopologyCatalog {
+  /** Counts its changes, from 1. */
+  readonly revision: number
+  readonly value: Catalog
 }
 
 /** 16 random hex digits, the same for all retries of one change. */
@@ -77,10 +86,16 @@ export interface Member {
 }
 
 /** Where clients reach a node, each as HOST:PORT. */
-export interface ClientAddresses {
+export interface ClientPorts {
   readonly resp: string
   readonly http: string
   readonly clusterClient: string
+}
+
+/** A node without plain ports names those with TLS twice. */
+export interface ClientAddresses extends ClientPorts {
+  /** Absent: it has no TLS ports, or the protocol of its cluster has no room for them. */
+  readonly tls?: ClientPorts | undefined
 }
 
 /** Whether the member gives its partitions away. Nobody waits for it if it is dead. */

@@ -375,3 +375,23 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
   rows[0]!.push({ term: 2, leader: 2, owners: [1, 2, 3], settled: false })
   expect(steps(true, 3, 5)).toBe(4)
 })
+
+test('an owner stays while too few of the others are level to commit without it', () => {
+  const { topology } = new World({ seed: 1, members: 5, partitions: 1 })
+  const rows = [[{ term: 1, leader: 1, owners: [1, 2, 3, 4, 5], settled: true }]]
+  const ownersAfter = (level: number[]) =>
+    nextRows(
+      { ...topology, rows, target: [[1, 2, 3]] },
+      {
+        self: 1,
+        deadForMs: () => undefined,
+        isSettled: () => true,
+        better: () => undefined,
+        hasRestarted: () => false,
+        isLevel: (_, member) => level.includes(member),
+        refuses: () => false,
+      },
+    ).flatMap((step) => ('owners' in step ? [step.owners] : []))
+  expect(ownersAfter([4, 5])).toEqual([])
+  expect(ownersAfter([2, 4, 5])).toEqual([[1, 2, 3, 5]])
+})

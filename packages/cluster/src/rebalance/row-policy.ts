@@ -224,6 +224,7 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
       !learnersOf(topology, partition, view).every((each) => isLevel(partition, each))
     )
       continue
+    if (remove !== undefined && remove !== self && isNeeded(partition, owners, remove, view)) continue
     if (add !== undefined) {
       // With a dead owner more, the partition would need all others.
       const dead = owners.find((owner) => !isAlive(view, owner) && !wanted[partition]!.includes(owner))
@@ -239,6 +240,13 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
     }
   }
   return steps
+}
+
+/** Whether the owner is level, and too few of the others are: without it, writes would wait until they have caught up. */
+function isNeeded(partition: number, owners: readonly MemberNumber[], owner: MemberNumber, view: RowView): boolean {
+  const isLevel = (each: MemberNumber) => each === view.self || (isAlive(view, each) && view.isLevel(partition, each))
+  const others = without(owners, owner)
+  return isLevel(owner) && others.filter(isLevel).length < majorityOf(others)
 }
 
 export function hasOwners({ owners }: Row, wanted: readonly MemberNumber[]): boolean {

@@ -77,7 +77,14 @@ export class ClusterFinder {
     const { clusterId } = node.transport()
     if (clusterId === undefined || node.isJoining()) return undefined
     const members = membersInCard(node.topology(), node.dead())
-    return { state: 'member', clusterId, address: node.self().address, ...members, founding: this.promise }
+    return {
+      state: 'member',
+      clusterId,
+      address: node.self().address,
+      partitions: this.#options.partitions,
+      ...members,
+      founding: this.promise,
+    }
   }
 
   /** For a node that is no member. Resolves when it knows how to become one. `keep` puts a promise on its disk. */

@@ -1,6 +1,7 @@
 import { type Store, slotOfKey, valueTag, wallMsOf } from '@caskade/engine'
 import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
+import { BlockCursor } from '../strong/journal/block-format.js'
 import type { Entry } from '../strong/journal/entry.js'
 import type { StrongStore } from '../strong/journal/journal-storage.js'
 import { hiddenKey, hiddenKind } from '../strong/journal/locks.js'
@@ -12,6 +13,8 @@ export const hiddenKeys = Buffer.from('\0caskade\0{')
 /** Whether clients must not use this key, because hidden records have such ones. */
 export const isReservedKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   bytes[start] === 0 && hiddenKeys.compare(bytes, start, Math.min(end, start + hiddenKeys.length)) === 0
+
+export type KeyListener = (source: Uint8Array, start: number, end: number) => void
 
 /**
  * Hears of a write to the key `source[start, end)`. `expiresAt` is 0 for a deletion. `writtenAt` is 0 if it is of no entry:
@@ -32,6 +35,8 @@ export interface EngineStrongStoreOptions {
   readonly onSyncFailed: (error: unknown) => void
   readonly onDiscardFailed?: ((error: unknown) => void) | undefined
 }
+
+const keyBounds = new Int32Array(2 * 32)
 
 const partitionOf = (key: Uint8Array, start: number, end: number, partitions: number): number =>
   partitionOfSlot(slotOfKey(key, start, end), partitions)
@@ -69,20 +74,28 @@ export class EngineStrongStore implements StrongStore {
   syncedSequence = 0
   ticket = 0
   durableTicket = 0
+  /** Of the derived records that this process has written. */
+  derivedBytes = 0
   damage: string | undefined
   willHeal = true
   #isDiscarding = false
   onRecord: RecordListener | undefined
+  /** Gets the key of each collection that is written, and remains. */
+  onCollection: KeyListener | undefined
   readonly #options: EngineStrongStoreOptions
   readonly #cursor = new WriteCursor()
+  readonly #entries = new BlockCursor()
   /** By partition. A search in each partition would hold up a node that begins to lead hundreds of them. */
   readonly #mayHaveLocks: boolean[]
   readonly hiddenPrefix: StrongStore['hiddenPrefix']
+  readonly fullError: StrongStore['fullError']
 
   constructor(store: Store, options: EngineStrongStoreOptions) {
     this.records = store
+    store.catalog?.handOver()
     this.sequence = store.stats().sequence
     this.#options = options
+    this.fullError = store.keepMargin?.() ?? (() => undefined)
     this.hiddenPrefix = hiddenPrefixes(options.partitions)
     this.#mayHaveLocks = new Array(options.partitions).fill(false)
     store.healing?.verifyLogReads()
@@ -108,19 +121,61 @@ export class EngineStrongStore implements StrongStore {
     return partitionOf(key, start, end, this.#options.partitions)
   }
 
-  apply(_partition: number, _number: number, { writes, time }: Entry): void {
-    const cursor = this.#cursor.begin(writes)
+  apply(_partition: number, _number: number, entry: Entry): void {
+    this.#applyWrites(this.#cursor.beginEntry(entry), entry.time)
+  }
+
+  #applyWrites(cursor: WriteCursor, time: number): void {
     if (!cursor.next()) return
+    if (cursor.isLast) {
+      this.ticket++
+      this.#write(cursor, time)
+    } else this.#atomic(() => this.#writeAll(cursor, time))
+  }
+
+  applyBlock(bytes: Uint8Array, start: number, end: number): void {
+    const entry = this.#entries.begin(bytes, start, end)
+    entry.next()
+    if (entry.to === end) this.#applyWrites(this.#cursor.begin(bytes, entry.start, entry.end), entry.time)
+    else this.#atomic(() => this.#writeBlock(bytes, start, end))
+  }
+
+  #writeBlock(bytes: Uint8Array, start: number, end: number): void {
+    const entry = this.#entries
+    const cursor = this.#cursor
+    for (let at = start; at < end; at = entry.to)
+      for (entry.begin(bytes, at, this.#prefetch(bytes, at, end)); entry.next(); )
+        for (cursor.begin(bytes, entry.start, entry.end); cursor.next(); ) this.#write(cursor, entry.time)
+  }
+
+  /** For the first key of some entries. Returns where they end. */
+  #prefetch(bytes: Uint8Array, start: number, end: number): number {
+    const entry = this.#entries.begin(bytes, start, end)
+    const cursor = this.#cursor
+    let count = 0
+    for (; 2 * count < keyBounds.length && entry.next(); count++) {
+      cursor.begin(bytes, entry.start, entry.end).next()
+      keyBounds[2 * count] = cursor.keyStart
+      keyBounds[2 * count + 1] = cursor.keyEnd
+    }
+    this.records.prefetch(bytes, keyBounds, count, true)
+    return entry.to
+  }
+
+  #atomic(write: () => void): void {
+    const { sequence } = this
     this.ticket++
-    if (cursor.valueEnd === writes.length) this.#write(cursor, time)
-    else this.records.atomic(() => this.#writeAll(cursor, time))
+    try {
+      this.records.atomic(write)
+    } catch (error) {
+      this.sequence = sequence
+      throw error
+    }
   }
 
   restore(writes: Uint8Array): void {
     const cursor = this.#cursor.begin(writes)
-    if (!cursor.next()) return
-    this.ticket++
-    this.records.atomic(() => this.#writeAll(cursor, 0))
+    if (cursor.next()) this.#atomic(() => this.#writeAll(cursor, 0))
   }
 
   #writeAll(cursor: WriteCursor, time: number): void {
@@ -136,7 +191,9 @@ export class EngineStrongStore implements StrongStore {
     this.sequence = isDelete
       ? this.records.deleteFrom(bytes, keyStart, keyEnd)
       : this.records.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp || time)
-    if (this.onRecord !== undefined && (isDelete || tag !== valueTag.hidden))
+    if (tag >= valueTag.hash && tag <= valueTag.stream && !isDelete) this.onCollection?.(bytes, keyStart, keyEnd)
+    if (tag === valueTag.derived) this.derivedBytes += valueEnd - keyStart
+    else if (this.onRecord !== undefined && (isDelete || tag !== valueTag.hidden))
       this.onRecord(bytes, keyStart, keyEnd, isDelete ? 0 : expiresAt, time && wallMsOf(time))
   }
 
@@ -144,6 +201,12 @@ export class EngineStrongStore implements StrongStore {
     this.ticket++
     this.sequence = this.records.deleteFrom(key, start, end)
     this.onRecord?.(key, start, end, 0, 0)
+  }
+
+  /** For derived records that no owner needs any more. Each node removes them by itself. */
+  removeRange(gte: Uint8Array, lt: Uint8Array): void {
+    this.ticket++
+    this.sequence = this.records.deleteRangeSync({ gte, lt })
   }
 
   sync(): void {

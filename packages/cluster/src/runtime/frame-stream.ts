@@ -1,4 +1,3 @@
-import { ownedCopy } from '@caskade/engine'
 import { frameBytesMax } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
@@ -20,7 +19,7 @@ export class FrameStream {
   #frame: Buffer | undefined
   #filled = 0
 
-  /** The receiver may keep the frame. */
+  /** The frame is valid until the receiver returns. */
   constructor(receive: (frame: Uint8Array) => void) {
     this.#receive = receive
   }
@@ -54,7 +53,7 @@ export class FrameStream {
       throw new MalformedFrameError(0, `a frame has 1 to ${frameBytesMax} bytes, not ${length}`)
     const end = at + length
     if (end <= chunkEnd) {
-      this.#receive(ownedCopy(chunk, at, end))
+      this.#receive(chunk.subarray(at, end))
       return end
     }
     this.#frame = Buffer.allocUnsafeSlow(length)

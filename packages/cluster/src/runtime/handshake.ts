@@ -56,14 +56,14 @@ export class HandshakeError extends Error {
   }
 }
 
-function notWelcome(verdict: Verdict, own: OwnHello, other: Hello): HandshakeError {
+function notWelcome(verdict: Verdict, own: Pick<OwnHello, 'lowest'>, other: Hello): HandshakeError {
   const isOutdated = verdict === 'no common version' && other.highest < own.lowest
   const outdated = `the cluster has protocol ${own.lowest}, and the other node speaks at most ${other.highest}: run a newer release there`
   return new HandshakeError(isOutdated ? outdated : reasons[verdict], verdict, other)
 }
 
 /** Takes the next bytes from a connection, and no more. */
-function take(socket: Socket, count: number): Promise<Buffer> {
+export function take(socket: Socket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const look = () => {
       const bytes: Buffer | null = socket.read(count)
@@ -76,6 +76,7 @@ function take(socket: Socket, count: number): Promise<Buffer> {
     }
     socket.on('readable', look).on('close', closed).on('end', closed)
     look()
+    if (socket.destroyed) closed()
   })
 }
 
@@ -149,27 +150,35 @@ export interface Host {
   visited(card: NodeCard): NodeCard
 }
 
-/** The part of the node that was called. It proves nothing to a node that does not know the secret. */
-export async function answer(socket: Socket, own: OwnHello, host: Host): Promise<Hello> {
+/** The part of the node that was called. It proves nothing to a node that knows none of the secrets. */
+export async function answer(
+  socket: Socket,
+  own: Omit<OwnHello, 'secret'>,
+  secrets: readonly string[],
+  host: Host,
+): Promise<Hello> {
   const { received, hello } = await takeHello(socket)
   const sent = encodeHello(own, randomBytes(16))
   socket.write(sent)
   const shown = await take(socket, proofBytes).catch(({ message }: Error) => {
     throw new HandshakeError(message, undefined, hello)
   })
-  const isKnown = timingSafeEqual(shown, proofOf(own.secret, 'caller', received, sent))
-  const verdict = isKnown ? (verdictOf(own, hello) ?? host.judge(hello)) : 'other secret'
+  const secret = secrets.find((each) => timingSafeEqual(shown, proofOf(each, 'caller', received, sent)))
+  if (secret === undefined) {
+    socket.write(Buffer.concat([Buffer.of(verdicts.indexOf('other secret')), Buffer.alloc(proofBytes)]))
+    throw notWelcome('other secret', own, hello)
+  }
+  const verdict = verdictOf(own, hello) ?? host.judge(hello)
   const said = Buffer.of(verdicts.indexOf(verdict))
-  const proof = isKnown ? proofOf(own.secret, 'called', received, sent, said) : Buffer.alloc(proofBytes)
-  socket.write(Buffer.concat([said, proof]))
-  if (hello.purpose === 'visit' && !['other secret', 'no common version', 'given up'].includes(verdict)) {
-    const card = await takeCard(socket, (json) => proofOf(own.secret, 'card of caller', received, sent, json))
-    giveCard(socket, host.visited(card), (json) => proofOf(own.secret, 'card of called', received, sent, json))
+  socket.write(Buffer.concat([said, proofOf(secret, 'called', received, sent, said)]))
+  if (hello.purpose === 'visit' && !['no common version', 'given up'].includes(verdict)) {
+    const card = await takeCard(socket, (json) => proofOf(secret, 'card of caller', received, sent, json))
+    giveCard(socket, host.visited(card), (json) => proofOf(secret, 'card of called', received, sent, json))
   } else if (verdict !== 'welcome') throw notWelcome(verdict, own, hello)
   return hello
 }
 
-function verdictOf(own: OwnHello, hello: Hello): Verdict | undefined {
+function verdictOf(own: Omit<OwnHello, 'secret'>, hello: Hello): Verdict | undefined {
   if (!hasCommonVersion(hello, own.lowest)) return 'no common version'
   if (own.clusterId === undefined) return 'no member'
   return hello.clusterId === undefined || hello.clusterId === own.clusterId ? undefined : 'other cluster'

@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { partitionsRefusal } from '../node/node-card.js'
 import type { Answer } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { type Address, addressText } from './address.js'
@@ -50,6 +51,7 @@ export async function askMembers(
   transport: PeerTransport,
   self: NodeId,
   members: readonly Address[],
+  partitions: number,
 ): Promise<{ clusterId: string; seeds: Map<NodeId, Address> }> {
   const failures = new Set<string>()
   // A busy node may miss the deadline of a handshake.
@@ -66,6 +68,8 @@ export async function askMembers(
       continue
     }
     const { id, card } = visit
+    const mismatch = card.state === 'member' ? partitionsRefusal(partitions, card.partitions) : undefined
+    if (mismatch !== undefined) throw new RangeError(mismatch)
     if (id === self) failures.add(`${addressText(address)}: it is the new node itself`)
     else if (card.state !== 'member') failures.add(`${addressText(address)}: it is no member of a cluster`)
     else if (card.refusal !== undefined) throw new RangeError(card.refusal)

@@ -6,6 +6,7 @@ import {
   replayRecord,
   writeDown,
   writeEntry,
+  writeNoted,
   writeReserved,
   writeState,
   writeStoreSequence,
@@ -15,8 +16,7 @@ import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type { JournalStorage, PartitionState, StoredPartition } from '../strong/journal/journal-storage.js'
 import { PartitionJournal } from '../strong/journal/partition-journal.js'
 import { noteStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/store-loss.js'
-import { ByteReader } from '../wire/byte-reader.js'
-import { ByteWriter } from '../wire/byte-writer.js'
+import { JournalRecords, placeAfter } from './journal-records.js'
 
 export interface LogJournalOptions {
   /** Called when `syncedTicket` has risen. */
@@ -42,10 +42,10 @@ export interface StoreSequences {
 export class LogJournal implements JournalStorage {
   readonly wentDown: boolean
   reservedTime: number
+  notedMs: number
   version: number
   /** The log had neither a state nor a note of the store. */
   readonly isEmpty: boolean
-  written = 0
   committedTicket = 0
   /** Set it when the log has been read. */
   isDamaged = false
@@ -54,8 +54,7 @@ export class LogJournal implements JournalStorage {
   readonly #log: RecordLog
   readonly #options: LogJournalOptions
   #stored: readonly StoredPartition[]
-  readonly #writer = new ByteWriter()
-  readonly #reader = new ByteReader()
+  readonly #records: JournalRecords
   #begin = 0
   #syncing = 0
   /** As noted last. */
@@ -71,13 +70,13 @@ export class LogJournal implements JournalStorage {
     this.#log = log
     this.#options = options
     const replay = new JournalReplay(this)
-    for (const { place, bytes, start, end } of log.records()) {
-      this.#reader.reset(bytes, start, end)
-      replayRecord(this.#reader, place, replay)
-    }
+    this.#records = new JournalRecords(log)
+    this.#records.replay((reader, place) => replayRecord(reader, place, replay))
     this.version = replay.version
+    this.#records.writesBlocks = this.version > 1
     this.#sequence = replay.storeSequence ?? 0
     this.reservedTime = replay.reservedTime
+    this.notedMs = replay.notedMs
     this.wentDown = log.lostUnsynced || replay.wentDown
     // In the same commit as the first other record, after which the log does not know it any more.
     if (log.lostUnsynced) this.#noteDown(true)
@@ -116,10 +115,10 @@ export class LogJournal implements JournalStorage {
   }
 
   raiseVersion(): void {
-    this.#writer.clear()
-    writeVersion(this.#writer)
-    this.#append()
+    writeVersion(this.#records.begin())
+    this.#records.end()
     this.version = journalVersion
+    this.#records.writesBlocks = true
   }
 
   /** Verifies the checksums of the log. Yields the bytes of each record. It adds to `damages`. */
@@ -133,16 +132,16 @@ export class LogJournal implements JournalStorage {
 
   /**
    * The store has records already, and the log is new. They become those after a first entry of each partition, which
-   * other owners can only get as a snapshot.
+   * other owners can only get as a snapshot. `time`: the latest hybrid time that the store has used.
    */
-  adoptRecords(partitions: number): void {
+  adoptRecords(partitions: number, time = 0): void {
     const first = { number: 1, term: 0 }
     const state = {
       promised: 0,
       whole: true,
       applied: first,
       commit: 1,
-      time: 0,
+      time,
       last: 1,
       partial: false,
       damaged: false,
@@ -162,14 +161,17 @@ export class LogJournal implements JournalStorage {
   }
 
   #noteDown(wentDown: boolean): void {
-    this.#writer.clear()
-    writeDown(this.#writer, wentDown)
-    this.#append()
+    writeDown(this.#records.begin(), wentDown)
+    this.#records.end()
   }
 
   /** What follows in the store may come from entries that are lost. */
   get storeSequence(): number {
     return this.#sequence
+  }
+
+  get written(): number {
+    return this.#records.written
   }
 
   get ticket(): number {
@@ -186,33 +188,40 @@ export class LogJournal implements JournalStorage {
 
   save(partition: number, state: PartitionState): void {
     this.#noteSequence()
-    this.#writer.clear()
-    writeState(this.#writer, partition, state)
-    this.#append()
+    writeState(this.#records.begin(), partition, state)
+    this.#records.end()
   }
 
   append(partition: number, before: EntryId, entry: Entry, commit: number): number {
-    this.#writer.clear()
-    writeEntry(this.#writer, partition, before, entry, commit)
-    return this.#append()
+    writeEntry(this.#records.begin(), partition, before, entry, commit)
+    return this.#records.end()
+  }
+
+  appendBlock(bytes: Uint8Array, start: number, end: number): number {
+    return this.#records.appendParts(bytes, start, end)
+  }
+
+  placeAfter(place: number, bytes: number): number {
+    return placeAfter(place, bytes)
   }
 
   reserve(time: number): void {
-    this.#writer.clear()
-    writeReserved(this.#writer, time)
-    this.#append()
+    writeReserved(this.#records.begin(), time)
+    this.#records.end()
     this.reservedTime = time
+  }
+
+  note(timeMs: number): void {
+    writeNoted(this.#records.begin(), timeMs)
+    this.#records.end()
+    this.notedMs = timeMs
   }
 
   renew(): void {
     this.#writeSequence(this.#sequence)
     this.reserve(this.reservedTime)
+    if (this.notedMs > 0) this.note(this.notedMs)
     if (this.version > 1) this.raiseVersion()
-  }
-
-  #append(): number {
-    this.written += this.#writer.length
-    return this.#log.append(this.#writer.buffer, 0, this.#writer.length)
   }
 
   #noteSequence(): void {
@@ -232,9 +241,8 @@ export class LogJournal implements JournalStorage {
   }
 
   #writeSequence(sequence: number, synced = this.#syncedSequence): void {
-    this.#writer.clear()
-    writeStoreSequence(this.#writer, sequence, synced)
-    this.#append()
+    writeStoreSequence(this.#records.begin(), sequence, synced)
+    this.#records.end()
     this.#syncedSequence = synced
     this.#sequence = sequence
   }
@@ -248,9 +256,7 @@ export class LogJournal implements JournalStorage {
   }
 
   read(place: number): Entry {
-    const { bytes, start, end } = this.#log.read(place)
-    this.#reader.reset(bytes, start, end)
-    return readEntry(this.#reader)
+    return readEntry(this.#records.read(place))
   }
 
   commit(): void {
@@ -276,7 +282,7 @@ export class LogJournal implements JournalStorage {
   }
 
   forget(place: number): number {
-    this.#log.dropBefore(place)
+    this.#records.dropBefore(place)
     this.#begin = Math.max(this.#begin, place)
     return this.#begin
   }

@@ -68,6 +68,7 @@ class Owner {
         healed: () => {},
       },
     })
+    if (boot > 2) this.#node.raiseVersion()
     this.adopt([])
   }
 

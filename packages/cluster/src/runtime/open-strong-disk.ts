@@ -23,6 +23,8 @@ export interface StrongDisk extends AsyncDisposable {
 export interface StrongDiskParts {
   /** There are records, but no journals yet. The caller closes the store. */
   readonly isAdopted?: boolean
+  /** The latest hybrid time that the adopted store has used. */
+  readonly adoptedTime?: number | undefined
   /** The adopted store has no records: those of other nodes will count. */
   readonly isEmpty?: boolean
   /** The node was a member before this start. So an empty log has lost its records. */
@@ -53,7 +55,7 @@ export async function openStrongDisk(parts: StrongDiskParts, options: StrongDisk
     endComparing = resolve
   })
   try {
-    if (isAdopted && parts.isEmpty !== true) storage.adoptRecords(options.partitions)
+    if (isAdopted && parts.isEmpty !== true) storage.adoptRecords(options.partitions, parts.adoptedTime)
     const beforeFlush = () => compared.then(() => storage.noteStore())
     records = await openRecords(parts, storage, beforeFlush, options)
     const store = new EngineStrongStore(records, {

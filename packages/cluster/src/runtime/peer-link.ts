@@ -16,7 +16,7 @@ export interface PeerLinkSink {
 const silenceMaxMs = 5000
 /** All connections read into the first buffer. In the second, a short frame is put behind its length. */
 const received = Buffer.allocUnsafeSlow(receiveBytes)
-const outgoing = Buffer.allocUnsafeSlow(16 << 10)
+const outgoing = Buffer.allocUnsafeSlow(64 << 10)
 
 /** An open connection to another node. */
 export class PeerLink {

@@ -7,10 +7,19 @@ import type { Address } from './address.js'
 import { answer, call, HandshakeError, type OwnHello, type Visit, visit } from './handshake.js'
 import { type Hello, hasCards, type Verdict } from './handshake-format.js'
 import { PeerLink } from './peer-link.js'
+import {
+  answerWithTls,
+  beginsWithTls,
+  callWithTls,
+  credentialsOf,
+  type PeerCredential,
+  type PeerSecret,
+  PeerTlsError,
+} from './peer-tls.js'
 
 /** The calls must not throw. */
 export interface PeerTransportSink {
-  /** The receiver may keep the frame. */
+  /** The frame is valid until it returns. */
   received(from: NodeId, frame: Uint8Array): void
   /** What was sent to the node, and not answered, may be lost. `hasLeft`: it may also have arrived. */
   disconnected(from: NodeId, hasLeft: boolean): void
@@ -43,7 +52,8 @@ export const deafSink: PeerTransportSink = {
   event: ignore,
 }
 
-export interface PeerTransportOptions extends Omit<OwnHello, 'lowest'> {
+export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'> {
+  readonly secret: PeerSecret
   /** Of the stored topology. See `PeerTransport.protocol`. */
   readonly protocol?: number | undefined
   readonly listen: Address
@@ -70,6 +80,13 @@ const retryMinMs = 50
 const retryMaxMs = 1000
 /** While so much bulk waits for a node, more is dropped. */
 const bulkBytesMax = 1 << 20
+
+const isSilent = 'it does not answer'
+
+type ShakeHands<T> = (socket: Socket, own: OwnHello) => Promise<T>
+
+const isAboutCredential = (error: unknown) =>
+  error instanceof PeerTlsError || (error instanceof HandshakeError && error.verdict === 'other secret')
 
 /** One of the two ways to another node. */
 interface Peer {
@@ -126,9 +143,9 @@ export class PeerTransport {
     this.#server = createServer({ noDelay: true }, (socket) => void this.#onCall(socket))
   }
 
-  get #own(): OwnHello {
-    const { id, run, secret } = this.#options
-    return { clusterId: this.clusterId, id, run, secret, lowest: this.#protocol }
+  get #own(): Omit<OwnHello, 'secret'> {
+    const { id, run } = this.#options
+    return { clusterId: this.clusterId, id, run, lowest: this.#protocol }
   }
 
   /** That of the cluster. Nodes that do not speak it are refused, and lose their connections. */
@@ -248,7 +265,7 @@ export class PeerTransport {
     try {
       if (address === undefined) throw new Error('its address is not known')
       const purpose = isBulk ? 'bulk' : 'commands'
-      const [socket, hello] = await this.#meet(address, (each) => call(each, this.#own, purpose, id))
+      const [socket, hello] = await this.#meet(address, (each, own) => call(each, own, purpose, id))
       peer.isCalling = false
       this.#connected(socket, { ...hello, purpose })
       return
@@ -282,12 +299,32 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  async #meet<T>({ host, port }: Address, shakeHands: (socket: Socket) => Promise<T>): Promise<[Socket, T]> {
+  /** Tries one credential after the other, as long as the node there refuses them. */
+  async #meet<T>(address: Address, shakeHands: ShakeHands<T>): Promise<[Socket, T]> {
+    let refusal: unknown
+    for (const credential of credentialsOf(this.#options.secret))
+      try {
+        return await this.#meetWith(credential, address, shakeHands)
+      } catch (error) {
+        if (!isAboutCredential(error)) throw error
+        refusal = error
+      }
+    throw refusal
+  }
+
+  async #meetWith<T>(
+    { secret, isTls }: PeerCredential,
+    { host, port }: Address,
+    shakeHands: ShakeHands<T>,
+  ): Promise<[Socket, T]> {
     if (this.#isClosed) throw new Error('this node stops')
     const socket = this.#add(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
-    const handshake = once(socket, 'connect').then(() => shakeHands(socket))
     try {
-      return [socket, await this.#within(socket, handshake)]
+      return await this.#within(
+        socket,
+        once(socket, 'connect').then<Socket>(() => (isTls ? callWithTls(socket, secret) : socket)),
+        (opened) => shakeHands(opened, { ...this.#own, secret }),
+      )
     } catch (error) {
       if (error instanceof HandshakeError && error.verdict === 'given up') this.#options.sink.givenUp?.()
       throw error
@@ -296,16 +333,16 @@ export class PeerTransport {
 
   /** Who is at this address, and in which cluster. A node that joins has to ask. */
   async ask(address: Address): Promise<Hello> {
-    const [socket, hello] = await this.#meet(address, (each) => call(each, this.#own, 'question'))
+    const [socket, hello] = await this.#meet(address, (each, own) => call(each, own, 'question'))
     socket.destroy()
     return hello
   }
 
   /** Exchanges cards with the node at this address. `misses`: see `MemberCard`. */
   async visit(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<Visit> {
-    const own = { ...this.#own, ...(ofAnyCluster && { clusterId: undefined }) }
+    const cluster = ofAnyCluster && { clusterId: undefined }
     const card = { ...this.#card, ...(misses !== undefined && { misses }) }
-    const [socket, answered] = await this.#meet(address, (each) => visit(each, own, card))
+    const [socket, answered] = await this.#meet(address, (each, own) => visit(each, { ...own, ...cluster }, card))
     socket.destroy()
     return answered
   }
@@ -318,14 +355,21 @@ export class PeerTransport {
     const [oldest] = this.#strangers
     if (this.#strangers.size >= strangersMax) oldest!.destroy()
     this.#strangers.add(socket)
+    let secrets: string[] = []
+    const open = async () => {
+      const isTls = await beginsWithTls(socket)
+      secrets = credentialsOf(this.#options.secret).flatMap((each) => (each.isTls === isTls ? each.secret : []))
+      return isTls ? answerWithTls(socket, secrets) : socket
+    }
     try {
-      const handshake = answer(socket, this.#own, {
-        judge: (hello) => this.#judge(hello),
-        visited: (card) => this.#options.sink.visited?.(card) ?? this.#card,
-      })
-      const hello = await this.#within(socket, handshake)
-      if (hello.purpose === 'question' || hello.purpose === 'visit') socket.destroySoon()
-      else this.#connected(socket, hello)
+      const [opened, hello] = await this.#within(socket, open(), (each) =>
+        answer(each, this.#own, secrets, {
+          judge: (hello) => this.#judge(hello),
+          visited: (card) => this.#options.sink.visited?.(card) ?? this.#card,
+        }),
+      )
+      if (hello.purpose === 'question' || hello.purpose === 'visit') opened.destroySoon()
+      else this.#connected(opened, hello)
     } catch (error) {
       if (!(error instanceof HandshakeError)) throw error
       const { hello, verdict } = error
@@ -336,7 +380,10 @@ export class PeerTransport {
         verdict !== 'other secret'
       )
         this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
-      if (verdict !== 'connected') this.#options.sink.event('peer-refused', { address, reason: error.message })
+      const lacksTls = verdict === 'other secret' && secrets.length === 0
+      const reason = lacksTls ? 'the caller does not use TLS, and this node requires it' : error.message
+      const name = lacksTls || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
+      if (verdict !== 'connected' && !this.#isClosed) this.#options.sink.event(name, { address, reason })
     } finally {
       this.#strangers.delete(socket)
     }
@@ -361,14 +408,25 @@ export class PeerTransport {
     return socket
   }
 
-  async #within<T>(socket: Socket, handshake: Promise<T>): Promise<T> {
-    const timer = setTimeout(() => socket.destroy(new Error('it does not answer')), handshakeMs)
+  /** `opening` resolves to the socket itself, or to one with TLS on top of it. */
+  async #within<T>(
+    socket: Socket,
+    opening: Promise<Socket>,
+    shakeHands: (socket: Socket) => Promise<T>,
+  ): Promise<[Socket, T]> {
+    let isLate = false
+    const timer = setTimeout(() => {
+      isLate = true
+      socket.destroy(new Error(isSilent))
+    }, handshakeMs)
+    let opened = socket
     try {
-      return await handshake
+      opened = await opening
+      return [opened, await shakeHands(opened)]
     } catch (error) {
       // What was written last says why.
-      socket.destroySoon()
-      throw error
+      opened.destroySoon()
+      throw isLate && error instanceof PeerTlsError ? new HandshakeError(isSilent) : error
     } finally {
       clearTimeout(timer)
     }

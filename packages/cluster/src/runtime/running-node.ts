@@ -3,13 +3,22 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { keyBytesMax, type OpenOptions, openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
+import {
+  type Catalog,
+  keyBytesMax,
+  type OpenOptions,
+  openRecordLog,
+  openStore,
+  type Store,
+  type StoreEvent,
+} from '@caskade/engine'
 import type { NewNode } from '../coordination/create-topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
+import { partitionsRefusal } from '../node/node-card.js'
 import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
@@ -19,7 +28,15 @@ import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
-import { type Asker, Command, type RunCommand, waitingBytesMax } from '../strong/commands/command-router.js'
+import {
+  type Asker,
+  Command,
+  type EncodedCommand,
+  type HereOutcome,
+  type PrefetchCommands,
+  type RunCommand,
+  waitingBytesMax,
+} from '../strong/commands/command-router.js'
 import type { ListedPage } from '../strong/commands/listing.js'
 import type { PageRange } from '../strong/commands/page-format.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
@@ -28,8 +45,9 @@ import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
 import { frameBytesMax } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { ClusterFinder } from './cluster-finder.js'
+import { ClusterHistory } from './cluster-history.js'
 import { checkState, DamagedState, knownAddresses, setMemberAside } from './damaged-state.js'
-import type { RecordListener } from './engine-strong-store.js'
+import type { KeyListener, RecordListener } from './engine-strong-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd/etcd-client.js'
 import { openEtcd } from './etcd/open-etcd.js'
 import { FormatGate } from './format-gate.js'
@@ -43,6 +61,7 @@ import { MemberFiles } from './member-files.js'
 import { type Note, NoteWriter, readNote } from './member-note.js'
 import { MultiMasterRequests } from './multi-master-requests.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskParts } from './open-strong-disk.js'
+import type { PeerSecret } from './peer-tls.js'
 import { PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 import { checkRestart, ends } from './restart-checks.js'
 import { endStoredTransactions } from './stored-transactions.js'
@@ -55,10 +74,10 @@ export interface RunningNodeOptions {
   readonly openRecords: StrongDiskParts['openRecords']
   /** Of that store. Absent: a member whose own state is damaged cannot move its files aside, and does not start. */
   readonly recordsDirectory?: string
-  /** For the store with the node's own state and the multi-master buckets. `onEvent` is also for the journals. */
+  /** For the store with the node's own state and the multi-master buckets. `onEvent` and `encryption` are also for the journals. */
   readonly stateOptions?: OpenOptions
   /** All nodes of a cluster have the same one. */
-  readonly secret: string
+  readonly secret: PeerSecret
   readonly listen: Address
   /** Where other nodes reach this one. Absent, or port 0: where it listens. */
   readonly advertise?: Address
@@ -67,6 +86,8 @@ export interface RunningNodeOptions {
    * member looks there for the others.
    */
   readonly join: readonly Address[]
+  /** Why a node that is alone and has this catalog must not become a cluster. */
+  readonly staysAlone?: (catalog: Catalog | undefined) => string | undefined
   /** Ends the waits of `open`, which then rejects with its reason. */
   readonly signal?: AbortSignal | undefined
   /** Absent: the node never takes itself for a stranger. */
@@ -78,7 +99,10 @@ export interface RunningNodeOptions {
   readonly connect?: PeerTransportOptions['connect']
   /** Milliseconds since 1970. Absent: `Date.now`. */
   readonly clock?: () => number
+  /** A node never starts in, or joins, a cluster with another number. */
   readonly partitions: number
+  /** Nodes of earlier releases, which cannot tell their number of partitions, are refused. */
+  readonly needsHighestProtocol?: boolean | undefined
   /** Names of the machine and of its place: two owners of a partition should differ in them. */
   readonly host: string
   readonly zone: string
@@ -91,6 +115,7 @@ export interface RunningNodeOptions {
   /** Settings of multi-master buckets. */
   readonly nodeConfig?: Partial<NodeConfig>
   readonly run: RunCommand
+  readonly prefetch?: PrefetchCommands
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   readonly sink: RunningNodeSink
@@ -120,6 +145,8 @@ const joinedMs = 20
 
 const nothing = new Uint8Array()
 const hasRecords = 'a node that joins a cluster has no records of its own: give it an empty data directory'
+const hasUsers =
+  'this node has users, which it would lose in a cluster: let empty nodes join it, or give it an empty data directory'
 const isNoMember =
   'this data directory has records but is that of no member, as a restored backup is. To begin a new cluster with these ' +
   'records, start the node once without --join, where no member of an old cluster runs any more, and let empty nodes ' +
@@ -143,6 +170,8 @@ export class RunningNode {
   givenUp: GivenUpNodes | undefined
   /** `undefined` while this node is alone. */
   files: MemberFiles | undefined
+  /** `undefined` while this node is alone. */
+  history: ClusterHistory | undefined
   readonly #options: RunningNodeOptions
   /** What is open, in the order of opening. */
   readonly #opened: { close(): Promise<void> }[] = []
@@ -243,6 +272,11 @@ export class RunningNode {
     return this.#state
   }
 
+  /** Afterwards all that `replicaStore` has is on disk, whatever the durability is. */
+  async syncState(): Promise<void> {
+    await this.#stateStore?.sync()
+  }
+
   /** `undefined` until this node is a member. */
   get repairState(): MultiMasterNode['repairState'] | undefined {
     return this.#node?.node?.repairState
@@ -319,7 +353,10 @@ export class RunningNode {
     this.#etcd = await openEtcd(this.#options.etcd, this.#state)
     if (this.#etcd !== undefined) this.#add(this.#etcd)
     this.#stored = identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#state!)
-    await this.#listen(identity?.clusterId, this.#stored && protocolOf(this.#stored))
+    const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
+    if (mismatch !== undefined) throw new RangeError(mismatch)
+    const lowest = this.#options.needsHighestProtocol === true ? highestProtocol : undefined
+    await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {
       this.#isEntering = false
       await this.#openState()
@@ -334,6 +371,7 @@ export class RunningNode {
       this.#transport.clusterId = randomId()
       const beforeFlush = async () => this.#disk?.storage.noteStore()
       this.#records = this.#add(await openRecords({ beforeFlush }))
+      this.#records.catalog?.takeBack()
       endStoredTransactions(this.#records)
       this.#isAlone = true
     }
@@ -346,8 +384,10 @@ export class RunningNode {
     if (isNew) {
       const records = await openRecords({})
       const { sequence } = records.stats()
+      const users = records.catalog?.value?.users ?? []
       await records.close()
       if (sequence > 0) throw new RangeError(isNoMember)
+      if (users.length > 0) throw new RangeError(hasUsers)
     }
     stranger?.clear()
     if (this.#state === undefined) await this.#openState()
@@ -496,14 +536,26 @@ export class RunningNode {
   /** `isAdopted`: the records were there before any journal. */
   async #openDisk(openRecords: StrongDiskParts['openRecords'], isAdopted: boolean): Promise<void> {
     const { directory, partitions, sink } = this.#options
-    const { onEvent } = this.#options.stateOptions ?? {}
+    const { onEvent, encryption } = this.#options.stateOptions ?? {}
     const openLog: StrongDiskParts['openLog'] = async (damage) => {
-      const log = await openRecordLog(join(directory, 'journal'), { ...damage, ...(onEvent && { onEvent }) })
+      const log = await openRecordLog(join(directory, 'journal'), {
+        ...damage,
+        encryption,
+        ...(onEvent && { onEvent }),
+      })
       this.formats.journal = log
       return log
     }
+    const adoptedTime = isAdopted ? await handOver(this.records) : 0
     const disk = await openStrongDisk(
-      { openLog, openRecords, isAdopted, isEmpty: this.#seeds.size > 0, ...(await this.#memberDiskParts()) },
+      {
+        openLog,
+        openRecords,
+        isAdopted,
+        adoptedTime,
+        isEmpty: this.#seeds.size > 0,
+        ...(await this.#memberDiskParts()),
+      },
       {
         partitions,
         onSynced: () => this.#wake(),
@@ -540,7 +592,11 @@ export class RunningNode {
     const labels = this.#self
     // A node of the release before may be the first that joins.
     const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    const protocol = Math.min(highestProtocol, ...spoken)
+    // The records of a store with a catalog or with collections need this release, so such a node is refused then.
+    const catalog = store.records.catalog?.value
+    const isPlain = catalog === undefined && store.records.isFormatRaised !== true
+    const protocol = isPlain ? Math.min(highestProtocol, ...spoken) : highestProtocol
+    const history = new ClusterHistory(this, store, (reason) => sink.event('history-not-trimmed', { reason }))
     this.#node = new CoordinatedNode({
       ...labels,
       clusterId: transport.clusterId!,
@@ -555,7 +611,8 @@ export class RunningNode {
       replaces: this.#replaces,
       ...(this.#seeds.size === 0 && {
         create:
-          first ?? createTopology({ nodes: [labels], partitions, strong: true, etcd: this.#etcd?.name, protocol }),
+          first ??
+          createTopology({ nodes: [labels], partitions, strong: true, etcd: this.#etcd?.name, protocol, catalog }),
       }),
       sink: {
         send: (to, frame) => {
@@ -572,6 +629,7 @@ export class RunningNode {
         adopted: (topology) => {
           transport.protocol = protocolOf(topology)
           this.formats.follow(topology)
+          history.adopt(topology)
           if (this.#seeds.size > 0 && this.topology === undefined) this.#options.stranger?.clear()
           sink.adopted?.(topology)
         },
@@ -582,10 +640,12 @@ export class RunningNode {
         storage,
         store,
         run,
+        prefetch: this.#options.prefetch,
         ...(tell !== undefined && { tell }),
         told: (id, answer) => this.#questions.get(id)?.end(Uint8Array.from(answer)),
       },
     })
+    this.history = history
     const wake = () => this.#wake()
     this.files = new MemberFiles({
       node: this.#node,
@@ -602,11 +662,21 @@ export class RunningNode {
     this.#wake()
   }
 
+  /** See `staysAlone` of the options. */
+  get aloneReason(): string | undefined {
+    return this.#isAlone ? this.#options.staysAlone?.(this.records.catalog?.value) : undefined
+  }
+
+  /** See `EngineStrongStore.onCollection`. It has an effect only in a cluster. */
+  set onCollection(listener: KeyListener | undefined) {
+    if (this.#disk !== undefined) this.#disk.store.onCollection = listener
+  }
+
   /** A node that is alone becomes a cluster of one node, which has a topology. It stays alone if its disk refuses that. */
   async beginCluster(): Promise<void> {
     // Clients wait while the node changes, but need not wait for its modules.
     await import('../node/coordinated-node.js')
-    if (this.#isAlone && !this.#isClosed) this.#leaveAlone()
+    if (this.#isAlone && !this.#isClosed && this.aloneReason === undefined) this.#leaveAlone()
     await this.#leavingAlone
   }
 
@@ -621,6 +691,7 @@ export class RunningNode {
       this.#seeds = new Map()
       this.#earlyFrames = []
       await this.#closeAfter(count)
+      this.records.catalog?.takeBack()
       this.#isAlone = true
       this.#earlyBytes = 0
       for (const { asker, place } of this.#earlyCommands.splice(0)) asker.answered(place, 'unavailable', nothing, 0)
@@ -649,9 +720,10 @@ export class RunningNode {
    * a `topology`. @throws RangeError if it cannot
    */
   async join(members: readonly Address[], replaces?: MemberNumber): Promise<void> {
-    const { clusterId, seeds } = await askMembers(this.#transport, this.#id, members)
+    const { clusterId, seeds } = await askMembers(this.#transport, this.#id, members, this.#options.partitions)
     if (!this.#isAlone) throw new RangeError('this node is in a cluster already')
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecords)
+    if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsers)
     this.#transport.clusterId = clusterId
     this.#seeds = seeds
     this.#replaces = replaces
@@ -713,6 +785,12 @@ export class RunningNode {
     else if (strong !== undefined) strong.submit(command, now)
     else this.#keepEarly(command)
     this.#wake()
+  }
+
+  /** See `StrongPartitions.endHere`. */
+  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+    this.#wake()
+    return this.strong!.endHere(asker, place, command, writes, timeoutMs)
   }
 
   /** See `StrongPartitions.transact`. */
@@ -791,10 +869,12 @@ export class RunningNode {
   #receive(from: NodeId, frame: Uint8Array): void {
     if (this.#isClosed || this.givenUp?.refuses(from, frame, this.topology) === true) return
     this.#submittedAt = undefined
+    const reason = this.aloneReason
+    if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
     // Another node wants to join: nobody else sends anything to a node that is alone.
     if (this.#isAlone) void this.beginCluster()
     if (this.#node !== undefined) this.#node.receive(from, frame, this.now)
-    else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, frame])
+    else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, Buffer.from(frame)])
     this.#wake()
   }
 
@@ -871,6 +951,7 @@ export class RunningNode {
     this.#finder.close()
     this.#long?.close()
     this.files?.close()
+    this.history?.close()
     await this.formats.close()
     await this.#closeAfter(0)
   }
@@ -879,6 +960,13 @@ export class RunningNode {
   async #closeAfter(count: number): Promise<void> {
     for (const opened of this.#opened.splice(count).reverse()) await opened.close()
   }
+}
+
+/** Returns the latest time that the store has used. The next open must not take it for a store alone. */
+async function handOver({ catalog }: Store): Promise<number> {
+  const time = catalog?.handOver() ?? 0
+  if (catalog?.value !== undefined) await catalog.change((same) => same)
+  return time
 }
 
 const randomId = () => randomBytes(8).toString('hex')

@@ -32,6 +32,8 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
   handle.useUserBuffer(shared)
 }
 
+export const isTls = (socket: Socket): boolean => (socket as { encrypted?: boolean }).encrypted === true
+
 /**
  * The socket's file descriptor, or -1 if it has none: on Windows, or when it is closed. Do not keep it: another socket
  * may get the same number.
@@ -40,17 +42,25 @@ export function descriptorOf(socket: Socket): number {
   return (socket as unknown as { _handle?: { fd?: number } | null })._handle?.fd ?? -1
 }
 
+interface Queue {
+  writeQueueSize?: number
+}
+
 /** Of the write that is under way, what the kernel has not taken yet. `writableLength` falls only when all of it is taken. */
 export function queuedBytes(socket: Socket): number {
-  return (socket as unknown as { _handle?: { writeQueueSize?: number } | null })._handle?.writeQueueSize ?? 0
+  const handle = (socket as unknown as { _handle?: Queue & { _parent?: Queue } })._handle
+  // TLS hands its records to the handle of the TCP socket, some at a time.
+  return (handle?.writeQueueSize ?? 0) + (handle?._parent?.writeQueueSize ?? 0)
 }
 
 /**
  * Writes `bytes[start, end)` to the kernel at once and returns how many bytes it took. Nothing may be queued on the
- * socket. Returns 0 if the socket has no descriptor or the write fails; then use the socket's own `write`, which
+ * socket. Returns 0 if the socket has TLS or no descriptor, or the write fails; then use the socket's own `write`, which
  * reports the error.
  */
 export function sendNow(socket: Socket, bytes: Uint8Array, start: number, end: number): number {
+  // What is written to the descriptor of a TLS socket is not encrypted.
+  if (isTls(socket)) return 0
   const fd = descriptorOf(socket)
   if (fd < 0) return 0
   try {

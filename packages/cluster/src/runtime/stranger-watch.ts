@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Belonging, isStranger, type NodeCard } from '../node/node-card.js'
 import type { Address } from './address.js'
 import type { Hello } from './handshake-format.js'
+import { credentialsOf, type PeerSecret } from './peer-tls.js'
 import { deafSink, PeerTransport } from './peer-transport.js'
 
 /** Whether a node is a stranger at the address of a member. It outlasts the process. */
@@ -15,7 +16,7 @@ export interface StrangerMark {
 }
 
 export interface StrangerWatchOptions {
-  readonly secret: string
+  readonly secret: PeerSecret
   readonly listen: Address
   readonly stranger?: StrangerMark | undefined
   readonly sink: { event(name: string, details: Readonly<Record<string, string | number>>): void }
@@ -55,7 +56,8 @@ export class StrangerWatch {
     if (own === undefined || own.members.length > 1 || (purpose === 'question') !== isProven) return
     if (this.#calls.size >= rememberedMax) this.#calls.clear()
     this.#calls.add(`${id} ${run} ${isProven}`)
-    if (this.#calls.has(`${id} ${run} ${!isProven}`) || (!isProven && this.#options.secret === ''))
+    const needsNoSecret = credentialsOf(this.#options.secret).some(({ secret }) => secret === '')
+    if (this.#calls.has(`${id} ${run} ${!isProven}`) || (!isProven && needsNoSecret))
       this.#mark(`a node on ${host} has called for a node of its cluster`)
     else if (!isProven && this.#options.stranger?.isSet !== true)
       this.#options.sink.event('called-by-other-cluster', { caller: host })

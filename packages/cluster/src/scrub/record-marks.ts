@@ -1,4 +1,4 @@
-import type { BorrowedEntry } from '@caskade/engine'
+import { type BorrowedEntry, isDerivedKey } from '@caskade/engine'
 import { absorb, finish, hash } from '../multi-master/record/bytes-hash.js'
 import { sharedVersionOf } from '../strong/journal/command-view.js'
 import type { StrongStore } from '../strong/journal/journal-storage.js'
@@ -41,9 +41,9 @@ export function digestRange(store: Records, range: ScrubRange, recordsMax: numbe
   const digests = new Map<number, number>()
   let [records, weight] = [0, 0]
   for (const record of recordsIn(store, range)) {
-    const { keyBytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt } = record
+    const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
     records++
-    if (livesOn(expiresAt, range.livesUntilMs)) {
+    if (isCompared(record, range)) {
       const partition = store.partitionOf(keyBytes, keyStart, keyEnd)
       digests.set(partition, ((digests.get(partition) ?? 0) + hashOf(record)) % 2 ** 48)
     }
@@ -62,12 +62,16 @@ export function markRange(store: Records, range: ScrubRange, partitions: readonl
   for (const record of recordsIn(store, range)) {
     const { keyBytes, keyStart, keyEnd, expiresAt } = record
     const partition = store.partitionOf(keyBytes, keyStart, keyEnd)
-    if (!wanted.has(partition) || !livesOn(expiresAt, range.livesUntilMs)) continue
+    if (!wanted.has(partition) || !isCompared(record, range)) continue
     const key = keyText(keyBytes, keyStart, keyEnd)
     marks.push({ partition, key, version: sharedVersionOf(record), expiresAt, hash: hashOf(record) })
   }
   return marks
 }
+
+/** Each node removes old history, and the entries of a dropped index, at a time of its own. */
+const isCompared = ({ keyBytes, keyStart, keyEnd, expiresAt }: BorrowedEntry, { livesUntilMs }: ScrubRange): boolean =>
+  livesOn(expiresAt, livesUntilMs) && !isDerivedKey(keyBytes, keyStart, keyEnd)
 
 export const livesOn = (expiresAt: number, untilMs: number): boolean => expiresAt === 0 || expiresAt > untilMs
 

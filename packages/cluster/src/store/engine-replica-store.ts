@@ -17,6 +17,11 @@ const closedMark = Buffer.from('closed')
  */
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 
+/** The metadata in such an engine store, which may be read-only. */
+export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
+  getMeta: (name) => store.getSync(Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name))),
+})
+
 export interface EngineReplicaStoreOptions {
   /** Called when `durableTicket` has risen after `sync` had already returned. */
   onDurable: () => void

@@ -18,6 +18,7 @@ const clusterId = '00c1a57e00000001'
 interface Machine {
   node: CoordinatedNode | undefined
   store: ModelReplicaStore
+  readonly strong: StrongOptions
 }
 
 /** Complete nodes, numbered from 1. Frames take 1 ms and are never lost, unless `link` returns false. */
@@ -57,7 +58,12 @@ export class CoordinatedCluster {
   /** Starts a node on its store, or on another one. */
   start(number: number, options: { create?: Topology; store?: ModelReplicaStore; address?: string } = {}): void {
     const store = options.store ?? this.#machines[number]?.store ?? new ModelReplicaStore()
-    const machine: Machine = { store, node: undefined }
+    const before = this.#machines[number]
+    const machine: Machine = {
+      store,
+      node: undefined,
+      strong: before?.store === store ? before.strong : emptyStrongOptions(),
+    }
     this.#machines[number] = machine
     machine.node = new CoordinatedNode({
       clusterId,
@@ -76,15 +82,15 @@ export class CoordinatedCluster {
         adopted: () => {},
         event: (name, details) => this.events.push(`${number} ${name} ${JSON.stringify(details)}`),
       },
-      ...(this.#isStrong && { strong: emptyStrongOptions() }),
+      ...(this.#isStrong && { strong: machine.strong }),
     })
   }
 
   /** Ends the process. Writes that are not durable are lost. */
   crash(number: number): void {
-    const { store } = this.#machines[number]!
-    store.crash()
-    this.#machines[number] = { store, node: undefined }
+    const machine = this.#machines[number]!
+    machine.store.crash()
+    machine.node = undefined
   }
 
   /** Changes the topology through a node, and waits for the result. */

@@ -1,12 +1,17 @@
 import {
   type BorrowedEntry,
   type BorrowedRecord,
+  collectionTypeOf,
+  isHiddenKey,
   type ScanOptions,
   type Entry as StoredEntry,
+  slotOfKey,
   valueTag,
   wallMsOf,
 } from '@caskade/engine'
+import { partitionOfSlot } from '../placement/partition.js'
 import { StoreError } from '../store/store-error.js'
+import { BlockCursor, partHeaderBytes, readEntryHeader } from '../strong/journal/block-format.js'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
 import { journalVersion } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
@@ -19,6 +24,7 @@ import type {
 } from '../strong/journal/journal-storage.js'
 import { noteStoreLoss, type StoreLoss } from '../strong/journal/store-loss.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
+import { ByteReader } from '../wire/byte-reader.js'
 
 /** A change that cannot be read any more. */
 const damaged = { isDamaged: true } as const
@@ -26,8 +32,18 @@ const damaged = { isDamaged: true } as const
 type Change =
   | typeof damaged
   | { readonly reserved: number }
+  | { readonly noted: number }
   | { readonly partition: number; readonly state: PartitionState }
-  | { readonly partition: number; readonly before: EntryId; readonly entry: Entry; readonly commit: number }
+  | { readonly partition: number; readonly before: EntryId; readonly entry: Entry; readonly commit: number | undefined }
+
+function* entriesOf(bytes: Uint8Array, start: number, end: number) {
+  const reader = new ByteReader()
+  for (const cursor = new BlockCursor().begin(bytes, start, end); cursor.next(); ) {
+    reader.reset(bytes, cursor.from + partHeaderBytes + 1, cursor.end)
+    const { partition, number, term, time, commit } = readEntryHeader(reader)
+    yield { partition, number, commit, entry: { term, time, writes: reader.bytes(reader.remaining) } }
+  }
+}
 
 /** Journals in memory. The end of the machine undoes the newest changes. */
 export class ModelJournalStorage implements JournalStorage {
@@ -45,6 +61,7 @@ export class ModelJournalStorage implements JournalStorage {
   /** When the machine went down last. */
   #downTicket = 0
   #recoveredTicket = 0
+  #hasNoted = false
 
   get wentDown(): boolean {
     return this.#downTicket > this.#recoveredTicket
@@ -92,8 +109,18 @@ export class ModelJournalStorage implements JournalStorage {
     this.#add({ reserved: time })
   }
 
+  get notedMs(): number {
+    return this.#hasNoted ? (this.#changes.findLast((change) => 'noted' in change)?.noted ?? 0) : 0
+  }
+
+  note(timeMs: number): void {
+    this.#add({ noted: timeMs })
+    this.#hasNoted = true
+  }
+
   renew(): void {
     this.reserve(this.reservedTime)
+    if (this.notedMs > 0) this.note(this.notedMs)
   }
 
   save(partition: number, state: PartitionState): void {
@@ -103,6 +130,17 @@ export class ModelJournalStorage implements JournalStorage {
   append(partition: number, before: EntryId, entry: Entry, commit: number): number {
     this.#add({ partition, before, entry, commit })
     return this.ticket - 1
+  }
+
+  appendBlock(bytes: Uint8Array, start: number, end: number): number {
+    const { ticket } = this
+    for (const { partition, number, entry, commit } of entriesOf(bytes, start, end))
+      this.#add({ partition, before: { number: number - 1, term: entry.term }, entry, commit })
+    return ticket
+  }
+
+  placeAfter(place: number): number {
+    return place + 1
   }
 
   #add(change: Change): void {
@@ -232,6 +270,8 @@ export class ModelStrongStore implements StrongStore {
   durableTicket = 0
   damage: string | undefined
   willHeal = true
+  /** How many the cluster has, for hidden keys and those that begin with a hash tag. Other keys begin with their partition. */
+  partitions = 1
   /** Records or earlier versions of them were damaged once. */
   wasDamaged = false
   /** Keys whose records cannot be read. */
@@ -240,17 +280,26 @@ export class ModelStrongStore implements StrongStore {
   /** What `borrowRange` has read: records, and bytes of all values but the last. */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
+  /** As that of `EngineStrongStore`. */
+  onCollection: ((source: Uint8Array, start: number, end: number) => void) | undefined
+
+  isNearlyFull = false
 
   constructor(storage: ModelJournalStorage) {
     this.#storage = storage
+  }
+
+  fullError(): Error | undefined {
+    return this.isNearlyFull ? new StoreError('CASKADE_DISK_FULL', 'the disk is nearly full') : undefined
   }
 
   get ticket(): number {
     return this.durableTicket + this.#undo.length
   }
 
-  partitionOf(key: Uint8Array, start: number): number {
-    return key[start]!
+  partitionOf(key: Uint8Array, start: number, end = key.length): number {
+    const isBySlot = key[start] === 0x7b || isHiddenKey(key, start, end)
+    return isBySlot ? partitionOfSlot(slotOfKey(key, start, end), this.partitions) : key[start]!
   }
 
   mayHaveLocks(): boolean {
@@ -315,7 +364,7 @@ export class ModelStrongStore implements StrongStore {
   #discard(): void {
     for (const [i, key] of [...this.#rotten].entries()) {
       const stored = this.#records.get(key)
-      const isGone = stored === undefined || stored.tag === valueTag.hidden || (i + this.ticket) % 2 === 0
+      const isGone = stored === undefined || stored.tag >= valueTag.derived || (i + this.ticket) % 2 === 0
       this.#replace(key, isGone ? undefined : { ...stored, value: Buffer.from('an old value'), version: 1 })
     }
     this.#rotten.clear()
@@ -339,6 +388,11 @@ export class ModelStrongStore implements StrongStore {
     this.#write(entry.writes, entry.time)
   }
 
+  applyBlock(bytes: Uint8Array, start: number, end: number): void {
+    this.#storage.checkSpace()
+    for (const { partition, number, entry } of entriesOf(bytes, start, end)) this.apply(partition, number, entry)
+  }
+
   restore(writes: Uint8Array): void {
     this.#write(writes, 0)
   }
@@ -347,7 +401,8 @@ export class ModelStrongStore implements StrongStore {
     for (const record of rangeOf(this.#records, options)) {
       if (this.#rotten.size > 0) this.#read(textOf(record.keyBytes))
       // The few locks of a partition are read at once, before its first command.
-      const isCounted = record.tag !== valueTag.hidden
+      // Pages of the history and of listings have limits of their own.
+      const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
       if (isCounted) this.scanned.records++
       yield record
       if (isCounted) this.scanned.bytes += record.valueEnd - record.valueStart
@@ -361,11 +416,17 @@ export class ModelStrongStore implements StrongStore {
       const value = Uint8Array.prototype.slice.call(bytes, valueStart, valueEnd)
       const stored = { value, expiresAt, tag, version: stamp || time }
       this.#set(textOf(bytes, keyStart, keyEnd), cursor.isDelete ? undefined : stored)
+      if (!cursor.isDelete && collectionTypeOf(tag) !== undefined) this.onCollection?.(bytes, keyStart, keyEnd)
     }
   }
 
   remove(key: Uint8Array, start: number, end: number): void {
     this.#set(textOf(key, start, end), undefined)
+  }
+
+  removeRange(gte: Uint8Array, lt: Uint8Array): void {
+    const [from, to] = [textOf(gte), textOf(lt)]
+    for (const key of [...this.#records.keys()]) if (key >= from && key < to) this.#set(key, undefined)
   }
 
   #set(key: string, stored: Stored | undefined): void {
@@ -439,11 +500,17 @@ const borrowed = ({ value, expiresAt, tag, version }: Stored): BorrowedRecord =>
 
 function* rangeOf(
   records: ReadonlyMap<string, Stored>,
-  { after, prefix, limit = Number.POSITIVE_INFINITY }: ScanOptions = {},
+  { gt, after = gt, gte, lt, lte, prefix, reverse, limit = Number.POSITIVE_INFINITY }: ScanOptions = {},
 ): Iterable<BorrowedEntry> {
   const first = after === undefined ? '' : textOf(after)
   const start = prefix === undefined ? '' : textOf(prefix)
-  const keys = [...records.keys()].filter((key) => key > first && key.startsWith(start)).sort()
+  const least = gte === undefined ? '' : textOf(gte)
+  const end = lte === undefined ? lt && textOf(lt) : `${textOf(lte)}\0`
+  const follows = (key: string) => (reverse && after !== undefined ? key < first : key > first)
+  const keys = [...records.keys()]
+    .filter((key) => follows(key) && key.startsWith(start) && key >= least && (end === undefined || key < end))
+    .sort()
+  if (reverse) keys.reverse()
   for (const key of keys.slice(0, limit)) {
     const keyBytes = Buffer.from(key, 'latin1')
     yield { ...borrowed(records.get(key)!), keyBytes, keyStart: 0, keyEnd: keyBytes.length }

@@ -49,8 +49,8 @@ export const strongBugs: Record<string, StrongBug> = {
   ),
   'an owner applies what it has not compared': following('Math.min(commit, has)', 'Math.min(commit, journal.last)'),
   'acknowledgements of other terms count': leading(
-    '!office.leads || office.term !== term)\n            return false;\n        const progress = this.#progressOf(owner, office, from);\n        if (progress.snapshot !== undefined && has',
-    '!office.leads)\n            return false;\n        const progress = this.#progressOf(owner, office, from);\n        if (progress.snapshot !== undefined && has',
+    '!office.leads || office.term !== term)\n            return false;\n        const progress = this.#progressOf(owner, office, from);\n        this.noteHas',
+    '!office.leads)\n            return false;\n        const progress = this.#progressOf(owner, office, from);\n        this.noteHas',
   ),
   'an owner promises another term while its lease runs': leases('nowMs - grantedAtMs >= this.#leaseMs', 'true'),
   'an appointed leader does not wait for the lease that it has granted': takingOffice(
@@ -105,7 +105,7 @@ export const strongBugs: Record<string, StrongBug> = {
   'a snapshot lacks entries of which its records have something': sender('commit < appliedBefore', 'false'),
   'a learner that has restarted keeps what its leader has lost': following('Math.max(commit, appliedBefore)', 'commit'),
   'commands do not see entries that are not committed': view('if (pending !== undefined)', 'if (false)'),
-  'times do not rise across leaders': view('Math.max(owner.time + 1, ', 'Math.max('),
+  'times do not rise across leaders': view('Math.max(time + 1, ', 'Math.max('),
   'damage takes promises': node('Math.max(owner.promised, term)', 'owner.promised'),
   'a damaged journal counts like others': node(', whole: false, damaged: true', ''),
   'a damaged owner keeps its records when another node leads': following('if (owner.damaged)', 'if (false)'),

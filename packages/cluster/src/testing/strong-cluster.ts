@@ -57,6 +57,7 @@ export abstract class StrongCluster {
   nowMs = 0
   readonly #modules: StrongModules
   readonly #clockSkewMs: number
+  #hasBlocks = false
 
   constructor({ modules = realModules, config, rates, owners, clockSkewMs = 0 }: StrongClusterOptions) {
     this.#modules = modules
@@ -133,9 +134,16 @@ export abstract class StrongCluster {
         },
       },
     })
+    if (this.#hasBlocks) member.node.beginBlocks()
     for (const partition of this.partitions) partition.forget((id) => (id >> 2) % 8 === number)
     for (const [partition, { rows, learners }] of member.known)
       member.node.adopt(partition, rows, learners, this.clock(member))
+  }
+
+  /** From now on the members send blocks, also after a start. */
+  beginBlocks(): void {
+    this.#hasBlocks = true
+    for (const { node } of this.members) node.beginBlocks()
   }
 
   /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */

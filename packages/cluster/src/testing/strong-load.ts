@@ -111,6 +111,7 @@ export class StrongLoad {
         healed: () => {},
       },
     })
+    node.beginBlocks()
     this.#owners.push({ node, inbox })
   }
 

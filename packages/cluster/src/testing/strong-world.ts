@@ -8,6 +8,7 @@ import { type Member, StrongCluster, type StrongModules } from './strong-cluster
 export interface StrongWorldOptions {
   readonly seed: number
   readonly modules?: StrongModules
+  readonly hasBlocks?: boolean
 }
 
 interface InFlight {
@@ -60,7 +61,7 @@ export class StrongWorld extends StrongCluster {
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
 
-  constructor({ seed, modules }: StrongWorldOptions) {
+  constructor({ seed, modules, hasBlocks }: StrongWorldOptions) {
     const random = new SeededRandom(seed)
     const rates = Array.from({ length: 1 + random.below(5) }, () => random.pick([0.9, 1, 1.1]))
     const members = rates.map((_, i) => i + 1)
@@ -99,6 +100,7 @@ export class StrongWorld extends StrongCluster {
     this.#storeRandom = new SeededRandom(seed ^ 0x5ca1ab1e)
     this.#storeFaultChance = this.#storeRandom.pick([0, 0, 0.01, 0.05])
     if (this.#storeRandom.chance(0.7)) for (const { node } of this.members) node.raiseVersion()
+    if (hasBlocks) this.beginBlocks()
     for (const member of this.members) this.#tell(member)
   }
 

@@ -11,7 +11,10 @@ const data = inFile('owner-data.js')
 /** Each breaks one rule of docs/cluster/transactions.md. */
 export const transactionBugs: Record<string, StrongBug> = {
   'a command runs although it has met a lock': router('guest.lock = store.blocked;', ''),
-  'a transaction that is refused because of a lock writes nevertheless': steps('view.clear();', ''),
+  'a transaction that is refused because of a lock writes nevertheless': steps(
+    'view.clear();\n    view.blocked = undefined;',
+    'view.blocked = undefined;',
+  ),
   'an attempt that was given up can still run': steps(
     'view.putHidden(hiddenKind.outcome, id, writeParts([]), limitMs)',
     '',
@@ -20,6 +23,7 @@ export const transactionBugs: Record<string, StrongBug> = {
     ' || view.getHidden(hiddenKind.outcome, id) !== undefined',
     '',
   ),
+  'a key that is locked later is not known as locked': locks('record.keys = keys;', '{ record.keys = keys; return; }'),
   'an attempt has no limit': steps('view.nowMs >= limitMs || ', ''),
   'a partition gets the writes of a transaction twice': steps(
     'if (view.getHidden(hiddenKind.lock, id) === undefined)\n        return;',

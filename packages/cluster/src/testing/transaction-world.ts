@@ -23,6 +23,7 @@ import { WriteCursor } from '../strong/journal/write-list.js'
 import { Violation } from './checked-partition.js'
 import { deliver } from './deliver.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
+import { PagedLists } from './paged-lists.js'
 
 /** The module under test: the real one, or a copy with a deliberate bug. */
 export interface TransactionModules {
@@ -56,6 +57,7 @@ const partitionOf = (key: string) => key.charCodeAt(0)
 /** So long after all faults, transactions that nobody ends must have ended. */
 const lockedMaxMs = 5000
 const nothing = new Uint8Array()
+const bytesOf = (key: string) => Buffer.from(key, 'latin1')
 
 /**
  * A random history with transactions and other commands: processes end and start, nodes are paused, messages are delayed,
@@ -86,7 +88,11 @@ export class TransactionWorld implements ListCluster {
   /** So much of the journals is kept. Others get snapshots. */
   readonly #keptBytes: number
 
-  constructor(seed: number, modules: TransactionModules) {
+  /** Absent: a list is one record. */
+  readonly #paged: PagedLists | undefined
+
+  constructor(seed: number, modules: TransactionModules, hasPages = false) {
+    this.#paged = hasPages ? new PagedLists(partitionCount) : undefined
     const random = new SeededRandom(seed)
     this.random = random
     this.#modules = modules
@@ -110,6 +116,7 @@ export class TransactionWorld implements ListCluster {
       const member = { number: i + 1, id, storage, store: new ModelStrongStore(storage), skewMs, epoch: 0 }
       this.members.push({ ...member, boot: 0, startedAtMs: 0, pausedUntilMs: 0 } as unknown as TransactionMember)
     }
+    if (hasPages) for (const { store } of this.members) store.partitions = partitionCount
     for (const member of this.members) this.#start(member)
     this.run(300)
     this.#clients = new ListClients(this, partitionCount)
@@ -149,7 +156,7 @@ export class TransactionWorld implements ListCluster {
       },
       storage,
       store,
-      run: runListCommand,
+      run: (records, command) => runListCommand(this.#paged?.over(records) ?? records, command),
       send: (to, type, body) => {
         const bytes = new Uint8Array(body)
         const receiver = this.#memberOf(to)
@@ -237,8 +244,10 @@ export class TransactionWorld implements ListCluster {
     else if (kind === 'appoint') this.#appoint(partition)
     else if (kind === 'move') this.#move(partition)
     else if (kind === 'isolate') this.#isolateLeader(partition)
-    else if (kind === 'fill') member.storage.isFull = random.chance(0.3)
-    else {
+    else if (kind === 'fill') {
+      member.storage.isFull = random.chance(0.3)
+      member.store.isNearlyFull = !member.storage.isFull && !member.store.isNearlyFull
+    } else {
       const forMs = random.pick([50, 300, 2000])
       if (kind === 'pause') member.pausedUntilMs = this.nowMs + forMs
       if (kind === 'cut') this.#cut.add(member.number)
@@ -265,6 +274,7 @@ export class TransactionWorld implements ListCluster {
   #restart(member: TransactionMember): void {
     const { number, id, storage } = member
     storage.isFull = false
+    member.store.isNearlyFull = false
     this.#net = this.#net.filter(({ from, to }) => from !== number && to !== number)
     this.#start(member)
     for (const [asker, open] of this.#open) {
@@ -330,6 +340,10 @@ export class TransactionWorld implements ListCluster {
     this.#runUntil(() => isChecked)
     this.#expectNoFailure()
     if (!isChecked) throw new Violation('everything works again, but lists and accounts cannot be read')
+    for (const [partition, rows] of this.#topology.rows.entries()) {
+      const { store, partitions } = this.members[rows.at(-1)!.leader - 1]!
+      if (partitions.status(partition)?.leads) this.#paged?.checkPages(store, partition, clients.keys.map(bytesOf))
+    }
   }
 
   #runUntil(isDone: () => boolean): void {
@@ -364,12 +378,17 @@ export class TransactionWorld implements ListCluster {
     const partition = partitionOf(keys[0]!)
     if (token === '' && keys.every((key) => partitionOf(key) === partition))
       member.partitions.submit(new Command(asker, 0, partition, bytes, writes, deadlineMs), now)
-    else
+    else {
+      // Some commands name only their first key.
+      const hasOtherKeys = bytes.length % 4 === 0
       member.partitions.transact(
         {
           asker,
           place: 0,
-          keys: keys.map((key) => ({ key: Buffer.from(key, 'latin1'), isRead: true })),
+          hasOtherKeys,
+          keys: keys
+            .slice(0, hasOtherKeys ? 1 : undefined)
+            .map((key) => ({ key: this.#paged?.keyOf(bytesOf(key)) ?? bytesOf(key), isRead: true })),
           command: bytes,
           writes,
           deadlineMs,
@@ -377,11 +396,12 @@ export class TransactionWorld implements ListCluster {
         },
         now,
       )
+    }
   }
 
   checkSeen(command: ListCommand, version: number): void {
     this.#readHere(command, version)
-    if (this.random.chance(0.1)) this.#list(command)
+    if (this.random.chance(0.1) && this.#paged === undefined) this.#list(command)
   }
 
   /** A client reads at any owner what it has just written. */
@@ -390,7 +410,8 @@ export class TransactionWorld implements ListCluster {
     for (const [i, key] of keys.entries()) {
       const view = member.partitions.readHere(partitionOf(key), version, this.clock(member))
       if (view === undefined || appends[i] === null) continue
-      const values = listOf(Buffer.from(view.getEntry(Buffer.from(key, 'latin1'))?.value ?? '').toString())
+      const entry = this.#paged === undefined ? view.getEntry(bytesOf(key)) : this.#paged.read(view, bytesOf(key))
+      const values = listOf(Buffer.from(entry?.value ?? '').toString())
       if (!values.includes(appends[i]!)) throw new Violation(`a client does not see its own write ${appends[i]}`)
     }
   }
@@ -423,6 +444,7 @@ export class TransactionWorld implements ListCluster {
     this.#lateChance = 0
     for (const member of this.members) {
       member.storage.isFull = false
+      member.store.isNearlyFull = false
       member.pausedUntilMs = 0
       this.#recover(member)
     }

@@ -37,6 +37,9 @@ const multiMasterFolders = [
 export const withMultiMasterBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
   withBug(bug, multiMasterFolders, ['node/coordinated-node'])
 
+export const withStrongNodeBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
+  withBug(bug, ['node', 'strong/journal', 'strong/commands'], ['node/coordinated-node'])
+
 /** Loads `paths` from a copy of the compiled modules in these folders, with one text replaced. It lies one level below them. */
 async function withBug<T>({ file, text, instead }: StrongBug, folders: string[], paths: string[]): Promise<T> {
   const original = fileURLToPath(new URL('..', import.meta.url))

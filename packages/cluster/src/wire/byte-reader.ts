@@ -23,6 +23,11 @@ export class ByteReader {
     this.end = end
   }
 
+  /** What it reads. */
+  get source(): Uint8Array {
+    return this.#bytes
+  }
+
   get remaining(): number {
     return this.end - this.position
   }
@@ -34,6 +39,11 @@ export class ByteReader {
       throw new MalformedFrameError(start, `${size} bytes expected, ${this.end - start} left`)
     this.position = start + size
     return start
+  }
+
+  /** As `bytes`, without a view: returns where they begin in `source`. */
+  skip(size: number): number {
+    return this.#take(size)
   }
 
   u8(): number {

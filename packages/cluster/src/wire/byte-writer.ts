@@ -1,4 +1,7 @@
-import { ownedCopy } from '@caskade/engine'
+import { copyBytes, copyWide, ownedCopy, SliceCopier } from '@caskade/engine'
+
+/** Longer contents are copied faster by Node. */
+const wideBytesMax = 512
 
 const allocate = (bytes: number) => new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
 
@@ -20,6 +23,7 @@ export class ByteWriter {
   /** Not a `Buffer`, whose `subarray` takes longer. */
   buffer: Uint8Array
   #view: DataView
+  readonly #copier = new SliceCopier()
   /** Number of bytes written. */
   length = 0
 
@@ -95,10 +99,7 @@ export class ByteWriter {
   slice(source: Uint8Array, start: number, end: number): void {
     const size = end - start
     this.reserve(size)
-    if (size < 48) {
-      const { buffer, length } = this
-      for (let i = 0; i < size; i++) buffer[length + i] = source[start + i]!
-    } else this.buffer.set(source.subarray(start, end), this.length)
+    this.#copier.copy(source, start, end, this.buffer, this.#view, this.length)
     this.length += size
   }
 
@@ -122,6 +123,12 @@ export class ByteWriter {
   /** Returns a copy that does not share the buffer. */
   copy(start = 0, end = this.length): Uint8Array {
     return ownedCopy(this.buffer, start, end)
+  }
+
+  /** Copies all bytes to `target[at]`. `view` is of all of `target`. Up to `wideBytes` after them may be overwritten. */
+  copyTo(target: Uint8Array, view: DataView, at: number): void {
+    if (this.length > wideBytesMax) copyBytes(this.buffer, 0, this.length, target, at)
+    else copyWide(this.#view, this.buffer.length, 0, this.length, view, at)
   }
 
   /** Drops the first `count` bytes. */

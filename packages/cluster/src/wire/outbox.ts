@@ -1,3 +1,4 @@
+import { OwnedMemory } from '@caskade/engine'
 import type { NodeId } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { ByteWriter } from './byte-writer.js'
@@ -14,6 +15,9 @@ import {
 
 /** Messages that can wait are refused while others take more than this part of the room: 1 / 8. */
 const waitingShare = 8
+
+/** Frames share it: new memory for each would cost more than sending it. */
+const frameMemory = new OwnedMemory(120 << 10)
 
 /** Messages that are waiting to be sent to one peer. */
 export class PeerQueue {
@@ -121,7 +125,7 @@ export class Outbox {
       this.#release(queue, durableTicket)
       const { ready } = queue
       if (ready.length > 0) {
-        const frame = ready.copy()
+        const frame = frameMemory.copy(ready.buffer, 0, ready.length)
         sealFrame(frame)
         ready.clear()
         queue.frames++

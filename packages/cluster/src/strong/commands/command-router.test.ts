@@ -20,6 +20,8 @@ function pair() {
     end: (id: number) => leader.done.push(id),
     endNow: () => false,
     readNow: () => ({}),
+    view: { partition: 5, writtenBytes: 0 },
+    prefetch: () => {},
     abort: () => {},
     appliedTime: () => 7,
   } as unknown as StrongNode
@@ -53,12 +55,18 @@ function pair() {
     leader,
     ran,
     replied,
-    submit(command: string | Uint8Array, writes = true, isStep = false) {
-      client.submit(new Command(asker, 0, 5, Buffer.from(command), writes, now.monotonicMs + 1000, isStep), now)
+    asker,
+    submit(command: string | Uint8Array, writes = true, isStep = false, from = asker) {
+      client.submit(new Command(from, 0, 5, Buffer.from(command), writes, now.monotonicMs + 1000, isStep), now)
     },
     send(command: string, writes = true) {
       this.submit(command, writes)
       this.turn()
+    },
+    /** Runs it where it is parsed. False: that is not possible. */
+    runHere(command: string) {
+      const encoded = { bytes: Buffer.from(`<${command}>`), start: 1, end: command.length + 1 }
+      return client.beginHere(5, now) !== undefined && client.endHere(asker, 0, encoded, true, 1000) === 'ran'
     },
     readsNow: () => client.readNow(5, new Uint8Array(1), 0, 1, now) !== undefined,
     /** Member 1 hears of a leader. */
@@ -146,6 +154,16 @@ test('a read that was lost with the connection is not sent again after a write t
   of.turn()
   of.arrive()
   expect(of.ran).toEqual(['after'])
+})
+
+test('the same holds for two askers of one client, and not for another client', () => {
+  const of = pair()
+  of.submit('before', false, false, { ...of.asker, client: 1 })
+  of.submit('other', false, false, { ...of.asker, client: 2 })
+  of.submit('write', true, false, { ...of.asker, client: 1 })
+  of.turn()
+  of.disconnect()
+  expect(of.replied.sort()).toEqual(['unavailable ', 'uncertain '])
 })
 
 test('a write that was lost with the connection is uncertain; one that has never left waits for the next leader', () => {
@@ -239,6 +257,36 @@ test('a command runs at once at its leader, and no later one overtakes it if ano
   of.turn()
   while (of.isSending) of.arrive()
   expect(of.ran).toEqual(['a', 'b', 'c'])
+})
+
+test('a command that has run where it was parsed keeps its reply, or runs again in its order at the next leader', () => {
+  const of = pair()
+  expect(of.runHere('not led here')).toBe(false)
+  of.adopt(1)
+  expect(of.runHere('a')).toBe(true)
+  of.end('ok')
+  expect(of.replied.splice(0)).toEqual(['ok '])
+  of.runHere('b')
+  of.submit('c')
+  of.runHere('d')
+  of.adopt(2)
+  of.send('e')
+  expect(of.isSending).toBe(false)
+  of.end('elsewhere')
+  of.adopt(1)
+  expect(of.runHere('would overtake')).toBe(false)
+  of.adopt(2)
+  of.turn()
+  while (of.isSending) of.arrive()
+  of.answer()
+  expect(of.replied).toEqual(['ok b', 'ok c', 'ok d', 'ok e'])
+})
+
+test('long writes that wait here for a majority do not stop other commands', () => {
+  const of = pair()
+  of.adopt(1)
+  const long = 'x'.repeat(8 << 20)
+  for (let i = 0; i < 10; i++) expect(of.runHere(long)).toBe(true)
 })
 
 test('commands and answers for which there is no room are sent later, in order, or go to the next leader', () => {

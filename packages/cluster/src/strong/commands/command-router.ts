@@ -3,7 +3,7 @@ import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
-import type { CommandView, PartitionStore } from '../journal/command-view.js'
+import { type CommandView, diskLock, type PartitionStore } from '../journal/command-view.js'
 import type { OpenRecord } from '../journal/locks.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import type { StrongAnswer } from '../journal/strong-parts.js'
@@ -22,6 +22,9 @@ import { runStep } from './transaction-steps.js'
 /** Runs a command at its leader, in one go. It must not throw after it has written something. */
 export type RunCommand = (store: PartitionStore, command: Uint8Array, partition: number) => Uint8Array
 
+/** These commands of another node will run next. It has no effect but on speed. */
+export type PrefetchCommands = (commands: readonly Pick<PassedCommand, 'command' | 'isStep'>[]) => void
+
 /**
  * - `ok`: `reply` is the answer of the leader.
  * - `unavailable`: the command has not run, because the partition had no leader until the deadline, or there was no room
@@ -32,6 +35,14 @@ export type RunCommand = (store: PartitionStore, command: Uint8Array, partition:
  * - `refused`: it has written nothing, because the disk of the leader is full.
  */
 export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
+
+/**
+ * Of a command that has run where it was parsed.
+ * - `ran`: the asker is answered as after `submit`, in a later turn. An empty reply then means that the one of this run holds.
+ * - `submit`: the run has had no effect, and the command must be submitted.
+ * - The others are as above. The asker gets no answer.
+ */
+export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused'
 
 /** Gets the answers to commands. */
 export interface Asker {
@@ -98,6 +109,27 @@ export class Command {
   }
 }
 
+/** An encoded command, in memory that does not change. */
+export interface EncodedCommand {
+  readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
+}
+
+/** A command that has run where it was parsed. Its asker has kept the reply. It becomes a `Command` if it must run again. */
+class RanHere implements EncodedCommand {
+  id = 0
+  asker!: Asker
+  place = 0
+  partition = 0
+  bytes: Uint8Array = nothing
+  start = 0
+  end = 0
+  writes = false
+  deadlineMs = Number.POSITIVE_INFINITY
+  effect: (() => void) | undefined
+}
+
 /** The commands of a partition that have no answer yet, or its steps of transactions. */
 class Route {
   readonly partition: number
@@ -111,6 +143,8 @@ class Route {
   isRefused = false
   /** Not before this time. */
   retryAtMs = 0
+  /** It is among those with commands that wait. */
+  isListed = false
 
   constructor(partition: number, isStep: boolean) {
     this.partition = partition
@@ -150,6 +184,8 @@ interface Guest {
 const nothing = new Uint8Array()
 /** After a refusal the next attempt waits so long: a new leader may be about to take office. */
 const retryMs = 10
+/** A command that waits for the disk is tried again after so long. */
+const diskRetryMs = 1
 /**
  * A leader refuses commands of others while replies of so many bytes wait for entries to be committed. Commands that wait for
  * transactions may take as much.
@@ -163,6 +199,11 @@ export const waitingBytesMax = 512 << 20
 const bodyBytes = 1 << 20
 /** Memory that a command or a waiting reply takes besides its bytes, about. */
 const overheadBytes = 200
+const spareRunsMax = 4096
+/** The partitions of the next commands of a message. */
+const prefetched = new Int32Array(32)
+
+const isLong = ({ bytes }: Command) => bytes.length > passedBytesMax
 
 /**
  * Brings commands to the leaders of their partitions, and the answers back. Commands for one partition run in the order of
@@ -170,6 +211,7 @@ const overheadBytes = 200
  * command that meets a lock waits at the leader, and only later ones of its client wait for it.
  */
 export class CommandRouter {
+  prefetch: PrefetchCommands | undefined
   readonly #self: MemberNumber
   /** Added to the ids of commands on their way, so that nobody answers a command of an earlier process. */
   readonly #firstId: number
@@ -179,14 +221,16 @@ export class CommandRouter {
   /** By `routeNumber`. */
   readonly #routes: Route[] = []
   /** Those with commands that wait. */
-  readonly #waiting = new Set<Route>()
+  readonly #waiting: Route[] = []
   /** Commands at other leaders, by id. */
   readonly #sent = new Map<number, Command>()
   #lastId = 0
   /** When the deadlines were looked at last. */
   #expiredAtMs = Number.NEGATIVE_INFINITY
   /** Commands that have run here: their places are the ids under which `StrongNode` answers them. */
-  readonly #guests: (Guest | undefined)[] = []
+  readonly #guests: (Guest | RanHere | undefined)[] = []
+  /** Each write would make one. */
+  readonly #spareRuns: RanHere[] = []
   readonly #freePlaces: number[] = []
   /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
   readonly #refused = new Map<MemberNumber, Set<number>>()
@@ -194,6 +238,9 @@ export class CommandRouter {
   /** By partition: commands that wait for transactions, oldest first. */
   readonly #held = new Map<number, Guest[]>()
   #heldBytes = 0
+  /** Partitions in which some of them wait for the disk, and when they are tried again. */
+  readonly #loading = new Set<number>()
+  #loadedAtMs = 0
   readonly #commands = new Map<MemberNumber, ByteWriter>()
   /** When the leader may have room again. */
   readonly #fullUntilMs = new Map<MemberNumber, number>()
@@ -241,9 +288,7 @@ export class CommandRouter {
   submit(command: Command, now: Now): void {
     const { partition, isStep } = command
     this.#now = now
-    const number = routeNumber(command)
-    this.#routes[number] ??= new Route(partition, isStep)
-    const route = this.#routes[number]
+    const route = this.#routeAt(partition, isStep)
     command.id = ++this.#lastId
     this.#bytes += command.memory
     if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runOwn(route, command)) return
@@ -253,14 +298,82 @@ export class CommandRouter {
       return
     }
     route.waiting.push(command)
-    this.#waiting.add(route)
+    this.#list(route)
+  }
+
+  #routeAt(partition: number, isStep: boolean): Route {
+    const number = 2 * partition + Number(isStep)
+    this.#routes[number] ??= new Route(partition, isStep)
+    return this.#routes[number]
+  }
+
+  #list(route: Route): void {
+    if (!route.isListed) this.#waiting.push(route)
+    route.isListed = true
+  }
+
+  /** Whether a command of this node may run here now, and overtakes no other one. */
+  #isNext(partition: number): boolean {
+    return this.#routeAt(partition, false).isFreeFor(this.#self) && !(this.#held.size > 0 && this.#held.has(partition))
   }
 
   /** See `StrongPartitions.readNow`. */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
-    if (this.#routes[routeNumber({ partition, isStep: false })]?.isFreeFor(this.#self) === false) return undefined
-    if (this.#held.size > 0 && this.#held.has(partition)) return undefined
-    return this.#strong.readNow(partition, source, start, end, now)
+    return this.#isNext(partition) ? this.#strong.readNow(partition, source, start, end, now) : undefined
+  }
+
+  /** See `StrongPartitions.beginHere`. */
+  beginHere(partition: number, now: Now): CommandView | undefined {
+    if (this.#leaderOf(partition) !== this.#self || !this.#isNext(partition)) return undefined
+    this.#now = now
+    return this.#begin(partition)
+  }
+
+  /** See `StrongPartitions.endHere`. */
+  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+    const { view, isHealing } = this.#strong
+    const mustWait = view.blocked !== undefined || isHealing
+    if (mustWait || view.writtenBytes > passedBytesMax) {
+      this.#strong.abort()
+      return mustWait ? 'submit' : 'too long'
+    }
+    const run = this.#spareRuns.pop() ?? new RanHere()
+    run.id = ++this.#lastId
+    run.asker = asker
+    run.place = place
+    run.partition = view.partition
+    run.bytes = command.bytes
+    run.start = command.start
+    run.end = command.end
+    run.writes = writes
+    run.deadlineMs = this.#now.monotonicMs + timeoutMs
+    run.effect = view.effect
+    if (!this.#end(run, 0)) return 'refused'
+    this.#bytes += run.end - run.start
+    const route = this.#routeAt(run.partition, false)
+    route.leader = this.#self
+    route.isRefused = false
+    route.sent++
+    return 'ran'
+  }
+
+  #answeredHere(run: RanHere, status: StrongAnswer): void {
+    const { id, asker, place, partition, bytes, start, end, effect } = run
+    this.#guestBytes -= overheadBytes
+    this.#bytes -= end - start
+    if (status === 'elsewhere') {
+      const command = new Command(asker, place, partition, bytes.subarray(start, end), run.writes, run.deadlineMs)
+      command.id = id
+      this.#bytes += command.memory
+      this.#finish(command, status, nothing, 0)
+      return
+    }
+    this.#routeAt(partition, false).sent--
+    run.bytes = nothing
+    run.effect = undefined
+    if (this.#spareRuns.length < spareRunsMax) this.#spareRuns.push(run)
+    if (status === 'ok') effect?.()
+    asker.answered(place, status, nothing, 0)
   }
 
   // Commands that run here
@@ -326,9 +439,9 @@ export class CommandRouter {
       this.#hold(guest)
       return
     }
-    const isLong = guest.command === undefined && reply.length > passedBytesMax
+    const hasLongReply = guest.command === undefined && reply.length > passedBytesMax
     // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
-    if (isLong || (!isStep && store.writtenBytes > passedBytesMax)) {
+    if (hasLongReply || (!isStep && store.writtenBytes > passedBytesMax)) {
       this.#strong.abort()
       this.#tell(guest, 'too long')
       return
@@ -341,7 +454,7 @@ export class CommandRouter {
     }
     guest.reply = reply
     guest.effect = store.effect
-    if (!this.#end(guest)) this.#tell(guest, 'refused')
+    if (!this.#end(guest, reply.length)) this.#tell(guest, 'refused')
   }
 
   /** `undefined`: the store could not be read. */
@@ -379,6 +492,7 @@ export class CommandRouter {
       return
     }
     others.push(guest)
+    if (guest.lock === diskLock) this.#loading.add(guest.partition)
     this.#held.set(guest.partition, others)
     this.#heldBytes += guest.bytes.length
   }
@@ -419,8 +533,8 @@ export class CommandRouter {
     return store
   }
 
-  /** False: the disk is full, and the command has written nothing. */
-  #end(guest: Guest): boolean {
+  /** `bytes`: of its reply, if that is kept here. False: the disk is full, and the command has written nothing. */
+  #end(guest: Guest | RanHere, bytes: number): boolean {
     const place = this.#freePlaces.pop() ?? this.#guests.length
     try {
       this.#strong.end(place, guest.deadlineMs)
@@ -429,7 +543,7 @@ export class CommandRouter {
       this.#freePlaces.push(place)
       return false
     }
-    this.#guestBytes += overheadBytes + guest.reply.length
+    this.#guestBytes += overheadBytes + bytes
     this.#guests[place] = guest
     return true
   }
@@ -437,7 +551,16 @@ export class CommandRouter {
   onCommands(from: MemberNumber, reader: ByteReader, now: Now): void {
     this.#now = now
     const refused = this.#refusedOf(from)
-    while (reader.remaining > 0) this.#runGuest(from, readCommand(reader), refused)
+    const commands: PassedCommand[] = []
+    while (reader.remaining > 0) {
+      commands.push(readCommand(reader))
+      if (commands.length < prefetched.length && reader.remaining > 0) continue
+      for (let i = 0; i < commands.length; i++) prefetched[i] = commands[i]!.partition
+      this.#strong.prefetch(prefetched, commands.length)
+      this.prefetch?.(commands)
+      for (const passed of commands) this.#runGuest(from, passed, refused)
+      while (commands.length > 0) commands.pop()
+    }
   }
 
   #refusedOf(from: MemberNumber): Set<number> {
@@ -467,9 +590,14 @@ export class CommandRouter {
 
   /** An answer of the `StrongNode`. */
   answered(place: number, status: StrongAnswer): void {
-    const { from, id, partition, reply, command, effect } = this.#guests[place]!
+    const guest = this.#guests[place]!
     this.#guests[place] = undefined
     this.#freePlaces.push(place)
+    if (guest instanceof RanHere) this.#answeredHere(guest, status)
+    else this.#answeredGuest(guest, status)
+  }
+
+  #answeredGuest({ from, id, partition, reply, command, effect }: Guest, status: StrongAnswer): void {
     this.#guestBytes -= overheadBytes + reply.length
     const isOk = status === 'ok'
     if (isOk) effect?.()
@@ -536,7 +664,7 @@ export class CommandRouter {
   #waitAgain(route: Route, command: Command): void {
     const after = route.waiting.findLastIndex(({ id }) => id < command.id)
     route.waiting.splice(after + 1, 0, command)
-    this.#waiting.add(route)
+    this.#list(route)
   }
 
   #reply(command: Command, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
@@ -558,16 +686,17 @@ export class CommandRouter {
     for (const partition of [...this.#held.keys()])
       for (const guest of this.#takeHeld(partition)) if (guest.from !== from) this.#hold(guest)
     // By partition: whose writes may have run. Reads from before them would come too late.
-    const uncertain: Set<Asker>[] = []
+    const uncertain: Set<Asker | number>[] = []
     for (const command of [...this.#sent.values()].reverse()) {
       const { partition, writes, asker } = command
       if (this.#routeOf(command).leader !== from) continue
       const route = this.#takeBack(command)
+      const client = asker.client || asker
       if (writes && hasLeft) {
         uncertain[partition] ??= new Set()
-        uncertain[partition].add(asker)
+        uncertain[partition].add(client)
         this.#reply(command, 'uncertain')
-      } else if (uncertain[partition]?.has(asker)) this.#reply(command, 'unavailable')
+      } else if (uncertain[partition]?.has(client)) this.#reply(command, 'unavailable')
       else this.#waitAgain(route, command)
     }
   }
@@ -586,23 +715,31 @@ export class CommandRouter {
       this.#expire()
       for (const partition of [...this.#held.keys()]) this.#runHeld(partition)
     }
-    for (const route of this.#waiting) {
-      if (route.waiting.length > 0 && now.monotonicMs >= route.retryAtMs) this.#send(route)
-      if (route.waiting.length === 0) this.#waiting.delete(route)
+    if (this.#loading.size > 0 && now.monotonicMs >= this.#loadedAtMs) {
+      this.#loadedAtMs = now.monotonicMs + diskRetryMs
+      const partitions = [...this.#loading]
+      this.#loading.clear()
+      for (const partition of partitions) this.#runHeld(partition)
     }
+    const routes = this.#waiting
+    let kept = 0
+    // Sending may add routes.
+    for (let i = 0; i < routes.length; i++) {
+      const route = routes[i]!
+      if (route.waiting.length > 0 && now.monotonicMs >= route.retryAtMs) this.#send(route)
+      route.isListed = route.waiting.length > 0
+      if (route.isListed) routes[kept++] = route
+    }
+    while (routes.length > kept) routes.pop()
   }
 
   #send(route: Route): void {
-    const { partition, isStep, waiting } = route
+    const { partition, isStep } = route
     const leader = this.#leaderOf(partition)
     let isFirst = route.sent === 0
     if (leader === 0 || (!isFirst && (route.isRefused || route.leader !== leader))) return
     if (leader === this.#self) {
-      // Earlier ones that have waited for a transaction may come back.
-      route.waiting = []
-      let ran = 0
-      while (ran < waiting.length && this.#runOwn(route, waiting[ran]!)) ran++
-      route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
+      this.#runWaiting(route)
       return
     }
     const count = this.#fitting(leader, route)
@@ -626,10 +763,18 @@ export class CommandRouter {
     else while (route.waiting.length > 0) route.waiting.pop()
   }
 
+  #runWaiting(route: Route): void {
+    const { waiting } = route
+    // Earlier ones that have waited for a transaction may come back.
+    route.waiting = []
+    let ran = 0
+    while (ran < waiting.length && this.#runOwn(route, waiting[ran]!)) ran++
+    route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
+  }
+
   /** How many of the waiting commands fit into the message of this turn. Those that fit into none end here. */
   #fitting(leader: MemberNumber, route: Route): number {
     if (this.#now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
-    const isLong = ({ bytes }: Command) => bytes.length > passedBytesMax
     if (route.waiting.some(isLong)) {
       const long = route.waiting.filter(isLong)
       route.waiting = route.waiting.filter((command) => !isLong(command))
@@ -693,7 +838,8 @@ export class CommandRouter {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     if (this.#hasMore) return 0
-    return this.#waiting.size > 0 || this.#sent.size > 0 || this.#held.size > 0 || this.#unsentBytes > 0
+    if (this.#loading.size > 0) return this.#loadedAtMs
+    return this.#waiting.length > 0 || this.#sent.size > 0 || this.#held.size > 0 || this.#unsentBytes > 0
       ? this.#now.monotonicMs + retryMs
       : Number.POSITIVE_INFINITY
   }

@@ -217,21 +217,3 @@ test('without a leader a page has no answer', () => {
   expect(cluster.now.monotonicMs).toBe(1000)
   expect(cluster.listing.wakeAtMs).toBe(Number.POSITIVE_INFINITY)
 })
-
-test('the first page waits for a second at most while the store sorts, and the next one does not', () => {
-  const records = new MemoryStore()
-  records.prepareScan = () => false
-  const strong = { leadsSince: () => 1, holds: () => true, mayLack: () => false } as unknown as StrongNode
-  const answeredAtMs: number[] = []
-  const now = { monotonicMs: 0, wallMs: 0 }
-  const answer = () => answeredAtMs.push(now.monotonicMs) > 0
-  const reader = new PageReader(strong, { records, partitionOf } as unknown as StrongStore, partitions, 40, answer)
-  const none = new Uint8Array()
-  const range = { after: none, prefix: none, limit: 10, bytesMax: 1000, keysOnly: true }
-  for (; now.monotonicMs < 3000; now.monotonicMs++) {
-    if (now.monotonicMs === 0 || now.monotonicMs === 1100)
-      reader.ask(1, { id: 1, partitions: Uint8Array.of(1), range, remainingMs: 5000 }, now)
-    reader.tick(now)
-  }
-  expect(answeredAtMs).toEqual([1001, 1101])
-})

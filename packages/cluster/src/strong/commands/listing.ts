@@ -3,6 +3,7 @@ import type { Now } from '../../port/now.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
 import {
   addPartition,
+  type HistoryFacts,
   hasPartition,
   noPartitions,
   type PageAnswer,
@@ -17,6 +18,8 @@ export interface ListedPage {
   readonly records: Uint8Array
   /** Where the next page begins: pass it as `after`. `undefined`: nothing follows. */
   readonly last: Uint8Array | undefined
+  /** Of all leaders together, if it is a page of the history. */
+  readonly history?: HistoryFacts
 }
 
 interface Wish {
@@ -151,7 +154,7 @@ export class Listing {
   }
 
   /** The records of all pages in key order, up to where the first page ends. */
-  #merged(pages: readonly PageAnswer[], { limit, reverse }: PageRange): ListedPage {
+  #merged(pages: readonly PageAnswer[], { limit, reverse, history }: PageRange): ListedPage {
     const direction = reverse ? -1 : 1
     const ends = pages.flatMap(({ last }) => (last === undefined ? [] : [bufferOf(last)]))
     const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (direction * a.compare(b) <= 0 ? a : b))
@@ -171,7 +174,7 @@ export class Listing {
       if (!this.#next(first, elsewhere)) open.splice(open.indexOf(next), 1)
       if (list.count === limit && (end !== undefined || open.length > 0)) return { records: list.copy(), last: key }
     }
-    return { records: list.copy(), last: end }
+    return { records: list.copy(), last: end, ...(history !== undefined && { history: factsOf(pages, end!) }) }
   }
 
   /** Moves to the next record that is not of these partitions. */
@@ -184,6 +187,15 @@ export class Listing {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     return this.#wishes.size > 0 ? this.#nowMs + retryMs : Number.POSITIVE_INFINITY
+  }
+}
+
+function factsOf(pages: readonly PageAnswer[], end: Buffer): HistoryFacts {
+  const sinces = pages.map(({ history }) => history!.since)
+  return {
+    since: sinces.includes(0) ? 0 : Math.max(...sinces),
+    latest: Math.max(...pages.map(({ history }) => history!.latest)),
+    isCut: pages.every(({ history, last }) => history!.isCut || !end.equals(last!)),
   }
 }
 

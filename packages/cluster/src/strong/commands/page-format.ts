@@ -21,6 +21,8 @@ export interface PageRange {
   readonly lt?: Uint8Array | undefined
   /** From the last key to the first. */
   readonly reverse?: boolean
+  /** A page of the history, from leaders that know this revision of the catalog. It ends at their closed time. */
+  readonly history?: number | undefined
 }
 
 /** A question to a leader of some partitions. */
@@ -41,10 +43,21 @@ export interface PageAnswer {
   readonly last: Uint8Array | undefined
   /** A list of writes in key order, without those that delete. */
   readonly records: Uint8Array
+  readonly history?: HistoryFacts | undefined
+}
+
+/** What a page of the history tells besides its records. */
+export interface HistoryFacts {
+  /** By the catalog of the leader. 0: history is off, or not on yet. */
+  readonly since: number
+  /** No entry has a later time. */
+  readonly latest: number
+  /** The page ends before the closed time. */
+  readonly isCut: boolean
 }
 
 const noKey = new Uint8Array()
-const flag = { keysOnly: 1, reverse: 2, gte: 4, lt: 8 } as const
+const flag = { keysOnly: 1, reverse: 2, gte: 4, lt: 8, history: 16 } as const
 
 export function writePageRequest(writer: ByteWriter, { id, partitions, remainingMs, range }: PageRequest): void {
   writer.varint(id)
@@ -54,10 +67,12 @@ export function writePageRequest(writer: ByteWriter, { id, partitions, remaining
   writer.shortBytes(range.prefix)
   writer.varint(range.limit)
   writer.varint(range.bytesMax)
-  const { keysOnly, reverse, gte, lt } = range
-  writer.u8((keysOnly ? flag.keysOnly : 0) | (reverse ? flag.reverse : 0) | (gte ? flag.gte : 0) | (lt ? flag.lt : 0))
+  const { keysOnly, reverse, gte, lt, history } = range
+  const bounds = (gte ? flag.gte : 0) | (lt ? flag.lt : 0) | (history === undefined ? 0 : flag.history)
+  writer.u8((keysOnly ? flag.keysOnly : 0) | (reverse ? flag.reverse : 0) | bounds)
   if (gte !== undefined) writer.shortBytes(gte)
   if (lt !== undefined) writer.shortBytes(lt)
+  if (history !== undefined) writer.varint(history)
 }
 
 export function readPageRequest(reader: ByteReader): PageRequest {
@@ -73,21 +88,33 @@ export function readPageRequest(reader: ByteReader): PageRequest {
   const reverse = (flags & flag.reverse) !== 0
   const gte = flags & flag.gte ? reader.shortBytes() : undefined
   const lt = flags & flag.lt ? reader.shortBytes() : undefined
-  return { id, partitions, remainingMs, range: { after, prefix, limit, bytesMax, keysOnly, reverse, gte, lt } }
+  const history = flags & flag.history ? { history: reader.varint() } : undefined
+  return {
+    id,
+    partitions,
+    remainingMs,
+    range: { after, prefix, limit, bytesMax, keysOnly, reverse, gte, lt, ...history },
+  }
 }
 
-export function writePageAnswer(writer: ByteWriter, { id, elsewhere, last, records }: PageAnswer): void {
+export function writePageAnswer(writer: ByteWriter, { id, elsewhere, last, records, history }: PageAnswer): void {
   writer.varint(id)
   writer.shortBytes(elsewhere)
   writer.shortBytes(last ?? noKey)
   writer.longBytes(records)
+  if (history === undefined) return
+  writer.varint(history.since)
+  writer.varint(history.latest)
+  writer.u8(Number(history.isCut))
 }
 
 export function readPageAnswer(reader: ByteReader): PageAnswer {
   const id = reader.varint()
   const elsewhere = reader.shortBytes()
   const last = reader.shortBytes()
-  return { id, elsewhere, last: last.length === 0 ? undefined : last, records: reader.longBytes() }
+  const answer = { id, elsewhere, last: last.length === 0 ? undefined : last, records: reader.longBytes() }
+  if (reader.remaining === 0) return answer
+  return { ...answer, history: { since: reader.varint(), latest: reader.varint(), isCut: reader.u8() === 1 } }
 }
 
 // Partitions as bits

@@ -1,11 +1,31 @@
-import { valueTag, wallMsOf } from '@caskade/engine'
+import {
+  type BorrowedEntry,
+  derivedKeys,
+  hiddenPrefix,
+  isDerivedKey,
+  isIndexKey,
+  isWithinDerived,
+  ownedCopy,
+  recordKeyOf,
+  type Scan,
+  scanRange,
+  valueTag,
+  wallMsOf,
+} from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
-import { prepareScanMs, type StrongStore } from '../journal/journal-storage.js'
+import type { StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteListBuilder } from '../journal/write-list.js'
-import { addPartition, hasPartition, noPartitions, type PageAnswer, type PageRequest } from './page-format.js'
+import {
+  addPartition,
+  hasPartition,
+  noPartitions,
+  type PageAnswer,
+  type PageRange,
+  type PageRequest,
+} from './page-format.js'
 
 interface Question {
   readonly from: MemberNumber
@@ -14,12 +34,20 @@ interface Question {
   readonly deadlineMs: number
 }
 
+type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
+
 /** A page that takes several turns, until all of it has been read. */
 interface OpenPage {
   readonly wanted: Uint8Array
   readonly elsewhere: Uint8Array
   readonly led: Page['led']
+  readonly beganAtMs: number
+  /** The next scan begins after this key. */
   after: Uint8Array
+  /** It outlasts a turn only while it prepares its next step. */
+  scan: BorrowingScan | undefined
+  /** So many more records may be taken from it. */
+  scanLeft: number
   /** Number of records that have been looked at. */
   seen: number
 }
@@ -35,6 +63,10 @@ interface Page {
 const questionCost = 50
 /** If an answer cannot be given yet, the next attempt is so much later. */
 const retryMs = 10
+/** So long other questions wait for a page that passes deleted keys. */
+const holdUpMsMax = 20
+/** Space 47 has no records. */
+const lastDerivedKey = hiddenPrefix(47)
 
 /**
  * Reads pages of a listing from the records of a leader: a long page in several turns. It is answered in a later one. If the
@@ -52,7 +84,6 @@ export class PageReader {
   /** For the first question. Its records so far are in `#list`. */
   #open: OpenPage | undefined
   #pages: Page[] = []
-  #readAtMs = Number.NEGATIVE_INFINITY
   wakeAtMs = Number.POSITIVE_INFINITY
 
   /** `answer` returns false if the answer cannot be sent now. */
@@ -89,8 +120,7 @@ export class PageReader {
         return
       }
       const question = this.#questions[0]!
-      this.#readAtMs = monotonicMs
-      if (question.deadlineMs > monotonicMs) left -= Math.max(questionCost, this.#attempt(question, left))
+      if (question.deadlineMs > monotonicMs) left -= Math.max(questionCost, this.#attempt(question, left, monotonicMs))
       else this.#close()
     }
     this.wakeAtMs = isHeldUp ? monotonicMs + retryMs : Number.POSITIVE_INFINITY
@@ -112,7 +142,6 @@ export class PageReader {
   #mustWait(nowMs: number): boolean {
     const [question] = this.#questions
     if (question === undefined || question.deadlineMs <= nowMs || this.#open !== undefined) return false
-    if (this.#isSorting(question, nowMs)) return true
     const { partitions } = question.request
     for (let partition = 0; partition < this.#partitions; partition++) {
       if (!hasPartition(partitions, partition) || this.#strong.leadsSince(partition) === 0) continue
@@ -121,16 +150,10 @@ export class PageReader {
     return false
   }
 
-  /** Lets the store sort in steps, but only if no page was read for a while: otherwise heavy writing could delay every page. */
-  #isSorting({ askedAtMs }: Question, nowMs: number): boolean {
-    const mayWait = nowMs - askedAtMs < prepareScanMs && nowMs - this.#readAtMs > prepareScanMs
-    return mayWait && !this.#store.records.prepareScan()
-  }
-
   /** After damage the page begins again, without the partitions that others take over. If none does, it gets no answer. */
-  #attempt(question: Question, most: number): number {
+  #attempt(question: Question, most: number, nowMs: number): number {
     try {
-      return this.#read(question, most)
+      return this.#read(question, most, nowMs)
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
       this.#close()
@@ -139,53 +162,94 @@ export class PageReader {
     }
   }
 
-  /** Looks at up to `most` records, and returns at how many. */
-  #read(question: Question, most: number): number {
-    const { id, partitions, range } = question.request
-    const { prefix, limit, bytesMax, keysOnly, reverse, gte, lt } = range
-    this.#open ??= this.#begin(partitions, range.after)
+  /** Looks at up to `most` records, and returns at how many. A step of sorting or of passing deleted keys counts as `most`. */
+  #read(question: Question, most: number, nowMs: number): number {
+    const { partitions, range } = question.request
+    this.#open ??= this.#begin(partitions, range.after, nowMs)
     const open = this.#open
-    const { wanted, elsewhere, led, after } = open
-    const list = this.#list
-    let seen = 0
-    let last: Uint8Array | undefined
-    let isWhole = false
-    let hasMore = false
-    const options = {
-      limit: most + 1,
-      keysOnly,
-      reverse,
-      gte,
-      lt,
-      ...(after.length > 0 && { after }),
-      ...(prefix.length > 0 && { prefix }),
+    if (open.led.length === 0) return this.#finish(undefined, 0)
+    if (open.scan === undefined) {
+      open.scan = this.#scan(range, open.after, most + 1)
+      open.scanLeft = most
     }
-    const records = led.length === 0 ? [] : this.#store.records.borrowRange(options)
-    for (const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } of records) {
-      hasMore = last !== undefined
-      if (hasMore) break
-      seen++
+    const { scan } = open
+    const list = this.#list
+    for (let seen = 1; ; seen++) {
+      if (scan.prepareStep?.() === false) {
+        // The scan stays open: a new one would also have to sort what is written meanwhile.
+        const passedKey = this.#isLate(question, nowMs) ? scan.passedKey?.() : undefined
+        return passedKey === undefined ? most : this.#finish(passedKey, most)
+      }
+      const { done, value: record } = scan.next()
+      if (done) return this.#finish(undefined, seen)
+      const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
+      if (tag === valueTag.derived && isDerivedKey(keyBytes, keyStart, keyEnd) && !isWithinDerived(scanRange(range))) {
+        // One seek passes the history and the indexes.
+        open.after = range.reverse ? derivedKeys.gte : lastDerivedKey
+        scan.return?.()
+        open.scan = undefined
+        return seen
+      }
       const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
       // The store knows only the time of this node. That of an earlier leader may have been later.
       const hasExpired = expiresAt !== 0 && expiresAt <= wallMsOf(this.#strong.timeOf(partition))
-      const isWanted = tag !== valueTag.hidden && !hasExpired && hasPartition(wanted, partition)
-      if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+      const isWanted = tag !== valueTag.hidden && !hasExpired && hasPartition(open.wanted, partition)
+      const isJoined = isWanted && tag === valueTag.derived && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
+      const entryKey = isJoined ? ownedCopy(keyBytes, keyStart, keyEnd) : undefined
+      if (entryKey !== undefined) this.#putRecordOf(entryKey)
+      else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+      open.seen++
       // Most records may be of other leaders, whose answers are short then.
-      isWhole = list.count === limit || list.length >= bytesMax || open.seen + seen >= Math.max(this.#perTurn, limit)
-      if (isWhole || seen === most) last = Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
-    }
-    if (hasMore && !isWhole) {
-      open.after = last!
-      open.seen += seen
+      const isWhole =
+        list.count === range.limit || list.length >= range.bytesMax || open.seen >= Math.max(this.#perTurn, range.limit)
+      if (!isWhole && --open.scanLeft > 0) continue
+      const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
+      const hasMore = scan.prepareStep?.() === false || !scan.next().done
+      if (isWhole || !hasMore) return this.#finish(hasMore ? last : undefined, seen)
+      open.after = last
+      scan.return?.()
+      open.scan = undefined
       return seen
     }
-    const answer = { id, elsewhere, last: hasMore ? last : undefined, records: list.take() }
-    this.#pages.push({ question, led, answer })
-    this.#close()
-    return seen
   }
 
-  #begin(partitions: Uint8Array, after: Uint8Array): OpenPage {
+  /** An entry of an index is listed with the value of its record, which may have changed since the scan began. */
+  #putRecordOf(entryKey: Uint8Array): void {
+    const key = recordKeyOf(entryKey)
+    const record = this.#store.records.borrow(key, 0, key.length)
+    if (record === undefined) return
+    const { bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
+    this.#list.put(entryKey, 0, entryKey.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+  }
+
+  #scan({ prefix, keysOnly, reverse, gte, lt }: PageRange, after: Uint8Array, limit: number): BorrowingScan {
+    const bounds = { gte, lt, ...(after.length > 0 && { after }), ...(prefix.length > 0 && { prefix }) }
+    return this.#store.records.borrowRange({ limit, keysOnly, reverse, ...bounds })[Symbol.iterator]()
+  }
+
+  /**
+   * Whether the open page must end among deleted keys. It does not end there at once, because the store remembers such a
+   * range, and jumps over it the next time, only if a scan has passed all of it.
+   */
+  #isLate({ askedAtMs, deadlineMs }: Question, nowMs: number): boolean {
+    const holdsUpOthers = this.#questions.length > 1 && nowMs - this.#open!.beganAtMs >= holdUpMsMax
+    return holdsUpOthers || nowMs - askedAtMs >= (deadlineMs - askedAtMs) / 4
+  }
+
+  /** The open page has all records up to `last`. Returns `cost`. */
+  #finish(last: Uint8Array | undefined, cost: number): number {
+    const question = this.#questions[0]!
+    const { elsewhere, led } = this.#open!
+    this.#pages.push({
+      question,
+      led,
+      answer: { id: question.request.id, elsewhere, last, records: this.#list.take() },
+    })
+    this.#close()
+    return cost
+  }
+
+  #begin(partitions: Uint8Array, after: Uint8Array, beganAtMs: number): OpenPage {
     const elsewhere = noPartitions(this.#partitions)
     const wanted = noPartitions(this.#partitions)
     const led: [number, number][] = []
@@ -195,12 +259,13 @@ export class PageReader {
       addPartition(since === 0 ? elsewhere : wanted, partition)
       if (since !== 0) led.push([partition, since])
     }
-    return { wanted, elsewhere, led, after, seen: 0 }
+    return { wanted, elsewhere, led, beganAtMs, after, scan: undefined, scanLeft: 0, seen: 0 }
   }
 
   /** Nothing more is read for the first question. */
   #close(): void {
     this.#questions.shift()
+    this.#open?.scan?.return?.()
     this.#open = undefined
     this.#list.clear()
   }

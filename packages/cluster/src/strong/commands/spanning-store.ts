@@ -1,5 +1,5 @@
-import type { BorrowedRecord, Entry, WriteOptions } from '@caskade/engine'
-import { type CommandView, entryOf, type PartitionStore } from '../journal/command-view.js'
+import { type BorrowedRecord, type Entry, isPageKey, type RecordLoader, type WriteOptions } from '@caskade/engine'
+import { type CommandView, entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
 import type { LentKeys, PartWrites } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
@@ -17,16 +17,22 @@ const builder = new WriteListBuilder()
 
 /**
  * What the commands of a transaction see: the records of one partition, and keys that others have lent. Writes to lent
- * keys are collected. The versions that they return are not those that the records will have.
+ * keys are collected. The versions that they return are those that the records will have only if history is on.
  */
 export class SpanningStore implements PartitionStore {
+  readonly isSpanning = true
+  /** The first key that was missing. */
+  wanted: Uint8Array | undefined
   readonly #home: CommandView
+  /** The home has lent keys too. Then all its keys count as those of another partition. */
+  readonly #hasHomeLent: boolean
   readonly #lent = new Map<string, LentKey>()
   /** What each write to a lent key has replaced. */
-  readonly #replaced: [name: string, lent: LentKey][] = []
+  readonly #replaced: [name: string, lent: LentKey | undefined][] = []
 
   constructor(home: CommandView, lent: readonly LentKeys[]) {
     this.#home = home
+    this.#hasHomeLent = lent.some(({ partition }) => partition === home.partition)
     for (const { partition, keys, records } of lent) {
       for (const { key, isRead } of keys)
         this.#lent.set(keyText(key, 0, key.length), { key, partition, isRead, record: undefined, isWritten: false })
@@ -35,38 +41,68 @@ export class SpanningStore implements PartitionStore {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
         const name = keyText(bytes, keyStart, keyEnd)
         const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
-        this.#lent.set(name, { ...this.#lent.get(name)!, record })
+        // Pages come without being asked for.
+        this.#lent.set(name, {
+          key: bytes.subarray(keyStart, keyEnd),
+          partition,
+          isRead: true,
+          record,
+          isWritten: false,
+        })
       }
     }
+  }
+
+  unappliedKeys(): Uint8Array[] {
+    return this.#home.unappliedKeys()
   }
 
   get nowMs(): number {
     return this.#home.nowMs
   }
 
+  get loader(): RecordLoader | undefined {
+    const { loader } = this.#home
+    if (loader === undefined) return undefined
+    const load: RecordLoader['load'] = (source, start, end) =>
+      this.#lent.has(keyText(source, start, end)) ? undefined : loader.load(source, start, end)
+    return { ...loader, load }
+  }
+
   postpone(): void {
     this.#home.postpone()
   }
 
-  /** What was written to lent keys, by partition. */
-  get parts(): PartWrites[] {
+  /** What was written to lent keys, by partition. `stamp`: the version of the records; 0: their partitions choose it. */
+  parts(stamp: number): PartWrites[] {
     const parts: PartWrites[] = []
     if (this.#replaced.length === 0) return parts
-    // The keys of a partition follow each other.
-    const all = [...this.#lent.values()].filter(({ isWritten }) => isWritten)
+    const all = [...this.#lent.values()].filter(({ isWritten }) => isWritten).sort((a, b) => a.partition - b.partition)
     for (const [i, { key, partition, record }] of all.entries()) {
       if (record === undefined) builder.delete(key, 0, key.length)
       else {
         const { bytes, valueStart, valueEnd, expiresAt, tag } = record
-        builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag)
+        builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       }
       if (all[i + 1]?.partition !== partition) parts.push({ partition, writes: builder.take() })
     }
     return parts
   }
 
+  /** `undefined`: the key is of the home. `isWrite`: a page need not have been lent for that, because its head is locked. */
+  #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): LentKey | undefined {
+    const lent = this.#lent.get(name)
+    if (lent !== undefined) return lent
+    const partition = this.#home.partitionOf(source, start, end)
+    if (partition === this.#home.partition && !this.#hasHomeLent) return undefined
+    const key = Buffer.from(name, 'latin1')
+    if (isWrite && isPageKey(key)) return { key, partition, isRead: true, record: undefined, isWritten: false }
+    this.wanted ??= key
+    throw notLent
+  }
+
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const lent = this.#lent.get(keyText(source, start, end))
+    const lent = this.#find(keyText(source, start, end), source, start, end, false)
     if (lent === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = lent
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
@@ -91,7 +127,7 @@ export class SpanningStore implements PartitionStore {
     tag: number,
   ): number {
     const name = keyText(keySource, keyStart, keyEnd)
-    const lent = this.#lent.get(name)
+    const lent = this.#find(name, keySource, keyStart, keyEnd, true)
     if (lent === undefined)
       return this.#home.putFrom(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag)
     const bytes = Buffer.from(valueSource.subarray(valueStart, valueEnd))
@@ -107,15 +143,20 @@ export class SpanningStore implements PartitionStore {
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     const name = keyText(source, start, end)
-    const lent = this.#lent.get(name)
+    const lent = this.#find(name, source, start, end, true)
     if (lent === undefined) return this.#home.deleteFrom(source, start, end)
     this.#write(name, lent, undefined)
     return this.#home.version
   }
 
   #write(name: string, lent: LentKey, record: BorrowedRecord | undefined): void {
-    this.#replaced.push([name, lent])
+    this.#replaced.push([name, this.#lent.get(name)])
     this.#lent.set(name, { ...lent, record, isWritten: true })
+  }
+
+  /** For `writeNothing`. */
+  deleteHidden(...args: Parameters<CommandView['deleteHidden']>): void {
+    this.#home.deleteHidden(...args)
   }
 
   deleteSync(key: Uint8Array): number {
@@ -131,7 +172,10 @@ export class SpanningStore implements PartitionStore {
     try {
       return this.#home.atomic(apply)
     } catch (error) {
-      for (const [name, lent] of this.#replaced.splice(length).reverse()) this.#lent.set(name, lent)
+      for (const [name, lent] of this.#replaced.splice(length).reverse()) {
+        if (lent === undefined) this.#lent.delete(name)
+        else this.#lent.set(name, lent)
+      }
       throw error
     }
   }

@@ -1,4 +1,4 @@
-import { ownedCopy } from '@caskade/engine'
+import { OwnedMemory, ownedCopy } from '@caskade/engine'
 import type { RowStep } from '../../coordination/row-changes.js'
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
@@ -33,9 +33,26 @@ import type { StrongMessage } from '../journal/strong-message.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
 import { readStep, strongType, writeStep } from './command-format.js'
-import { type Command, CommandRouter, type RunCommand } from './command-router.js'
+import {
+  type Asker,
+  type Command,
+  CommandRouter,
+  type EncodedCommand,
+  type HereOutcome,
+  type PrefetchCommands,
+  type RunCommand,
+} from './command-router.js'
+import { HistoryReader } from './history-reader.js'
 import { type ListedPage, Listing } from './listing.js'
-import { type PageRange, readPageAnswer, readPageRequest, writePageAnswer, writePageRequest } from './page-format.js'
+import {
+  type PageAnswer,
+  type PageRange,
+  type PageRequest,
+  readPageAnswer,
+  readPageRequest,
+  writePageAnswer,
+  writePageRequest,
+} from './page-format.js'
 import { PageReader } from './page-reader.js'
 import { SilenceWatch } from './silence-watch.js'
 import { type Transaction, Transactions } from './transactions.js'
@@ -46,6 +63,7 @@ export interface StrongOptions {
   readonly storage: JournalStorage
   readonly store: StrongStore
   readonly run: RunCommand
+  readonly prefetch?: PrefetchCommands | undefined
   /** Answers a question of `ask`. Absent: the answer is empty. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
@@ -81,15 +99,14 @@ const handOversAtOnce = 16
 const returnMs = 3000
 /** Pieces of snapshots share a frame until it has so many bytes. */
 const bulkBytes = 64 << 10
+/** From so many bytes on, the next entries go into another message: with its history, an entry can take most of a frame. */
+const messageBytesMin = 4 << 20
 /** Deadline of a proposal. Afterwards it is made again. */
 const proposalMs = 2000
-/** Entries, replies and pages are needed after their message has ended. One copy of it serves all of them. */
-const keptTypes: ReadonlySet<number> = new Set([
-  strongType.partitions,
-  strongType.answers,
-  strongType.pageRequest,
-  strongType.pageAnswer,
-])
+/** Entries are needed until they are applied, which is soon. So many messages can share their memory. */
+const entryMemory = new OwnedMemory(120 << 10)
+/** Replies and pages are needed after their message has ended. One copy of it serves all of them. */
+const keptTypes: ReadonlySet<number> = new Set([strongType.answers, strongType.pageRequest, strongType.pageAnswer])
 
 /** If a member's wishes have had no effect for so long, it tells them to another proposer. */
 const patienceMs = 2000
@@ -117,10 +134,13 @@ export class StrongPartitions implements ColdReceiver {
   readonly #transactions: Transactions
   readonly #listing: Listing
   readonly #pages: PageReader
+  readonly #history: HistoryReader
   readonly #writer = new ByteWriter()
   readonly #bulkWriter = new ByteWriter()
   readonly #reader = new ByteReader()
   #topology: Topology
+  /** By partition. Each command asks, and the rows would take three more cache misses. */
+  #leaders: readonly MemberNumber[] = []
   /** Not of members whose node has lost its data: it is another member now. */
   readonly #ids = new Map<MemberNumber, NodeId>()
   /** Since when a member is considered dead. */
@@ -193,7 +213,10 @@ export class StrongPartitions implements ColdReceiver {
           if (!this.#node.refuses(self)) this.#changed(this.#now)
         },
         mayHaveLost: (partition, number) => this.noteLoss(partition, { after: number }),
-        hasLost: (partition, why) => this.noteLoss(partition, { reason: lossReasons[why] }),
+        hasLost: (partition, why) => {
+          this.noteLoss(partition, { reason: lossReasons[why] })
+          if (why === 'overwritten') this.#transactions.resets.add(partition)
+        },
         damaged: (where, willHeal) => {
           event(willHeal ? 'store-damaged' : 'only-copy-damaged', { where })
           this.#changed(this.#now)
@@ -209,11 +232,12 @@ export class StrongPartitions implements ColdReceiver {
       sendCommands: (to, body) => pass(to, strongType.commands, body),
       sendAnswers: (to, body) => pass(to, strongType.answers, body),
     })
+    this.#router.prefetch = options.prefetch
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
     this.#transactions = new Transactions(self, boot, this.#router, this.#node, count, partitionOf, now)
     this.#listing = new Listing(boot, count, partitionOf, (leader, request) => {
-      if (leader === self) this.#pages.ask(self, request, this.#now)
+      if (leader === self) this.#askPage(self, request, this.#now)
       else
         return pass(
           leader,
@@ -222,7 +246,7 @@ export class StrongPartitions implements ColdReceiver {
         )
       return true
     })
-    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, (to, answer) => {
+    const answerPage = (to: MemberNumber, answer: PageAnswer) => {
       if (to === self) this.#listing.answered(answer)
       else
         return pass(
@@ -231,8 +255,15 @@ export class StrongPartitions implements ColdReceiver {
           this.#written((writer) => writePageAnswer(writer, answer)),
         )
       return true
-    })
+    }
+    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, answerPage)
+    this.#history = new HistoryReader(this.#node, store, count, answerPage)
     this.adopt(options.topology, now)
+  }
+
+  #askPage(from: MemberNumber, request: PageRequest, now: Now): void {
+    const reader = request.range.history === undefined ? this.#pages : this.#history
+    reader.ask(from, request, now)
   }
 
   // The topology
@@ -241,7 +272,10 @@ export class StrongPartitions implements ColdReceiver {
     const before = this.#topology
     this.#topology = topology
     this.#adoptedAtMs = now.monotonicMs
-    if (protocolOf(topology) >= 6) this.#node.raiseVersion()
+    if (protocolOf(topology) >= 6) this.#node.beginBlocks()
+    this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
+    this.#history.catalog = topology.catalog
+    this.#transactions.hasOneTime = topology.catalog?.value.history !== undefined
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
@@ -249,11 +283,12 @@ export class StrongPartitions implements ColdReceiver {
     // The constructor passes the topology that is already here.
     const isAllNew = this.#noteDead(now) || before === topology
     this.#adoptRows(now, isAllNew ? undefined : before)
-    const leaderOf = (partition: number) => topology.rows[partition]!.at(-1)!.leader
+    this.#leaders = topology.rows.map((rows) => rows.at(-1)!.leader)
+    const leaderOf = (partition: number) => this.#leaders[partition]!
     // What is sent to a dead leader has an uncertain outcome. So commands wait for the next one.
     this.#router.adopt((partition) => {
       const leader = leaderOf(partition)
-      return this.#deadSinceMs.has(leader) ? 0 : leader
+      return this.#deadSinceMs.size > 0 && this.#deadSinceMs.has(leader) ? 0 : leader
     })
     this.#listing.adopt(leaderOf)
   }
@@ -400,6 +435,9 @@ export class StrongPartitions implements ColdReceiver {
       const isBulk = sendBulk !== undefined && (message.kind === 'piece' || message.kind === 'taken')
       writeStrong(isBulk ? bulk : writer, message)
       if (bulk.length >= bulkBytes) this.#sendBulk(id)
+      if (writer.length < messageBytesMin) continue
+      send(id, strongType.partitions, writer.buffer.subarray(0, writer.length))
+      writer.clear()
     }
     if (bulk.length > 0) this.#sendBulk(id)
     if (writer.length > 0) send(id, strongType.partitions, writer.buffer.subarray(0, writer.length))
@@ -422,10 +460,11 @@ export class StrongPartitions implements ColdReceiver {
   receive(_from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     if (member === 0) return
     const reader = this.#reader
-    reader.reset(keptTypes.has(type) ? ownedCopy(body, 0, body.length) : body)
+    if (type === strongType.partitions) reader.reset(entryMemory.copy(body, 0, body.length))
+    else reader.reset(keptTypes.has(type) ? ownedCopy(body, 0, body.length) : body)
     if (type === strongType.commands) this.#router.onCommands(member, reader, now)
     else if (type === strongType.answers) this.#router.onAnswers(member, reader, now)
-    else if (type === strongType.pageRequest) this.#pages.ask(member, readPageRequest(reader), now)
+    else if (type === strongType.pageRequest) this.#askPage(member, readPageRequest(reader), now)
     else if (type === strongType.pageAnswer) this.#listing.answered(readPageAnswer(reader))
     else if (type === strongType.rows) {
       while (reader.remaining > 0) {
@@ -494,6 +533,29 @@ export class StrongPartitions implements ColdReceiver {
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
     return this.#router.readNow(partition, source, start, end, now)
+  }
+
+  /** Whether this node is to lead the partition. */
+  isLeader(partition: number): boolean {
+    return this.#leaders[partition] === this.#options.self
+  }
+
+  /** See `StrongNode.prefetch`. */
+  prefetch(partitions: Int32Array, count: number): void {
+    this.#node.prefetch(partitions, count)
+  }
+
+  /**
+   * The store for a command that runs where it is parsed, if this node leads its partition and no earlier command is in its
+   * way. Otherwise the command must be submitted. Call `endHere` when it has run, before anything else.
+   */
+  beginHere(partition: number, now: Now): PartitionStore | undefined {
+    return this.#router.beginHere(partition, now)
+  }
+
+  /** `command` is kept, because it runs again if another node becomes the leader before the commit. */
+  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+    return this.#router.endHere(asker, place, command, writes, timeoutMs)
   }
 
   /**
@@ -647,6 +709,11 @@ export class StrongPartitions implements ColdReceiver {
     return last.some((_, partition) => this.#node.leadsSince(partition) > 0) || !last.some(isBehind)
   }
 
+  /** See `StrongNode.partitionsBehind`. */
+  get partitionsBehind(): number {
+    return this.#node.partitionsBehind
+  }
+
   /** The disk of this node has refused a write in the last seconds. */
   get refusesWrites(): boolean {
     return !this.isHealing && this.#node.refuses(this.#options.self)
@@ -684,16 +751,23 @@ export class StrongPartitions implements ColdReceiver {
   tick(now: Now): void {
     this.#now = now
     if (this.#silence.look(this.#ids, now) || now.monotonicMs >= this.#looksAtMs) this.#look(now)
+    this.#history.beginRound(now)
     this.#node.tick(now)
     this.#transactions.tick(now)
     this.#router.tick(now)
     this.#listing.tick(now)
     this.#pages.tick(now)
+    this.#history.tick(now)
     this.#router.flush()
   }
 
   get wakeAtMs(): number {
-    const ofOthers = Math.min(this.#pages.wakeAtMs, this.#listing.wakeAtMs, this.#transactions.wakeAtMs)
+    const ofOthers = Math.min(
+      this.#pages.wakeAtMs,
+      this.#history.wakeAtMs,
+      this.#listing.wakeAtMs,
+      this.#transactions.wakeAtMs,
+    )
     return Math.min(this.#looksAtMs, this.#node.wakeAtMs, this.#router.wakeAtMs, ofOthers)
   }
 }

@@ -1,7 +1,9 @@
-import { type CommandView, sharedVersionOf } from '../journal/command-view.js'
+import { type BorrowedRecord, defaultPageBytes } from '@caskade/engine'
+import { type CommandView, notLent, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
 import {
   type LockedKey,
+  lockedKeys,
   readParts,
   readStep,
   type Step,
@@ -15,9 +17,16 @@ import {
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
 import { passedBytesMax } from './command-format.js'
 import type { RunCommand } from './command-router.js'
+import { firstPagesMax, pagesNear, pagesWith } from './lent-pages.js'
 import { SpanningStore } from './spanning-store.js'
 
 type StepOf<Kind extends Step['kind']> = Extract<Step, { readonly kind: Kind }>
+
+/**
+ * An unlock cannot be refused, and must fit into a message with the entries of indexes that it deletes and adds. So each of
+ * these has at most so many bytes in a partition.
+ */
+const indexBytesMax = 4 << 20
 
 /** Shared by all steps: a new one costs more than a short list. */
 const builder = new WriteListBuilder()
@@ -44,8 +53,10 @@ export function runStep(view: CommandView, bytes: Uint8Array, partition: number,
 function runAny(view: CommandView, step: Step, partition: number, run: RunCommand): Uint8Array {
   if (step.kind === 'lock') return lock(view, step)
   if (step.kind === 'read') return read(view, step)
+  if (step.kind === 'pages') return pages(view, step)
   if (step.kind === 'run') return runAtHome(view, step, partition, run)
   if (step.kind === 'unlock') unlock(view, step)
+  else if (step.kind === 'reset') view.reset()
   else if (step.kind === 'ask') return ask(view, step)
   return writeResult('done')
 }
@@ -53,15 +64,45 @@ function runAny(view: CommandView, step: Step, partition: number, run: RunComman
 /** The records of the keys that are read, as a list of writes. `undefined`: they fit into no message. */
 function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
   builder.clear()
+  const { loader } = view
+  // The step waits for the disk, so its result is not used.
+  if (loader !== undefined && keys.filter(({ key }) => loader.load(key, 0, key.length)).length > 0)
+    return builder.copy()
   for (const { key, isRead } of keys) {
     const record = view.borrow(key, 0, key.length)
     versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
-    const { bytes, valueStart, valueEnd, expiresAt, tag } = record
-    builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
+    lend(key, record)
+    lendPages(view, pagesWith(view, key, record), firstPagesMax)
     if (builder.length > passedBytesMax) return undefined
   }
   return builder.copy()
+}
+
+function lend(key: Uint8Array, record: BorrowedRecord): void {
+  const { bytes, valueStart, valueEnd, expiresAt, tag } = record
+  builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
+}
+
+/** Those that have room. A page with a long entry is only lent when it is wanted. */
+function lendPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
+  if (keys.length === 0) return
+  const end = builder.length + 2 * pagesMax * defaultPageBytes
+  for (const key of keys) {
+    const record = view.borrow(key, 0, key.length)
+    if (record !== undefined && builder.length + record.valueEnd - record.valueStart <= end) lend(key, record)
+  }
+}
+
+/** Rule 13. The lock of the head covers its pages. */
+function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
+  view.ignoreLocks()
+  builder.clear()
+  const record = view.borrow(key, 0, key.length)
+  if (record !== undefined) lend(key, record)
+  const others = pagesNear(view, key, pagesMax).filter((other) => Buffer.compare(other, key) !== 0)
+  lendPages(view, others, pagesMax)
+  return builder.length > passedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
 }
 
 /** Rule 12. */
@@ -75,37 +116,83 @@ function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
 function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): Uint8Array {
   const records = recordsOf(view, keys)
   if (records === undefined) return writeResult('too long')
-  view.putHidden(hiddenKind.lock, id, writeLock({ home, limitMs, keys: keys.map(({ key }) => key) }))
+  const hasEntries = view.hasIndexes && view.blocked === undefined
+  if (hasEntries && keys.reduce((bytes, { key }) => bytes + view.indexBytes(key), 0) > indexBytesMax)
+    return writeResult('too long')
+  // Rule 14: the attempt may have keys here already.
+  const known = view.getHidden(hiddenKind.lock, id)
+  const before =
+    known === undefined ? [] : lockedKeys(known, 0, known.length).map((name) => Buffer.from(name, 'latin1'))
+  view.putHidden(hiddenKind.lock, id, writeLock({ home, limitMs, keys: [...before, ...keys.map(({ key }) => key)] }))
   return writeResult('done', records)
 }
 
 function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, run: RunCommand): Uint8Array {
-  const { id, limitMs, token, lent, command } = step
+  const { id, limitMs, token, lent, command, after } = step
+  // Its node does not know of the history yet.
+  if (after === undefined && lent.length > 0 && view.hasHistory) return writeResult('busy')
+  if (after !== undefined) view.follow(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
   if (known !== undefined) return writeResult('done', writeRan(writeParts([]), known))
   // Rule 4.
   if (view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined)
     return writeResult('over', writeTime(view.nowMs))
   const store = new SpanningStore(view, lent)
-  const reply = run(store, command, partition)
-  const parts = writeParts(store.parts)
+  const reply = replyIn(store, () => run(store, command, partition))
+  if (reply === undefined) {
+    view.clear()
+    return writeResult('wants', store.wanted)
+  }
+  const others = store.parts(after === undefined ? 0 : view.version)
+  if (view.hasIndexes && others.some(({ writes }) => indexBytesOf(view, writes) > indexBytesMax)) {
+    view.clear()
+    return writeResult('too long')
+  }
+  for (const { writes } of others) view.record(writes)
+  const parts = writeParts(others)
   if (token.length > 0 && (view.hasWritten || parts.length > 0))
     view.putHidden(hiddenKind.token, token, reply, view.nowMs + tokenMs)
   if (parts.length > 0) view.putHidden(hiddenKind.outcome, id, parts)
   return writeResult('done', writeRan(parts, reply))
 }
 
+/** `undefined`: the command has needed a record that was not lent. */
+function replyIn(store: SpanningStore, run: () => Uint8Array): Uint8Array | undefined {
+  try {
+    const reply = run()
+    return store.wanted === undefined ? reply : undefined
+  } catch (error) {
+    if (error === notLent) return undefined
+    throw error
+  }
+}
+
+function indexBytesOf(view: CommandView, writes: Uint8Array): number {
+  let sum = 0
+  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
+    const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
+    if (!isDelete) sum += view.indexBytes(bytes.subarray(keyStart, keyEnd), record)
+  }
+  return sum
+}
+
 /** Rule 5. Without the lock this has already happened. */
-function unlock(view: CommandView, { id, writes }: StepOf<'unlock'>): void {
+function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
   view.ignoreLocks()
+  view.follow(after)
   view.deleteHidden(hiddenKind.lock, id)
   const cursor = new WriteCursor().begin(writes)
   while (cursor.next()) {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
     if (isDelete) view.deleteFrom(bytes, keyStart, keyEnd)
-    else view.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag)
+    else view.putStamped(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+    view.follow(stamp)
   }
+  view.forgetRecorded()
+  // They are committed already.
+  view.addsValues = false
 }
 
 /** Rule 4. The result has the writes for the partition that asks. */

@@ -2,7 +2,7 @@ import { rounds } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
-import { runTransactionHistory } from '../../testing/transaction-world.js'
+import { runTransactionHistory, TransactionWorld } from '../../testing/transaction-world.js'
 import type { PartitionStore } from '../journal/command-view.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
@@ -12,6 +12,11 @@ import type { Transaction } from './transactions.js'
 
 test('random histories with transactions keep every promise', () => {
   for (let seed = 2001; seed <= 2000 + rounds(60, 20); seed++) runTransactionHistory(seed, { StrongPartitions })
+  expect.assertions(0)
+})
+
+test('so do those whose lists are collections: no page is missing, and none stays behind', () => {
+  for (let seed = 1; seed <= rounds(60, 6); seed++) new TransactionWorld(seed, { StrongPartitions }, true).play(1000)
   expect.assertions(0)
 })
 

@@ -1,3 +1,4 @@
+import { isPageKey } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { hiddenKind } from '../journal/locks.js'
@@ -20,13 +21,16 @@ import {
 } from '../journal/transaction-format.js'
 import { passedBytesMax } from './command-format.js'
 import { type Asker, Command, type CommandOutcome, type CommandRouter, waitingBytesMax } from './command-router.js'
+import { firstPagesMax } from './lent-pages.js'
 
 /** A command over keys of several partitions. */
 export interface Transaction {
   readonly asker: Asker
   readonly place: number
-  /** All keys that the command may use. */
+  /** The keys that the command uses. */
   readonly keys: readonly LockedKey[]
+  /** It may use others too, which only the command can tell. */
+  readonly hasOtherKeys?: boolean
   readonly command: Uint8Array
   readonly writes: boolean
   readonly deadlineMs: number
@@ -42,8 +46,8 @@ interface Open {
   readonly transaction: Transaction
   /** The partition where the command runs. */
   readonly home: number
-  /** The others, in ascending order, and what it needs of them. */
-  readonly others: readonly Part[]
+  /** The others, in ascending order, and what it needs of them. After rule 14 the home is one of them too. */
+  others: readonly Part[]
   attempts: number
   /** The lowest partition that has refused the last attempt. */
   refusedAt?: Part | undefined
@@ -65,6 +69,9 @@ interface Attempt {
   lentBytes: number
   /** Only if it reads without locks: the versions that it has found, by partition. */
   readonly found: Map<number, Uint8Array> | undefined
+  /** How often the command has wanted a record that it did not have, and how often that was a page. */
+  wants: number
+  pageWants: number
   /** How many partitions have not answered. */
   missing: number
   /** Why it cannot run. */
@@ -94,6 +101,10 @@ const pauseMaxMs = 20
 /** With more other partitions, asking one after another takes long. So `gatedMax` attempts wait at one of them only. */
 const fewPartitions = 8
 const gatedMax = 8
+/** So often one attempt gets a record that its command has missed. */
+const wantsMax = 32
+/** With each page that is wanted, four times as many may come, up to these. */
+const lentPagesMax = 4096
 const nothing = new Uint8Array()
 
 /**
@@ -101,6 +112,10 @@ const nothing = new Uint8Array()
  * of the partitions are commands: the steps.
  */
 export class Transactions implements Asker {
+  /** History is on, so each transaction has one time: docs/cluster/history.md. */
+  hasOneTime = false
+  /** Partitions that have lost writes. Their leaders are asked to put a reset into the history, until that has worked. */
+  readonly resets = new Set<number>()
   readonly #self: MemberNumber
   readonly #router: CommandRouter
   readonly #strong: StrongNode
@@ -159,14 +174,15 @@ export class Transactions implements Asker {
       else others.push(each)
     }
     const home = token === undefined ? Math.max(...byPartition.keys()) : this.#partitionOf(token, 0, token.length)
-    if (token === undefined && byPartition.size === 1)
+    if (token === undefined && byPartition.size === 1 && transaction.hasOtherKeys !== true)
       this.#router.submit(new Command(asker, place, home, command, writes, deadlineMs), now)
     else if (this.#bytes + transactionMemory(transaction) > waitingBytesMax)
       asker.answered(place, 'unavailable', nothing, 0)
     else {
       this.#bytes += transactionMemory(transaction)
       const others = [...byPartition].filter(([partition]) => partition !== home).sort(([a], [b]) => a - b)
-      this.#begin({ transaction, home, others, attempts: 0, isOptimistic: !writes && token === undefined })
+      const isOptimistic = !writes && token === undefined && others.length > 0
+      this.#begin({ transaction, home, others, attempts: 0, isOptimistic })
     }
   }
 
@@ -187,6 +203,18 @@ export class Transactions implements Asker {
     this.#ended[place] = undefined
     this.#freePlaces.push(place)
     this.#answers.push(() => ended(outcome, reply, version))
+  }
+
+  #time(time: number): number | undefined {
+    return this.hasOneTime ? time : undefined
+  }
+
+  #reset(partition: number): void {
+    this.resets.delete(partition)
+    if (!this.hasOneTime) return
+    this.#step(partition, { kind: 'reset' }, this.#now.monotonicMs + endingMs, (outcome) => {
+      if (outcome !== 'ok') this.resets.add(partition)
+    })
   }
 
   // An attempt
@@ -210,6 +238,8 @@ export class Transactions implements Asker {
       lent: [],
       lentBytes: 0,
       found: isOptimistic ? new Map() : undefined,
+      wants: 0,
+      pageWants: 0,
       missing: 0,
       failure: undefined,
       version: 0,
@@ -265,7 +295,7 @@ export class Transactions implements Asker {
     const { command, token = nothing, deadlineMs, writes } = open.transaction
     // It holds only locks in lower partitions.
     const waits = others.every(([partition]) => partition < home)
-    const step = { kind: 'run', id, limitMs, waits, token, lent, command } as const
+    const step = { kind: 'run', id, limitMs, waits, token, lent, command, after: this.#time(attempt.version) } as const
     this.#step(home, step, deadlineMs, (outcome, reply, version) => {
       const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
       if (result === 'done') {
@@ -274,7 +304,8 @@ export class Transactions implements Asker {
         if (attempt.found) this.#confirm(attempt, ran.reply)
         else this.#answer(open, 'ok', ran.reply, attempt.version)
         this.#end(attempt, readParts(ran.parts))
-      } else if (outcome === 'uncertain') {
+      } else if (result === 'wants') this.#supply(attempt, Uint8Array.from(rest))
+      else if (outcome === 'uncertain') {
         if (writes) this.#answer(open, 'uncertain')
         else this.#giveUp(attempt, 'busy')
       } else {
@@ -283,6 +314,52 @@ export class Transactions implements Asker {
         else this.#giveUp(attempt, outcome === 'ok' ? 'busy' : outcome)
       }
     })
+  }
+
+  /** Rules 13 and 14: gets the record that the command has missed, and runs it again. The attempt keeps its locks. */
+  #supply(attempt: Attempt, key: Uint8Array): void {
+    const { open, id, limitMs, found } = attempt
+    const partition = this.#partitionOf(key, 0, key.length)
+    const keys = [{ key, isRead: true }]
+    const parts = isPageKey(key) ? [] : this.#addKeys(open, [partition, keys])
+    if (++attempt.wants > wantsMax) return void this.#giveUp(attempt, 'too long')
+    if (found) return void this.#pause(open)
+    const steps: [Part, Step][] = parts.map((part) => [
+      part,
+      { kind: 'lock', id, home: open.home, limitMs, waits: false, keys: part[1] },
+    ])
+    if (steps.length === 0) {
+      const pagesMax = Math.min(lentPagesMax, firstPagesMax * 4 ** ++attempt.pageWants)
+      steps.push([[partition, keys], { kind: 'pages', key, pagesMax }])
+    }
+    attempt.missing = steps.length
+    for (const [[partition, keys], step] of steps)
+      this.#step(partition, step, open.transaction.deadlineMs, (outcome, reply, version) => {
+        const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
+        attempt.version = Math.max(attempt.version, version)
+        attempt.lentBytes += rest.length
+        if (result === 'too long' || attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
+        else if (result === 'done') attempt.lent.push({ partition, keys, records: rest })
+        else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
+        if (--attempt.missing > 0) return
+        if (attempt.failure === undefined) this.#run(attempt)
+        else this.#giveUp(attempt, attempt.failure)
+      })
+  }
+
+  /**
+   * From now on, attempts lock these keys too, and those at the home: the command may have chosen the new ones by them.
+   * Returns all that are new, by partition.
+   */
+  #addKeys(open: Open, part: Part): Part[] {
+    const { home, others, transaction } = open
+    const isAtHome = ({ key }: LockedKey) => this.#partitionOf(key, 0, key.length) === home
+    const atHome = others.some(([partition]) => partition === home) ? [] : transaction.keys.filter(isAtHome)
+    const added: Part[] = atHome.length === 0 ? [part] : [part, [home, atHome]]
+    const all = new Map(others)
+    for (const [partition, keys] of added) all.set(partition, [...(all.get(partition) ?? []), ...keys])
+    open.others = [...all].sort(([a], [b]) => a - b)
+    return added
   }
 
   /** Rule 12: the reply counts if the keys that were read without locks have not changed since. */
@@ -321,22 +398,28 @@ export class Transactions implements Asker {
     transaction.asker.answered(transaction.place, outcome, reply, version)
   }
 
-  #end({ open, id, found }: Attempt, parts: readonly PartWrites[]): void {
+  #end({ open, id, found, version }: Attempt, parts: readonly PartWrites[]): void {
     if (found) return
     const writes = new Map(parts.map((part) => [part.partition, part.writes]))
     const all = open.others.map(([partition]) => ({ partition, writes: writes.get(partition) ?? nothing }))
-    this.#unlock(id, all, () => {
+    this.#unlock(id, all, version, () => {
       if (parts.length > 0) this.#forget(open.home, id, forgetMs)
     })
   }
 
   /** Rule 5. `done` is called if all have done it. */
-  #unlock(id: AttemptId, parts: readonly PartWrites[], done: () => void, failed: () => void = () => {}): void {
+  #unlock(
+    id: AttemptId,
+    parts: readonly PartWrites[],
+    time: number,
+    done: () => void,
+    failed: () => void = () => {},
+  ): void {
     let missing = parts.length
     let isDone = true
     const deadlineMs = this.#now.monotonicMs + endingMs
     for (const { partition, writes } of parts)
-      this.#step(partition, { kind: 'unlock', id, writes }, deadlineMs, (outcome) => {
+      this.#step(partition, { kind: 'unlock', id, writes, after: this.#time(time) }, deadlineMs, (outcome) => {
         isDone &&= outcome === 'ok'
         if (--missing > 0) return
         if (isDone) done()
@@ -372,6 +455,7 @@ export class Transactions implements Asker {
   #look(): void {
     this.#looksAtMs = this.#now.monotonicMs + lookEveryMs
     const { monotonicMs } = this.#now
+    for (const partition of [...this.resets]) this.#reset(partition)
     for (const [home, { atMs }] of this.#forgotten)
       if (atMs <= monotonicMs) this.#step(home, { kind: 'forget' }, monotonicMs + endingMs, () => {})
     for (let count = Math.ceil(this.#partitions / looks); count > 0; count--) {
@@ -393,14 +477,19 @@ export class Transactions implements Asker {
         this.#forget(partition, id, 0)
         ended()
       }
-      this.#unlock(id, readParts(value), done, ended)
+      this.#unlock(id, readParts(value), this.#strong.timeOf(partition), done, ended)
       return
     }
     const { home, limitMs } = readLock(value)
-    this.#step(home, { kind: 'ask', id, limitMs, partition }, this.#now.monotonicMs + endingMs, (outcome, reply) => {
-      if (outcome === 'ok') this.#unlock(id, [{ partition, writes: readResult(reply).rest }], ended, ended)
-      else ended()
-    })
+    this.#step(
+      home,
+      { kind: 'ask', id, limitMs, partition },
+      this.#now.monotonicMs + endingMs,
+      (outcome, reply, time) => {
+        if (outcome === 'ok') this.#unlock(id, [{ partition, writes: readResult(reply).rest }], time, ended, ended)
+        else ended()
+      },
+    )
   }
 
   /** The monotonic time at which `tick` must be called even without any input. */

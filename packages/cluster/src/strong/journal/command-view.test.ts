@@ -45,8 +45,9 @@ test('a command reads what entries have written that are not committed, and depe
   const write = (text: string, value: string) => {
     view.begin(owner, pending, 0)
     view.putSync(key(text), key(value))
-    pending.expect(owner, view.writes)
-    owner.journal.append({ term: 1, time: view.version, writes: view.writes }, owner.journal.last)
+    const entry = view.entry(1)
+    pending.expect(owner, entry)
+    owner.journal.append(entry, owner.journal.last)
   }
   const look = (text: string) => {
     view.begin(owner, pending, 0)
@@ -62,7 +63,7 @@ test('a command reads what entries have written that are not committed, and depe
   write('a', '3')
   expect(look('a')).toEqual(['3', 3])
   for (const number of [1, 2]) {
-    pending.remove(number, owner.journal.entry(number)!.writes)
+    pending.remove(number, owner.journal.entry(number)!)
     owner.commit = number
   }
   // The store of this test has no records.

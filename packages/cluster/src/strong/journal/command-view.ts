@@ -1,11 +1,18 @@
 import {
+  asDeletion,
   type BorrowedRecord,
+  type Catalog,
+  DerivedWrites,
   hybridTimeOf,
   markedHash,
+  ownedCopy,
   PutMarks,
+  type RecordLoader,
   type Store,
   type Entry as StoredEntry,
   sameSlices,
+  slotCount,
+  slotMark,
   valueTag,
   versionMin,
   versionOf,
@@ -13,6 +20,7 @@ import {
   wallMsOf,
   writtenAtOf,
 } from '@caskade/engine'
+import type { NumberedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
 import type { Owner } from './owner.js'
@@ -22,10 +30,10 @@ import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 /** The store as a command sees it. Its writes return the version that the records will have. */
 export type CommandStore = Pick<
   Store,
-  'borrow' | 'getEntry' | 'putFrom' | 'putSync' | 'deleteFrom' | 'deleteSync' | 'atomic'
+  'borrow' | 'getEntry' | 'putFrom' | 'putSync' | 'deleteFrom' | 'deleteSync' | 'atomic' | 'loader'
 >
 
-/** The same in a strong partition, whose time never goes back. */
+/** The same in a strong partition, whose time never goes back. If its `loader` has to load a key, the command is postponed. */
 export interface PartitionStore extends CommandStore {
   /** Records expire by this time. Commands must use it too: the leader's clock may be behind that of the one before. */
   readonly nowMs: number
@@ -36,10 +44,18 @@ export interface PartitionStore extends CommandStore {
    * their outcome is uncertain. A command has at most one effect, which must not submit commands.
    */
   afterCommit(effect: () => void): void
+  /** It is that of a transaction, so a command may use the keys of all partitions. */
+  readonly isSpanning?: boolean
 }
+
+/** Such a store throws it for a record that it does not have yet. Then the command has no effect, whatever it does, and runs again. */
+export const notLent = Symbol('the record is in another partition')
 
 /** A postponed command waits as if it had met this lock, which is never open. */
 const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [] }
+
+/** The same for a command that waits for the disk. It is tried again more often. */
+export const diskLock: OpenRecord = { ...endedLock }
 
 /**
  * The version of a record that every owner knows. For records that are older than the cluster, each has another sequence.
@@ -63,6 +79,15 @@ export function writeNothing(store: PartitionStore): void {
   view.deleteHidden(hiddenKind.token, new Uint8Array())
 }
 
+/** Whether the running command has written anything, or called `afterCommit`. Not for transactions. */
+export function hasEffect(store: PartitionStore): boolean {
+  const view = store as CommandView
+  return view.hasWritten || view.effect !== undefined
+}
+
+/** The keys of its partition that the running command, and commands before it, have written and the store does not have yet. */
+export const unappliedKeys = (store: PartitionStore): Uint8Array[] => (store as CommandView).unappliedKeys()
+
 /** Follows the hidden prefix, as a `hiddenKind` does. No record is stored under such a key. */
 const markKind = 0x77
 const markNameBytes = 4
@@ -79,13 +104,14 @@ export function markKey(hiddenPrefix: Uint8Array, key: Uint8Array): Uint8Array {
 }
 
 /** The part of it for commands that only read. */
-export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry'>
+export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry' | 'loader'>
 
 /**
  * What a command sees of its partition: also what commands before it have written that is not committed yet. Its writes
  * are collected, and are one entry. One view serves all commands, one after another.
  */
 export class CommandView implements PartitionStore {
+  readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #hiddenPrefix: (partition: number) => Uint8Array
   readonly #records: RecordReader & Partial<Pick<Store, 'clock'>>
   readonly #marks = new PutMarks()
@@ -108,30 +134,101 @@ export class CommandView implements PartitionStore {
   #openTransactions: Locks | undefined
   /** It has written hidden records. */
   wroteHidden = false
+  /** It has put a record of a user, and may still be refused. */
+  addsValues = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
+  /** Only if the cluster has a catalog. */
+  #derived: DerivedWrites | undefined
+  #slotsPerPartition = 0
 
-  /** `hiddenPrefix`: see `StrongStore`. Only commands of transactions need it. */
-  constructor(records: RecordReader, hiddenPrefix: (partition: number) => Uint8Array = () => new Uint8Array()) {
+  /** See `StrongStore` for the two functions. Only commands of transactions need them. */
+  constructor(
+    records: RecordReader,
+    hiddenPrefix: (partition: number) => Uint8Array = () => new Uint8Array(),
+    partitionOf: CommandView['partitionOf'] = () => this.partition,
+  ) {
+    this.partitionOf = partitionOf
     this.#records = records
     this.#hiddenPrefix = hiddenPrefix
   }
 
-  begin(owner: Owner, pending: PendingWrites | undefined, wallMs: number, locks?: Locks): void {
+  /** From now on commands also write what the catalog derives from their writes. */
+  adopt(catalog: Catalog | undefined, partitions: number): void {
+    if (catalog === undefined) return
+    this.#slotsPerPartition = slotCount / partitions
+    const writes = this.#writes
+    this.#derived ??= new DerivedWrites({
+      borrow: (source, start, end) => this.borrow(source, start, end),
+      putFrom: (key, keyStart, keyEnd, value, valueStart, valueEnd, expiresAt, tag) => {
+        writes.put(key, keyStart, keyEnd, value, valueStart, valueEnd, expiresAt, tag)
+        return 0
+      },
+      deleteFrom: (source, start, end) => {
+        writes.delete(source, start, end)
+        return 0
+      },
+    })
+    this.#derived.catalog = catalog
+  }
+
+  get hasHistory(): boolean {
+    return this.#derived?.catalog?.history !== undefined
+  }
+
+  /** About so many bytes the entries of indexes take for a record. Without one: for that which the key has now. */
+  indexBytes(key: Uint8Array, record?: BorrowedRecord): number {
+    const indexes = this.#derived?.indexes
+    if (indexes?.covers(key, 0, key.length) !== true) return 0
+    return indexes.bytesFor(key, record ?? this.borrow(key, 0, key.length))
+  }
+
+  get hasIndexes(): boolean {
+    return (this.#derived?.catalog?.indexes?.length ?? 0) > 0
+  }
+
+  /** Adds the history record. Call it once, when the command has run. */
+  derive(): void {
+    this.#derived?.end(this.version, this.#markOf(this.#owner!))
+  }
+
+  #markOf({ partition }: Owner): number {
+    return slotMark(partition * this.#slotsPerPartition)
+  }
+
+  /** The command tells readers of the history that they must read all records again. It writes nothing else. */
+  reset(): void {
+    if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#owner!))
+  }
+
+  /** The same as the writes of an entry that no command makes. */
+  resetOf(owner: Owner, time: number): Uint8Array {
+    this.clear()
+    if (this.hasHistory) this.#derived!.reset(time, this.#markOf(owner))
+    return this.#writes.take()
+  }
+
+  /** `time`: that of the owner. */
+  begin(owner: Owner, pending: PendingWrites | undefined, wallMs: number, locks?: Locks, time = owner.time): void {
     this.#owner = owner
     this.#pending = pending
     this.#locks = locks?.isAny ? locks : undefined
     this.blocked = undefined
     this.#openTransactions = locks
     this.wroteHidden = false
+    this.addsValues = false
     // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
     // Records from before the cluster may have the first version of that millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0
-    this.version = Math.max(owner.time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
+    this.version = Math.max(time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
     this.nowMs = wallMsOf(this.version)
     this.seen = 0
     this.effect = undefined
     if (this.#writes.count > 0) this.clear()
+  }
+
+  get partition(): number {
+    return this.#owner!.partition
   }
 
   get hasWritten(): boolean {
@@ -142,15 +239,16 @@ export class CommandView implements PartitionStore {
     return this.#writes.length
   }
 
-  /** A copy of the writes. */
-  get writes(): Uint8Array {
-    return this.#writes.copy()
+  /** The next entry of the journal, with the writes. */
+  entry(term: number): NumberedEntry {
+    return this.#writes.entry(this.#owner!, term, this.version, this.wroteHidden)
   }
 
   /** Forgets the writes and the effect. */
   clear(): void {
     this.effect = undefined
     this.#writes.clear()
+    this.#derived?.takeBack()
     this.#forgetOwn()
   }
 
@@ -165,6 +263,21 @@ export class CommandView implements PartitionStore {
   }
 
   // Reads
+
+  /** Absent while all records are in memory. */
+  get loader(): RecordLoader | undefined {
+    return this.#records.loader?.isNeeded === true ? this.#loader : undefined
+  }
+
+  readonly #loader: RecordLoader = {
+    isNeeded: true,
+    isIndexed: (source, start, end) => this.#derived?.indexes.covers(source, start, end) === true,
+    load: (source, start, end) => {
+      const loading = this.#records.loader!.load(source, start, end)
+      if (loading !== undefined) this.blocked ??= diskLock
+      return loading
+    },
+  }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (this.#locks !== undefined) this.#meet(source, start, end)
@@ -210,14 +323,27 @@ export class CommandView implements PartitionStore {
   #recordAt(writes: Uint8Array, at: number, version: number): BorrowedRecord | undefined {
     const cursor = this.#cursor.begin(writes, at)
     cursor.next()
-    const { isDelete, valueStart, valueEnd, expiresAt, tag } = cursor
+    const { isDelete, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
     if (isDelete || this.#hasExpired(expiresAt)) return undefined
-    return { bytes: writes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp: version }
+    return { bytes: writes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp: stamp || version }
   }
 
   getEntry(key: Uint8Array): StoredEntry | undefined {
     const record = this.borrow(key, 0, key.length)
     return record && entryOf(key, record)
+  }
+
+  /** Each once. */
+  unappliedKeys(): Uint8Array[] {
+    const { journal, commit } = this.#owner!
+    const keys = new Set<string>()
+    const add = (cursor: WriteCursor) => {
+      while (cursor.next()) keys.add(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))
+    }
+    for (let number = commit + 1; number <= journal.last; number++)
+      add(this.#cursor.begin(journal.entry(number)!.writes))
+    add(this.#cursor.begin(this.#writes.bytes, 0, this.#writes.length))
+    return Array.from(keys, (key) => Buffer.from(key, 'latin1'))
   }
 
   // Writes
@@ -232,11 +358,35 @@ export class CommandView implements PartitionStore {
     expiresAt: number,
     tag: number,
   ): number {
+    this.putStamped(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, 0)
+    return this.version
+  }
+
+  /** The record gets this version instead of the time of the entry, unless it is 0. */
+  putStamped(
+    keySource: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    valueSource: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    expiresAt: number,
+    tag: number,
+    stamp: number,
+  ): void {
     if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd)
     if (expiresAt !== 0) this.#owner!.removesAtMs = Math.min(this.#owner!.removesAtMs, expiresAt)
     this.#marks.notePut(keySource, keyStart, keyEnd)
-    this.#writes.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag)
-    return this.version
+    if (tag !== valueTag.hidden) this.addsValues = true
+    // An index reads the old record, and the value may be borrowed.
+    if (this.#derived?.indexes.covers(keySource, keyStart, keyEnd) === true) {
+      valueSource = ownedCopy(valueSource, valueStart, valueEnd)
+      valueStart = 0
+      valueEnd = valueSource.length
+    }
+    if (this.#derived !== undefined && tag !== valueTag.hidden)
+      this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
+    this.#writes.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
   }
 
   putSync(key: Uint8Array, value: Uint8Array, options?: WriteOptions): number {
@@ -248,6 +398,7 @@ export class CommandView implements PartitionStore {
     this.#owner!.removesAtMs = 0
     // Of a transaction that puts a lent key and deletes it again, only the deletion comes here.
     this.#marks.notePut(source, start, end)
+    this.#derived?.delete(source, start, end)
     this.#writes.delete(source, start, end)
     return this.version
   }
@@ -277,6 +428,35 @@ export class CommandView implements PartitionStore {
       owner.removals++
     }
     return [owner.promised, owner.removals]
+  }
+
+  /** What the command writes gets a later time than this. Call it before the command runs. */
+  follow(time: number): void {
+    this.version = Math.max(this.version, time + 1)
+  }
+
+  /** The history has these writes for another partition as a part of this commit. */
+  record(writes: Uint8Array): void {
+    for (const cursor = this.#cursor.begin(writes); cursor.next(); ) {
+      const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, isDelete } = cursor
+      this.addsValues ||= !isDelete
+      this.#derived?.record(
+        bytes,
+        keyStart,
+        keyEnd,
+        bytes,
+        valueStart,
+        valueEnd,
+        expiresAt,
+        isDelete ? asDeletion : tag,
+        0,
+      )
+    }
+  }
+
+  /** The history of another partition has the writes so far. */
+  forgetRecorded(): void {
+    this.#derived?.takeBack()
   }
 
   /** Whether the transaction has not ended yet. */
@@ -313,10 +493,12 @@ export class CommandView implements PartitionStore {
   /** A command is atomic anyway. If a part of it fails, the writes of this part are taken back. */
   atomic<T>(apply: () => T): T {
     const { length, count } = this.#writes
+    const mark = this.#derived?.mark
     try {
       return apply()
     } catch (error) {
       this.#writes.cut(length, count)
+      this.#derived?.takeBack(mark)
       this.#forgetOwn()
       throw error
     }

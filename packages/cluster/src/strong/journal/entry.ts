@@ -1,3 +1,5 @@
+import { entryHeaderBytes, paddedBytes } from './block-format.js'
+
 /** All writes of one command in a partition. A leader numbers its entries; each is applied whole, or never. */
 export interface Entry {
   /** The term of the leader that made it. Number and term together identify an entry. */
@@ -8,6 +10,62 @@ export interface Entry {
   readonly writes: Uint8Array
 }
 
+/**
+ * The entry of a command, at its leader. It lies in memory that it shares with others, as an entry of a block
+ * (block-format.ts). Its writes are from `start` to `end`.
+ */
+export class NumberedEntry implements Entry {
+  readonly partition: number
+  readonly number: number
+  readonly term: number
+  readonly time: number
+  readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
+  /** The leader sets it when a majority has taken its block. Later answers then need not look at the partition. */
+  isCommitted = false
+
+  constructor(
+    partition: number,
+    number: number,
+    term: number,
+    time: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+  ) {
+    this.partition = partition
+    this.number = number
+    this.term = term
+    this.time = time
+    this.bytes = bytes
+    this.start = start
+    this.end = end
+  }
+
+  /** Where it begins and ends, with header and zeros. */
+  get from(): number {
+    return this.start - entryHeaderBytes
+  }
+
+  get to(): number {
+    return this.from + paddedBytes(this.end - this.from)
+  }
+
+  /** Whether it lies right after the other one. */
+  follows(other: NumberedEntry): boolean {
+    return this.bytes === other.bytes && this.from === other.to
+  }
+
+  /** Makes a view, which costs more than the entry itself. `WriteCursor.beginEntry` and `writesLength` need none. */
+  get writes(): Uint8Array {
+    return new Uint8Array(this.bytes.buffer, this.bytes.byteOffset + this.start, this.end - this.start)
+  }
+}
+
+export const writesLength = (entry: Entry): number =>
+  entry instanceof NumberedEntry ? entry.end - entry.start : entry.writes.length
+
 /** Identifies an entry of a partition. `number` 0: none. */
 export interface EntryId {
   readonly number: number
@@ -17,4 +75,4 @@ export interface EntryId {
 export const noEntry: EntryId = { number: 0, term: 0 }
 
 /** Roughly: limits how much one message contains. */
-export const entryBytes = ({ writes }: Entry): number => 32 + writes.length
+export const entryBytes = (entry: Entry): number => 32 + writesLength(entry)

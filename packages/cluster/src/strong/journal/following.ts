@@ -77,9 +77,13 @@ export class Following {
     const { acknowledged, journal, appliedTime } = owner
     // Without a restart, the boot does not show that the message is newer than the loss.
     if (has < acknowledged) return
+    // It may also have lost a time that it had noted. A heartbeat since its start has told a later one.
+    const { leases, catalog } = this.#parts
+    const mayHaveNoted = catalog !== undefined
+    if (mayHaveNoted && !leases.isKnownTo(owner.leader)) return
     // Its reserved times stood for entries that it may have lost. They lie ahead, and would let records expire early.
     const time = journal.entry(journal.last)?.time ?? (appliedTime || owner.time)
-    this.#data.save(owner, { whole: true, time })
+    this.#data.save(owner, { whole: true, time: mayHaveNoted ? Math.max(time, leases.timeOf(owner.leader)) : time })
   }
 
   /**
@@ -125,6 +129,7 @@ export class Following {
   /** False: the leader has been replaced. */
   #follow(owner: Owner, term: number, leader: MemberNumber): boolean {
     if (term < owner.promised || leader === this.#parts.self) return false
+    owner.forgetFindings()
     if (term > owner.promised) {
       this.#leave(owner)
       this.#data.promise(owner, term, leader)

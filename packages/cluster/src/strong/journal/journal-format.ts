@@ -2,20 +2,46 @@ import { NewerFormatError } from '@caskade/engine'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
+import { blockEntryType, paddedBytes, partHeaderBytes, readEntryHeader } from './block-format.js'
 import type { Entry, EntryId } from './entry.js'
 import type { JournalReplay } from './journal-replay.js'
 import type { PartitionState } from './journal-storage.js'
 import { readPoint, writePoint } from './resume-point.js'
+import { writeWrites } from './write-list.js'
 
 /* docs/cluster/strong-formats.md#journal-format */
 
-/** Since version 2 a state may be both whole and damaged. A log without a record of its version has version 1. */
+/**
+ * Since version 2 records are in blocks, and a state may be both whole and damaged. A log without a record of its version has
+ * version 1.
+ */
 export const journalVersion = 2
 
-const recordType = { state: 0, entry: 1, store: 2, reserved: 3, down: 4, version: 5 } as const
+const recordType = { state: 0, entry: 1, store: 2, reserved: 3, down: 4, version: 5, block: 6, noted: 7 } as const
 const flagWhole = 1
 const flagPartial = 2
 const flagDamaged = 4
+
+/** A block is a header, and then parts. A part is a header with a length, a record, and zeros up to a multiple of 8 bytes. */
+export const blockHeaderBytes = 4
+
+export const isBlock = (bytes: Uint8Array, start: number): boolean => bytes[start] === recordType.block
+
+export const writeBlockHeader = (writer: ByteWriter): void => writer.u32(recordType.block)
+
+/** The writer has room for the header of a part, and then a record. Makes that a part. */
+export function sealPart(writer: ByteWriter): void {
+  writer.setU32(0, writer.length - partHeaderBytes)
+  while (writer.length < paddedBytes(writer.length)) writer.u8(0)
+}
+
+/** The reader is at a part. Afterwards it has only the record of that part. Returns where the next one begins. */
+export function partEnd(reader: ByteReader): number {
+  const length = reader.u32()
+  const start = reader.skip(length)
+  reader.reset(reader.source, start, start + length)
+  return start - partHeaderBytes + paddedBytes(partHeaderBytes + length)
+}
 
 export function writeState(writer: ByteWriter, partition: number, state: PartitionState): void {
   writer.u8(recordType.state)
@@ -30,21 +56,15 @@ export function writeState(writer: ByteWriter, partition: number, state: Partiti
   if (state.resume !== undefined) writePoint(writer, state.resume)
 }
 
-export function writeEntry(
-  writer: ByteWriter,
-  partition: number,
-  before: EntryId,
-  { term, time, writes }: Entry,
-  commit: number,
-): void {
+export function writeEntry(writer: ByteWriter, partition: number, before: EntryId, entry: Entry, commit: number): void {
   writer.u8(recordType.entry)
   writer.varint(partition)
   writer.varint(before.number)
   writer.varint(before.term)
   writer.varint(commit)
-  writer.varint(term)
-  writer.varint(time)
-  writer.bytes(writes)
+  writer.varint(entry.term)
+  writer.varint(entry.time)
+  writeWrites(writer, entry)
 }
 
 /** The store has nothing up to this sequence that does not come from entries before this record. */
@@ -65,6 +85,12 @@ export function writeReserved(writer: ByteWriter, time: number): void {
   writer.varint(time)
 }
 
+/** Each later promise and entry of this node has a later time than this millisecond begins with. */
+export function writeNoted(writer: ByteWriter, timeMs: number): void {
+  writer.u8(recordType.noted)
+  writer.varint(timeMs)
+}
+
 /** Whether the machine went down, and the states of the partitions do not say yet what follows from that. */
 export function writeDown(writer: ByteWriter, wentDown: boolean): void {
   writer.u8(recordType.down)
@@ -81,6 +107,7 @@ export function replayRecord(reader: ByteReader, place: number, replay: JournalR
     replay.version = reader.varint()
     if (replay.version > journalVersion) throw new NewerFormatError('the journal', replay.version, journalVersion)
   } else if (type === recordType.reserved) replay.reservedTime = reader.varint()
+  else if (type === recordType.noted) replay.notedMs = reader.varint()
   else if (type === recordType.down) replay.wentDown = reader.u8() === 1
   else if (type === recordType.state) replay.state(reader.varint(), readState(reader))
   else if (type === recordType.entry) {
@@ -88,6 +115,9 @@ export function replayRecord(reader: ByteReader, place: number, replay: JournalR
     const before = { number: reader.varint(), term: reader.varint() }
     const commit = reader.varint()
     replay.entry(partition, before, reader.varint(), commit, place)
+  } else if (type === blockEntryType) {
+    const { partition, term, number, commit } = readEntryHeader(reader)
+    replay.entry(partition, { number: number - 1, term }, term, commit, place)
   } else throw new MalformedFrameError(reader.position, `an unknown record of the journal, of type ${type}`)
 }
 
@@ -107,10 +137,15 @@ function readState(reader: ByteReader): PartitionState {
 
 /** The entry of a record, with its own copy of the writes. */
 export function readEntry(reader: ByteReader): Entry {
-  if (reader.u8() !== recordType.entry) throw new MalformedFrameError(reader.position, 'not an entry of the journal')
+  const type = reader.u8()
+  if (type !== recordType.entry && type !== blockEntryType)
+    throw new MalformedFrameError(reader.position, 'not an entry of the journal')
+  const { term, time } = type === blockEntryType ? readEntryHeader(reader) : readTermAndTime(reader)
+  return { term, time, writes: Uint8Array.prototype.slice.call(reader.bytes(reader.remaining)) }
+}
+
+function readTermAndTime(reader: ByteReader): Omit<Entry, 'writes'> {
   // Partition, the entry before, commit.
   for (let i = 0; i < 4; i++) reader.varint()
-  const term = reader.varint()
-  const time = reader.varint()
-  return { term, time, writes: Uint8Array.prototype.slice.call(reader.bytes(reader.remaining)) }
+  return { term: reader.varint(), time: reader.varint() }
 }

@@ -27,6 +27,7 @@ export class JournalReplay {
   syncedSequence: number | undefined
   /** Hybrid times up to it were reserved. */
   reservedTime = 0
+  notedMs = 0
   /** The machine went down, and the states do not say yet what follows from that. */
   wentDown = false
   readonly #storage: Pick<JournalStorage, 'read'>
@@ -58,12 +59,12 @@ export class JournalReplay {
     else journal.reset(applied)
   }
 
-  /** `before`: the entry before it. The log may begin with any entry. */
-  entry(partition: number, before: EntryId, term: number, commit: number, place: number): void {
+  /** `before`: the entry before it. The log may begin with any entry. Without `commit`, the last one holds. */
+  entry(partition: number, before: EntryId, term: number, commit: number | undefined, place: number): void {
     const replayed = this.#of(partition)
     const { journal } = replayed
     const number = before.number + 1
-    replayed.commit = commit
+    replayed.commit = commit ?? replayed.commit
     if (number > journal.base && journal.termAt(number) === term) {
       journal.move(number, place)
       return

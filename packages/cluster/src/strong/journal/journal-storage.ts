@@ -32,6 +32,9 @@ export interface JournalStorage {
   readonly reservedTime: number
   /** Replaces earlier reservations. */
   reserve(time: number): void
+  /** The latest time that was noted for readers of the history. 0: none. */
+  readonly notedMs: number
+  note(timeMs: number): void
   /** What earlier processes wrote. Call it once. */
   stored(): Iterable<StoredPartition>
   save(partition: number, state: PartitionState): void
@@ -40,6 +43,10 @@ export interface JournalStorage {
    * `commit`: the last entry that is known to be committed. Returns the place of the entry in the log.
    */
   append(partition: number, before: EntryId, entry: Entry, commit: number): number
+  /** The same for the entries of a block, all of them or none. Since version 2. Returns the place of the first one. */
+  appendBlock(bytes: Uint8Array, start: number, end: number): number
+  /** The place of the next entry of a block, after one of so many bytes. */
+  placeAfter(place: number, bytes: number): number
   /** An entry that was appended and not forgotten. The caller may keep it. Throws if it is damaged. */
   read(place: number): Entry
   /** What was written before survives the end of the process. Call it in each turn. */
@@ -89,7 +96,7 @@ export interface StoredPartition {
   readonly journal: PartitionJournal
 }
 
-export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan'>
+export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'>
 
 /** A scan waits so long for `prepareScan`. Then it sorts the rest at once. */
 export const prepareScanMs = 1000
@@ -110,6 +117,8 @@ export interface StrongStore {
   mayHaveLocks(partition: number): boolean
   /** Does all writes, or none if it throws. Doing them again, in order, changes nothing. */
   apply(partition: number, number: number, entry: Entry): void
+  /** The same for the entries of a block: all of them, or none. */
+  applyBlock(bytes: Uint8Array, start: number, end: number): void
   /** Does writes of a snapshot, which have their own versions. */
   restore(writes: Uint8Array): void
   /** Rises with each write. */
@@ -120,6 +129,8 @@ export interface StrongStore {
   sync(): void
   /** Removes a record of a partition that this node gives up. */
   remove(key: Uint8Array, start: number, end: number): void
+  /** The error for new values, if the disk is nearly full. The store still takes those of entries that are under way. */
+  fullError(): Error | undefined
   /** Where the store has met damage. A read that meets it sets this, and throws. */
   readonly damage: string | undefined
   /** Whether `discardDamaged` will follow damage. The node sets it. */

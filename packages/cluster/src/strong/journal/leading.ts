@@ -1,15 +1,16 @@
-import { hybridTimeOf } from '@caskade/engine'
+import { type Catalog, hybridTimeOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import { reachedByMajority } from '../../port/row.js'
 import { CommandView } from './command-view.js'
-import { entryBytes } from './entry.js'
+import { entryBytes, type NumberedEntry, writesLength } from './entry.js'
 import { locksOf } from './locks.js'
 import type { Flow, Office, Progress } from './office.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
+import { column, lineLength } from './partition-table.js'
 import { SnapshotSender } from './snapshot-sender.js'
 import type { StorePass } from './store-pass.js'
-import type { Appended, Lacks, Taken } from './strong-message.js'
+import type { Lacks, Taken } from './strong-message.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
 import { serves } from './taking-office.js'
 import { noWrites } from './write-list.js'
@@ -44,6 +45,9 @@ export class Leading {
   #running: Owner | undefined
   /** The latest boot of other nodes whose machines went down. */
   readonly #boots = new Map<MemberNumber, number>()
+  /** For `#endOf`: a new closure for each write would cost more. */
+  #counted: Office | undefined
+  #ownEnd = 0
   #snapshots: number
   readonly #flows = new Map<MemberNumber, Flow>()
   /** So much may always be under way to a node for one partition. A piece of a snapshot has an eighth of it. */
@@ -54,9 +58,18 @@ export class Leading {
     this.#parts = parts
     this.#data = data
     this.#pass = pass
-    this.#view = new CommandView(parts.store.records, (partition) => parts.store.hiddenPrefix(partition))
+    this.#view = new CommandView(
+      parts.store.records,
+      (partition) => parts.store.hiddenPrefix(partition),
+      (key, start, end) => parts.store.partitionOf(key, start, end),
+    )
     this.#shareBytes = Math.ceil(parts.config.messageBytes / sharesMax)
     this.#snapshots = parts.boot * 2 ** 30
+  }
+
+  /** See `CommandView.adopt`. */
+  adopt(catalog: Catalog | undefined, partitions: number): void {
+    this.#view.adopt(catalog, partitions)
   }
 
   // Commands
@@ -73,13 +86,24 @@ export class Leading {
   }
 
   /** See `StrongNode.readNow`. */
-  readNow(owner: Owner, source: Uint8Array, start: number, end: number): CommandView | undefined {
-    const { office } = owner
-    if (office === undefined || !serves(owner, office) || !this.#answersNow(owner, office)) return undefined
-    if (locksOf(owner, this.#parts).isAny || office.pending.find(owner, source, start, end) !== undefined)
-      return undefined
-    this.#view.begin(owner, undefined, judgingMs(this.#parts, this.#parts.now.wallMs))
+  readNow(owner: Owner, partition: number, source: Uint8Array, start: number, end: number): CommandView | undefined {
+    const { table, leases, now } = this.#parts
+    const { numbers } = table
+    const line = partition * lineLength
+    if (!(leases.heldClockMs(now) < numbers[line + column.readsUntilMs]!) && !this.#readsNow(owner)) return undefined
+    const isPending = numbers[line + column.commit] !== numbers[line + column.last]
+    if (isPending && owner.office!.pending.find(owner, source, start, end) !== undefined) return undefined
+    if (this.#view.loader?.load(source, start, end) !== undefined) return undefined
+    this.#view.begin(owner, undefined, judgingMs(this.#parts, now.wallMs), undefined, numbers[line + column.time])
     return this.#view
+  }
+
+  #readsNow(owner: Owner): boolean {
+    const { office } = owner
+    if (office === undefined || !serves(owner, office) || !this.#answersNow(owner, office)) return false
+    if (locksOf(owner, this.#parts).isAny) return false
+    owner.readsUntilMs = office.leasedUntilMs
+    return true
   }
 
   /** See `StrongNode.endNow`. */
@@ -93,33 +117,43 @@ export class Leading {
     return office.reads.length === 0 && this.isHeld(owner, office)
   }
 
+  /** Of the command that runs. */
+  get view(): CommandView {
+    return this.#view
+  }
+
   /** Whose command runs, or has run. */
   get running(): Owner {
     return this.#running!
   }
 
   /**
-   * The command has run. The sink gets the answer. Returns whether it wrote anything. If the storage throws, it wrote
-   * nothing, and gets no answer.
+   * The command has run. The sink gets the answer. Returns its entry, if it wrote anything. If the storage throws, it
+   * wrote nothing, and gets no answer.
    */
-  end(id: number, deadlineMs: number): boolean {
+  end(id: number, deadlineMs: number): NumberedEntry | undefined {
     const owner = this.running
     const office = owner.office!
     const view = this.#view
     if (!view.hasWritten) {
+      owner.forgetFindings()
       office.reads.push(id, view.seen, owner.journal.last, deadlineMs)
-      return false
+      return undefined
     }
     const { term } = office
-    const number = owner.journal.last + 1
-    const { writes } = view
-    office.pending.expect(owner, writes)
-    this.#data.append(owner, { term, time: view.version, writes })
-    if (view.wroteHidden) owner.locks!.note(writes, number, owner.commit, this.#parts.now.monotonicMs)
+    view.derive()
+    const entry = view.entry(term)
+    const { number } = entry
+    office.pending.expect(owner, entry)
+    this.#data.append(owner, entry)
+    if (view.wroteHidden) {
+      owner.forgetFindings()
+      owner.locks!.note(entry, number, owner.commit, this.#parts.now.monotonicMs)
+    }
     view.clear()
-    office.pendingBytes += writes.length
+    office.pendingBytes += writesLength(entry)
     owner.waits.push({ id, number, term, wrote: true, deadlineMs })
-    return true
+    return entry
   }
 
   /** The command has failed, and wrote nothing. */
@@ -130,7 +164,8 @@ export class Leading {
   /** Rule 15. */
   lead(owner: Owner, office: Office): void {
     const time = Math.max(owner.time + 1, hybridTimeOf(this.#parts.now.wallMs))
-    this.#data.append(owner, { term: office.term, time, writes: noWrites })
+    const writes = office.lostAfter === undefined && !office.hasKeptDamage ? noWrites : this.#view.resetOf(owner, time)
+    this.#data.append(owner, { term: office.term, time, writes })
     office.leads = true
     office.first = owner.journal.last
   }
@@ -326,11 +361,16 @@ export class Leading {
     progress.snapshot = undefined
   }
 
-  /** Returns whether the leader may have to do something about it. */
-  onAppended(owner: Owner, from: MemberNumber, { term, has, applied }: Appended): boolean {
+  /** See `Appended`. Returns whether the leader may have to do something about it. */
+  onAppended(owner: Owner, from: MemberNumber, term: number, has: number, applied: number): boolean {
     const { office } = owner
     if (office === undefined || !office.leads || office.term !== term) return false
     const progress = this.#progressOf(owner, office, from)
+    this.noteHas(progress, has, applied)
+    return owner.commit < has || progress.next <= owner.journal.last
+  }
+
+  noteHas(progress: Progress, has: number, applied: number): void {
     if (progress.snapshot !== undefined && has >= progress.snapshot.from.number) {
       progress.flow.takenAtMs = this.#parts.now.monotonicMs
       this.#endSnapshot(progress)
@@ -340,7 +380,14 @@ export class Leading {
     progress.losses = 0
     progress.next = Math.max(progress.next, has + 1)
     if (has === progress.next - 1) setUnanswered(progress, 0)
-    return owner.commit < has || progress.next <= owner.journal.last
+  }
+
+  /** The follower has refused the entry `number` of a block. It gets no more in blocks until it has answered another message. */
+  onRefused(progress: Progress, number: number): void {
+    if (progress.losses > 0 || progress.has < 0 || progress.has >= number) return
+    progress.losses = 1
+    progress.next = progress.has + 1
+    setUnanswered(progress, 0)
   }
 
   onLacks(owner: Owner, from: MemberNumber, { term, before, applied, resume }: Lacks): void {
@@ -365,10 +412,18 @@ export class Leading {
     progress.snapshot.taken(next)
   }
 
-  /** The node has been started again. It may have to apply entries again, and hears at once how many there are. */
-  onRestart(owner: Owner, from: MemberNumber): void {
+  /**
+   * The node has been started again. It may have to apply entries again, and hears at once how many there are.
+   * `wasKnown`: an earlier process of it has answered.
+   */
+  onRestart(owner: Owner, from: MemberNumber, wasKnown: boolean): void {
     const progress = owner.office?.progressOf(from)
     if (progress === undefined) return
+    // The new process ignores the rest of the snapshot, which would hold up those of other partitions.
+    if (wasKnown && progress.snapshot !== undefined) {
+      this.#endSnapshot(progress)
+      progress.has = -1
+    }
     progress.applied = 0
     progress.sentAtMs = Number.NEGATIVE_INFINITY
   }
@@ -394,9 +449,7 @@ export class Leading {
   advance(owner: Owner, office: Office): void {
     const { journal, commit } = owner
     if (journal.last === commit) return
-    const end = reachedByMajority(office.row.owners, (member) =>
-      member === this.#parts.self ? this.#durableEnd(owner, office) : (office.progressOf(member)?.has ?? 0),
-    )
+    const end = this.reachedEnd(owner, office)
     if (end <= commit || journal.termAt(end) !== office.term) return
     if (commit < office.first) {
       if (office.lostAfter !== undefined) this.#parts.sink.mayHaveLost(owner.partition, office.lostAfter)
@@ -404,6 +457,16 @@ export class Leading {
     }
     this.#data.apply(owner, end)
   }
+
+  /** A majority of the owners has the entries up to this one. */
+  reachedEnd(owner: Owner, office: Office): number {
+    this.#counted = office
+    this.#ownEnd = this.#durableEnd(owner, office)
+    return reachedByMajority(office.row.owners, this.#endOf)
+  }
+
+  readonly #endOf = (member: MemberNumber): number =>
+    member === this.#parts.self ? this.#ownEnd : (this.#counted!.progressOf(member)?.has ?? 0)
 
   /** The leader may count its own entries up to this one. */
   #durableEnd({ journal, termTicket }: Owner, office: Office): number {

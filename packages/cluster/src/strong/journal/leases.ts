@@ -20,6 +20,8 @@ interface Received {
   follows: ReadonlyMap<number, number>
   /** When the last question was sent that was answered. */
   sentAtMs: number
+  /** See `Noted`. */
+  notedMs: number
 }
 
 export interface Granted {
@@ -68,6 +70,10 @@ export class Leases {
   /** Call after `promised`, `leader`, `asked` or `released` of an owner has changed. */
   changed(): void {
     this.#version++
+  }
+
+  get version(): number {
+    return this.#version
   }
 
   /** Grants no more leases on the partition for the promised term. Those that were granted still run. */
@@ -162,16 +168,32 @@ export class Leases {
     }
   }
 
-  /** Returns whether the other node has been started again since its last answer. */
+  hasAnswered(member: MemberNumber): boolean {
+    return this.#received.has(member)
+  }
+
+  /** Returns whether it is the first answer since the other node was started. */
   receive(from: MemberNumber, { boot, sentMs, version, follows }: Beaten): boolean {
     if (boot !== this.#boot) return false
     const known = this.#received.get(from)
     if (known === undefined || version > known.version) {
-      if (follows !== undefined) this.#received.set(from, { version, follows, sentAtMs: sentMs })
-      return known !== undefined && Math.floor(version / versionsPerBoot) > Math.floor(known.version / versionsPerBoot)
+      if (follows !== undefined) this.#received.set(from, { version, follows, sentAtMs: sentMs, notedMs: 0 })
+      return known === undefined || Math.floor(version / versionsPerBoot) > Math.floor(known.version / versionsPerBoot)
     }
     if (version === known.version) known.sentAtMs = Math.max(known.sentAtMs, sentMs)
     return false
+  }
+
+  /** The note counts only if it is known in which terms the node followed when it made it. */
+  noted(from: MemberNumber, version: number, timeMs: number): void {
+    const known = this.#received.get(from)
+    if (known?.version === version) known.notedMs = Math.max(known.notedMs, timeMs)
+  }
+
+  /** The latest time that the member has noted while it followed in the term `since`, or a later one of this leader. */
+  notedBy(member: MemberNumber, partition: number, since: number): number {
+    const received = this.#received.get(member)
+    return received === undefined || (received.follows.get(partition) ?? 0) < since ? 0 : received.notedMs
   }
 
   /** Until then, by `heldClockMs`, a majority of the owners promises no term to another node. The leader is included. */

@@ -1,4 +1,5 @@
 import { valueTag } from '@caskade/engine'
+import type { Entry } from './entry.js'
 import type { Owner } from './owner.js'
 import { keyText } from './pending-writes.js'
 import type { StrongParts } from './strong-parts.js'
@@ -38,8 +39,8 @@ export interface OpenRecord {
   readonly sinceMs: number
   /** It was found in the store, and may be older. */
   readonly isFound: boolean
-  /** Those that are locked. */
-  readonly keys: readonly string[]
+  /** Those that are locked. An attempt may add more. */
+  keys: readonly string[]
 }
 
 /** The transactions in a partition that have not ended, and what they have locked. */
@@ -62,6 +63,10 @@ export class Locks {
     return this.#open.values()
   }
 
+  get isAnyOpen(): boolean {
+    return this.#open.size > 0
+  }
+
   isOpen(record: OpenRecord): boolean {
     return this.#open.get(record.name) === record
   }
@@ -74,10 +79,10 @@ export class Locks {
     return this.#byKey.get(keyText(source, start, end))
   }
 
-  /** The entry `number` has these writes. Those up to `applied` have been applied. */
-  note(writes: Uint8Array, number: number, applied: number, nowMs: number): void {
+  /** It is the entry `number`. Those up to `applied` have been applied. */
+  note(entry: Entry, number: number, applied: number, nowMs: number): void {
     while (this.#ended.length > 0 && this.#ended[0]!.number <= applied) this.#ended.shift()
-    const cursor = this.#cursor.begin(writes)
+    const cursor = this.#cursor.beginEntry(entry)
     while (cursor.next()) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
       if (isDelete ? !this.#isHidden(bytes, keyStart) : tag !== valueTag.hidden) continue
@@ -103,10 +108,12 @@ export class Locks {
     isFound: boolean,
   ): void {
     // Nobody must end what expires.
-    if (expiresAt !== 0 || this.#open.has(name)) return
+    if (expiresAt !== 0) return
     const kind = name.charCodeAt(this.#prefix.length)
     const keys = kind === hiddenKind.lock ? lockedKeys(bytes, start, end) : []
-    const record = { name, kind, sinceMs, isFound, keys }
+    const record = this.#open.get(name) ?? { name, kind, sinceMs, isFound, keys }
+    // An owner may apply an entry that it has noted before, and later ones too.
+    if (keys.length > record.keys.length) record.keys = keys
     this.#open.set(name, record)
     for (const key of keys) this.#byKey.set(key, record)
     this.isAny = this.#byKey.size > 0

@@ -58,6 +58,8 @@ export class Office {
   first = 0
   /** Too few owners remembered everything: writes after this entry may be lost. */
   lostAfter: number | undefined
+  /** No owner had sound records, and this one goes on with its own. */
+  hasKeptDamage = false
   /** The leader's own entries up to this one are synced. */
   synced = 0
   /** Those up to `end` are, once the storage has synced up to `ticket`. */

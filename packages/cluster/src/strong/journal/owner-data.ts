@@ -1,6 +1,6 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
-import { type Entry, type EntryId, noEntry } from './entry.js'
+import { type Entry, type EntryId, NumberedEntry, noEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
 import type { Owner } from './owner.js'
 import { ReservedTimes } from './reserved-times.js'
@@ -48,6 +48,7 @@ export class OwnerData {
     const state = { promised, whole, applied, commit, time, last, partial, resume, damaged }
     this.#parts.storage.save(owner.partition, state)
     Object.assign(owner, changes)
+    owner.forgetFindings()
   }
 
   // Promises
@@ -60,7 +61,8 @@ export class OwnerData {
     const judged = wasHere
       ? hybridTimeOf(judgingMs(this.#parts, now.wallMs))
       : leases.judgedUnder(owner, now.monotonicMs)
-    const time = Math.max(owner.time, judged)
+    // Readers of the history may have been told that the noted time is closed.
+    const time = Math.max(owner.time, judged, hybridTimeOf(storage.notedMs))
     this.save(owner, { promised: term, time })
     owner.leader = leader
     owner.acknowledged = 0
@@ -92,16 +94,34 @@ export class OwnerData {
     const { journal, partition } = owner
     const { storage } = this.#parts
     const reservedTicket = this.#times.reserve(entry.time)
-    const before = { number: journal.last, term: journal.lastTerm }
-    const isNewTerm = entry.term !== before.term
-    journal.append(entry, storage.append(partition, before, entry, owner.commit))
+    const isNewTerm = entry.term !== journal.lastTerm
+    const place =
+      entry instanceof NumberedEntry && storage.version > 1
+        ? storage.appendBlock(entry.bytes, entry.from, entry.to)
+        : storage.append(partition, { number: journal.last, term: journal.lastTerm }, entry, owner.commit)
+    journal.append(entry, place)
     owner.time = Math.max(owner.time, entry.time)
     owner.termTicket = isNewTerm ? storage.ticket : Math.max(owner.termTicket, reservedTicket)
+  }
+
+  /** Returns what must be synced before an entry with this time counts. */
+  reserveTime(time: number): number {
+    return this.#times.reserve(time)
   }
 
   /** Call it now and then, so that entries need not wait until their times are reserved. */
   reserveTimes(): void {
     this.#times.reserve(hybridTimeOf(this.#parts.now.wallMs))
+  }
+
+  /** Later promises and entries of this node have at least this time. Returns what must be synced before that is told. */
+  noteTime(timeMs: number): number {
+    const { storage, config } = this.#parts
+    // After a power cut the reservation stands for it.
+    const reservedTicket = this.#times.reserve(hybridTimeOf(timeMs))
+    if (timeMs > storage.notedMs) storage.note(timeMs)
+    judgingMs(this.#parts, timeMs)
+    return config.durability === 'machine' ? storage.ticket : reservedTicket
   }
 
   /** Times were reserved, and this must be synced. */
@@ -117,7 +137,7 @@ export class OwnerData {
       const { writes, time } = journal.entry(later)!
       for (cursor.begin(writes); cursor.next(); ) {
         const record = this.#parts.store.records.borrow(cursor.bytes, cursor.keyStart, cursor.keyEnd)
-        if (record !== undefined && versionOf(record) === time) return true
+        if (record !== undefined && versionOf(record) === (cursor.stamp || time)) return true
       }
     }
     return false
@@ -128,13 +148,14 @@ export class OwnerData {
     const { partition, commit, journal } = owner
     if (number < commit) throw new Error(`partition ${partition}: entry ${commit} was applied and cannot be cut`)
     owner.appliedBefore = Math.min(owner.appliedBefore, number)
+    owner.forgetFindings()
     journal.cutAfter(number)
   }
 
   /** The entries up to `end` are committed. */
   apply(owner: Owner, end: number): void {
     if (end <= owner.commit) return
-    const { partition, journal, office } = owner
+    const { partition, journal } = owner
     const { store, storage } = this.#parts
     // The store keeps at once what is applied. The journal must not lack it if the process ends now.
     if (journal.placeOf(end) >= storage.committedTicket) storage.commit()
@@ -142,17 +163,67 @@ export class OwnerData {
       const number = owner.commit + 1
       const entry = journal.entry(number)!
       store.apply(partition, number, entry)
-      owner.commit = number
-      owner.appliedTime = entry.time
-      if (office === undefined || entry.term < office.since)
-        owner.locks?.note(entry.writes, number, number, this.#parts.now.monotonicMs)
-      if (office === undefined) continue
-      office.pending.remove(number, entry.writes)
-      // Entries of earlier leaders were not counted.
-      office.pendingBytes = Math.max(office.pendingBytes - entry.writes.length, 0)
+      this.#noteApplied(owner, number, entry)
     }
-    journal.applied(end)
-    if (owner.waits.length > 0) this.#endWaits(owner, end)
+    this.#endApplying(owner)
+  }
+
+  /**
+   * These entries of the leader are committed. Those that are next in their partitions, and follow each other in memory, are one
+   * write of the store.
+   */
+  applyEntries(entries: readonly NumberedEntry[]): void {
+    this.#parts.storage.commit()
+    let first = 0
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i]!
+      const owner = this.#owners[entry.partition]!
+      const isNext = entry.number === Math.max(owner.commit, owner.applying) + 1
+      if (i > first && !(isNext && entry.follows(entries[i - 1]!))) {
+        this.#applyTogether(entries, first, i)
+        first = i
+      }
+      if (isNext) owner.applying = entry.number
+      else {
+        this.apply(owner, entry.number)
+        first = i + 1
+      }
+    }
+    if (first < entries.length) this.#applyTogether(entries, first, entries.length)
+  }
+
+  #applyTogether(entries: readonly NumberedEntry[], first: number, end: number): void {
+    try {
+      this.#parts.store.applyBlock(entries[first]!.bytes, entries[first]!.from, entries[end - 1]!.to)
+    } catch (error) {
+      for (const { partition } of entries) this.#owners[partition]!.applying = 0
+      throw error
+    }
+    for (let i = first; i < end; i++) {
+      const entry = entries[i]!
+      const owner = this.#owners[entry.partition]!
+      this.#noteApplied(owner, entry.number, entry)
+      if (entry.number < owner.applying) continue
+      owner.applying = 0
+      this.#endApplying(owner)
+    }
+  }
+
+  #noteApplied(owner: Owner, number: number, entry: Entry): void {
+    const { office } = owner
+    owner.commit = number
+    owner.appliedTime = entry.time
+    if (office === undefined || entry.term < office.since)
+      owner.locks?.note(entry, number, number, this.#parts.now.monotonicMs)
+    if (office === undefined) return
+    office.pending.remove(number, entry)
+    // Entries of earlier leaders were not counted.
+    office.pendingBytes = Math.max(office.pendingBytes - writesLength(entry), 0)
+  }
+
+  #endApplying(owner: Owner): void {
+    owner.journal.applied(owner.commit)
+    if (owner.waits.length > 0) this.#endWaits(owner, owner.commit)
   }
 
   /**
@@ -270,10 +341,12 @@ export class OwnerData {
    * before are only needed by other owners, and the oldest part of the log is given back.
    */
   trimLog(): void {
-    const { storage, store, config } = this.#parts
+    const { self, storage, store, config } = this.#parts
+    // The owners of a partition get the same writes, and should not all pause for this at the same time.
+    const bytesMax = config.checkpointBytes * (1 - (self % 4) / 16)
     if (this.#savedTicket > 0) this.#forget()
     else if (this.#saving !== undefined) this.#noteSaved(this.#saving)
-    else if (this.#isDropDue || storage.written - this.#marks.at(-1)!.written > config.checkpointBytes) {
+    else if (this.#isDropDue || storage.written - this.#marks.at(-1)!.written > bytesMax) {
       if (this.#isDropDue) this.#beginDrop()
       const applied = new Map<Owner, EntryId>()
       for (const owner of this.#owners)

@@ -7,6 +7,7 @@ import type { Granted } from './leases.js'
 import type { Locks } from './locks.js'
 import type { Office } from './office.js'
 import type { PartitionJournal } from './partition-journal.js'
+import { column, PartitionTable } from './partition-table.js'
 import type { ResumePoint } from './resume-point.js'
 import type { Eraser } from './store-pass.js'
 
@@ -22,18 +23,14 @@ export class Owner {
   asked = 0
   /** The leader of this term needs no lease any more. */
   released = 0
-  /** The last entry that is known to be committed. It has been applied. */
-  commit = 0
-  /** Its time. 0: not known after a start. */
-  appliedTime = 0
+  /** Only during `OwnerData.applyEntries`: the last of its entries that is being applied. */
+  applying = 0
   /** An earlier process may have applied entries up to this one. Before they are applied again, the records are mixed. */
   appliedBefore = 0
   /** The journal says that an earlier process has applied entries up to this one. */
   committedBefore = 0
   /** The last entry that the store has on disk. */
   saved: EntryId = noEntry
-  /** The highest hybrid time of an entry. */
-  time = 0
   /** False after the machine went down and may have forgotten entries that were acknowledged. */
   whole = true
   /** Since the start of the node, it has once had all entries of a leader. */
@@ -44,8 +41,6 @@ export class Owner {
   resume: ResumePoint | undefined
   /** The records cannot be trusted, and unless it is whole, nor can the journal. Both go as soon as another node leads. */
   damaged = false
-  /** The most that this process has acknowledged in the promised term. */
-  acknowledged = 0
   /** While it is damaged: owners that are too far behind to take over its entries. */
   outdated: readonly MemberNumber[] = []
   rows: Rows = []
@@ -83,10 +78,68 @@ export class Owner {
   removals = 0
   /** When a record that was written since `removals` has risen is gone, at the earliest. */
   removesAtMs = Number.POSITIVE_INFINITY
+  readonly #table: PartitionTable
+  readonly #line: number
 
-  constructor(partition: number, journal: PartitionJournal) {
+  constructor(partition: number, journal: PartitionJournal, table = new PartitionTable()) {
     this.partition = partition
     this.journal = journal
+    this.#table = table
+    this.#line = journal.moveTo(table, partition)
+    this.forgetFindings()
+  }
+
+  /** The last entry that is known to be committed. It has been applied. */
+  get commit(): number {
+    // `trunc` gives a small integer. Otherwise each field that keeps the number would need memory of its own.
+    return Math.trunc(this.#table.numbers[this.#line + column.commit]!)
+  }
+
+  set commit(number: number) {
+    this.#table.numbers[this.#line + column.commit] = number
+  }
+
+  /** The time of that entry. 0: not known, as after a start. */
+  get appliedTime(): number {
+    return this.#table.numbers[this.#line + column.appliedTime]!
+  }
+
+  set appliedTime(time: number) {
+    this.#table.numbers[this.#line + column.appliedTime] = time
+  }
+
+  /** The highest hybrid time of an entry. */
+  get time(): number {
+    return this.#table.numbers[this.#line + column.time]!
+  }
+
+  set time(time: number) {
+    this.#table.numbers[this.#line + column.time] = time
+  }
+
+  /** The most that this process has acknowledged in the promised term. */
+  get acknowledged(): number {
+    return this.#table.numbers[this.#line + column.acknowledged]!
+  }
+
+  set acknowledged(number: number) {
+    this.#table.numbers[this.#line + column.acknowledged] = number
+  }
+
+  /** The owner was found fit to take blocks of this term: see `FollowingBlocks`. */
+  set blockTerm(term: number) {
+    this.#table.numbers[this.#line + column.blockTerm] = term
+  }
+
+  /** The leader was found free to answer reads at once until then: see `Leading.readNow`. */
+  set readsUntilMs(clockMs: number) {
+    this.#table.numbers[this.#line + column.readsUntilMs] = clockMs
+  }
+
+  /** Call it when anything changes that these two findings rest on. They are made again when they are needed. */
+  forgetFindings(): void {
+    this.blockTerm = -1
+    this.readsUntilMs = Number.NEGATIVE_INFINITY
   }
 }
 

@@ -1,26 +1,27 @@
 import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { JournalStorage } from './journal-storage.js'
+import { column, PartitionTable } from './partition-table.js'
 
 /**
  * Which entries of one partition an owner has, numbered from 1, and where they are in its log. Entries up to `base` can
  * no longer be read; the store has them.
  */
 export class PartitionJournal {
-  // Each command needs these four. They are fields, although the lists tell them too: with a thousand partitions, a list is
-  // seldom in the cache of the processor.
+  /** Has the number of the last entry, and the places of the entries after `base`. */
+  #table = new PartitionTable()
+  #partition = 0
+  #line = this.#table.add(0)
   #base = 0
-  #last = 0
   #lastTerm = 0
   /** The entries from this one on have the last term. */
   #lastTermFrom = 0
   #baseTerm = 0
   readonly #storage: Pick<JournalStorage, 'read'>
-  /** Of the entries after `base`. */
-  #places: number[] = []
   /** Where another term begins, ascending. */
   #terms: EntryId[] = []
-  /** The last entries, until they are applied: no need to read them. */
-  #recent: Entry[] = []
+  /** The entries up to `#recentEnd`, until they are applied: no need to read them. Those that came in blocks are not here. */
+  readonly #recent: Entry[] = []
+  #recentEnd = 0
   /** The entry whose read has thrown last. 0: none. Whoever deals with it sets it back. */
   unreadable = 0
 
@@ -32,18 +33,43 @@ export class PartitionJournal {
     return this.#base
   }
 
+  /** From now on the journal is that of this partition in the table of its node. Returns where its line begins. */
+  moveTo(table: PartitionTable, partition: number): number {
+    const { last } = this
+    const places = this.#places
+    this.#table = table
+    this.#partition = partition
+    this.#line = table.add(partition)
+    this.#last = last
+    table.setPlaces(partition, places)
+    return this.#line
+  }
+
   get last(): number {
-    return this.#last
+    return Math.trunc(this.#table.numbers[this.#line + column.last]!)
+  }
+
+  set #last(number: number) {
+    this.#table.numbers[this.#line + column.last] = number
+  }
+
+  get #places(): number[] {
+    return this.#table.placesOf(this.#partition)
   }
 
   get lastTerm(): number {
     return this.#lastTerm
   }
 
+  /** See owner-prefetch.ts. */
+  prefetch(): number {
+    return this.#recent.length
+  }
+
   /** `undefined`: there is no such entry here. */
   entry(number: number): Entry | undefined {
-    const recent = number - this.#last + this.#recent.length - 1
-    if (recent >= 0) return this.#recent[recent]
+    const recent = number - this.#recentEnd + this.#recent.length - 1
+    if (recent >= 0 && number <= this.#recentEnd) return this.#recent[recent]
     const place = this.#places[number - this.#base - 1]
     if (place === undefined) return undefined
     try {
@@ -72,9 +98,10 @@ export class PartitionJournal {
 
   /** The first place in the log that is needed to read the entries after `number`. `undefined`: there are none. */
   placeAfter(number: number): number | undefined {
+    const places = this.#places
     let first: number | undefined
-    for (let i = Math.max(number - this.#base, 0); i < this.#places.length; i++)
-      if (first === undefined || this.#places[i]! < first) first = this.#places[i]!
+    for (let i = Math.max(number - this.#base, 0); i < places.length; i++)
+      if (first === undefined || places[i]! < first) first = places[i]!
     return first
   }
 
@@ -86,7 +113,7 @@ export class PartitionJournal {
   /** Entries that follow `number`: at least one, if there is any, and about `bytesMax`. */
   after(number: number, bytesMax: number): Entry[] {
     // An empty array would get room for 17 with its first entry.
-    if (number + 1 === this.#last && bytesMax > 0) return [this.entry(this.#last)!]
+    if (number + 1 === this.last && bytesMax > 0) return [this.entry(number + 1)!]
     const entries: Entry[] = []
     for (let next = number + 1, bytes = 0; next <= this.last && bytes < bytesMax; next++) {
       const entry = this.entry(next)!
@@ -97,29 +124,28 @@ export class PartitionJournal {
   }
 
   append(entry: Entry, place: number): void {
-    this.#note(entry.term, place)
+    if (this.#recentEnd !== this.last && this.#recent.length > 0) this.#recent.length = 0
+    this.note(entry.term, place)
     this.#recent.push(entry)
+    this.#recentEnd = this.last
   }
 
   /** The entries up to `number` are applied, and will hardly be needed. */
   applied(number: number): void {
-    const left = this.last - number
-    if (left > 0) this.#recent = this.#recent.slice(-left)
-    // Unlike a new array, or `length = 0`, this keeps the memory for the next entries.
-    else while (this.#recent.length > 0) this.#recent.pop()
+    const left = Math.max(this.#recentEnd - number, 0)
+    const recent = this.#recent
+    const gone = recent.length - left
+    for (let i = 0; gone > 0 && i < left; i++) recent[i] = recent[i + gone]!
+    // Unlike a new array, or a new length, this keeps the memory for the next entries.
+    while (recent.length > left) recent.pop()
   }
 
   /** As `append`, without keeping the entry in memory. */
   note(term: number, place: number): void {
-    this.#note(term, place)
-    this.#recent.length = 0
-  }
-
-  #note(term: number, place: number): void {
-    this.#places.push(place)
-    this.#last++
+    this.#table.addPlace(this.#partition, place)
+    this.#last = this.last + 1
     if (term === this.#lastTerm) return
-    this.#terms.push({ number: this.#last, term })
+    this.#terms.push({ number: this.last, term })
     this.#findLastTerm()
   }
 
@@ -132,7 +158,7 @@ export class PartitionJournal {
   /** Removes the entries after `number`. */
   cutAfter(number: number): void {
     if (number >= this.last) return
-    this.#recent.length = Math.max(this.#recent.length - (this.last - number), 0)
+    for (; this.#recentEnd > number && this.#recent.length > 0; this.#recentEnd--) this.#recent.pop()
     this.#places.length = number - this.#base
     while (this.#terms.length > 0 && this.#terms.at(-1)!.number > number) this.#terms.pop()
     this.#last = number
@@ -141,15 +167,16 @@ export class PartitionJournal {
 
   /** Forgets entries whose places in the log are before `place`. */
   trimBefore(place: number): void {
+    const places = this.#places
     let count = 0
-    while (count < this.#places.length && this.#places[count]! < place) count++
+    while (count < places.length && places[count]! < place) count++
     this.trimUpTo(this.#base + count)
   }
 
   trimUpTo(number: number): void {
     if (number <= this.#base) return
     this.#baseTerm = this.termAt(number)!
-    this.#places = this.#places.slice(number - this.#base)
+    this.#table.setPlaces(this.#partition, this.#places.slice(number - this.#base))
     this.#base = number
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
@@ -159,7 +186,7 @@ export class PartitionJournal {
     this.#base = base.number
     this.#baseTerm = base.term
     this.#last = base.number
-    this.#places = []
+    this.#table.setPlaces(this.#partition, [])
     this.#terms = []
     this.#recent.length = 0
     this.#findLastTerm()

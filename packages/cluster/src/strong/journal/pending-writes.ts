@@ -1,3 +1,4 @@
+import type { Entry } from './entry.js'
 import type { Owner } from './owner.js'
 import { WriteCursor } from './write-list.js'
 
@@ -33,10 +34,15 @@ export class PendingWrites {
   /** The `markOf` each key that was written since all entries were last committed. */
   #marks = 0
 
+  /** See owner-prefetch.ts. */
+  prefetch(): number {
+    return this.#marks
+  }
+
   /** Call it before an entry is added to the journal. */
-  expect({ journal, commit }: Owner, writes: Uint8Array): void {
+  expect({ journal, commit }: Owner, entry: Entry): void {
     if (journal.last === commit) this.#marks = 0
-    for (cursor.begin(writes); cursor.next(); ) this.#marks |= markOf(writes, cursor.keyStart, cursor.keyEnd)
+    for (cursor.beginEntry(entry); cursor.next(); ) this.#marks |= markOf(cursor.bytes, cursor.keyStart, cursor.keyEnd)
   }
 
   find({ journal, commit }: Owner, source: Uint8Array, start: number, end: number): Pending | undefined {
@@ -52,10 +58,10 @@ export class PendingWrites {
   }
 
   /** The entry is committed, and the store has its writes. */
-  remove(number: number, writes: Uint8Array): void {
+  remove(number: number, entry: Entry): void {
     if (number > this.#added) return
-    for (cursor.begin(writes); cursor.next(); ) {
-      const text = keyText(writes, cursor.keyStart, cursor.keyEnd)
+    for (cursor.beginEntry(entry); cursor.next(); ) {
+      const text = keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd)
       if (this.#byKey.get(text)?.number === number) this.#byKey.delete(text)
     }
   }

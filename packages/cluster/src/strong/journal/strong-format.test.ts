@@ -55,6 +55,16 @@ const messages: StrongMessage[] = [
   { kind: 'beaten', boot: 3, sentMs: 1234.567, version: 2 ** 31, follows: undefined, refuses: true },
   { kind: 'beaten', boot: 3, sentMs: 0.5, version: 4, follows: new Map([[7, 2]]), refuses: false },
   { kind: 'hello', boot: 4 },
+  {
+    kind: 'block',
+    boot: 3,
+    number: 2 ** 33,
+    after: 7,
+    upTo: 9,
+    uncommitted: [1023, 0],
+    entries: writes,
+  },
+  { kind: 'took', boot: 3, number: 10, refused: [5], applied: 200 },
 ]
 
 function written(message: StrongMessage): Buffer {

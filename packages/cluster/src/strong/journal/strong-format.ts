@@ -1,9 +1,10 @@
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
-import type { Entry, EntryId } from './entry.js'
+import { type Entry, type EntryId, writesLength } from './entry.js'
 import { type ResumePoint, readPoint, writePoint } from './resume-point.js'
-import type { Append, Appended, Beaten, PartitionMessage, Piece, StrongMessage } from './strong-message.js'
+import type { Append, Appended, Beaten, Block, PartitionMessage, Piece, StrongMessage, Took } from './strong-message.js'
+import { writeWrites } from './write-list.js'
 
 /* docs/cluster/strong-formats.md#strong-format */
 
@@ -21,13 +22,19 @@ const kinds = [
   'beat',
   'beaten',
   'hello',
+  'block',
+  'took',
+  'note',
+  'noted',
 ] as const satisfies readonly StrongMessage['kind'][]
 
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   const { kind } = message
   writer.u8(kinds.indexOf(kind))
-  // Each write causes these two. A function that sees only one kind of object finds its fields faster.
-  if (kind === 'append') writeAppend(writer, message)
+  // Writes cause the first four. A function that sees only one kind of object finds its fields faster.
+  if (kind === 'block') writeBlock(writer, message)
+  else if (kind === 'took') writeTook(writer, message)
+  else if (kind === 'append') writeAppend(writer, message)
   else if (kind === 'appended') writeAppended(writer, message)
   else if (kind === 'beat') {
     writer.varint(message.boot)
@@ -36,7 +43,12 @@ export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
     writer.varint(message.time)
   } else if (kind === 'beaten') writeBeaten(writer, message)
   else if (kind === 'hello') writer.varint(message.boot)
-  else {
+  else if (kind === 'note' || kind === 'noted') {
+    writer.varint(message.boot)
+    writer.varint(message.round)
+    writer.varint(message.timeMs)
+    if (kind === 'noted') writer.varint(message.version)
+  } else {
     writer.varint(message.partition)
     writer.varint(message.term)
     writeOfPartition(writer, message)
@@ -56,6 +68,28 @@ function writeBeaten(writer: ByteWriter, { boot, sentMs, version, follows, refus
     writer.varint(partition)
     writer.varint(term)
   }
+}
+
+function writeBlock(writer: ByteWriter, { boot, number, after, upTo, uncommitted, entries }: Block): void {
+  writer.varint(boot)
+  writer.varint(number)
+  writer.varint(after)
+  writer.varint(upTo)
+  writeNumbers(writer, uncommitted)
+  writer.varint(entries.length)
+  writer.bytes(entries)
+}
+
+function writeTook(writer: ByteWriter, { boot, number, refused, applied }: Took): void {
+  writer.varint(boot)
+  writer.varint(number)
+  writeNumbers(writer, refused)
+  writer.varint(applied)
+}
+
+function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
+  writer.varint(numbers.length)
+  for (const number of numbers) writer.varint(number)
 }
 
 function writeAppend(writer: ByteWriter, message: Append): void {
@@ -137,13 +171,13 @@ function writePiece(writer: ByteWriter, piece: Piece): void {
 function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.varint(entries.length)
   let before = 0
-  for (const { term, time, writes } of entries) {
-    writer.varint(term)
+  for (const entry of entries) {
+    writer.varint(entry.term)
     // Times rise.
-    writer.varint(time - before)
-    before = time
-    writer.varint(writes.length)
-    writer.bytes(writes)
+    writer.varint(entry.time - before)
+    before = entry.time
+    writer.varint(writesLength(entry))
+    writeWrites(writer, entry)
   }
 }
 
@@ -151,6 +185,15 @@ function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
 export function readStrong(reader: ByteReader): StrongMessage {
   const kind = kinds[reader.u8()]
   if (kind === undefined) throw new MalformedFrameError(reader.position, 'an unknown message of strong partitions')
+  if (kind === 'block') return readBlock(reader)
+  if (kind === 'took')
+    return {
+      kind,
+      boot: reader.varint(),
+      number: reader.varint(),
+      refused: readNumbers(reader),
+      applied: reader.varint(),
+    }
   if (kind === 'beat') {
     const boot = reader.varint()
     const sentMs = reader.varint() / 1000
@@ -158,6 +201,10 @@ export function readStrong(reader: ByteReader): StrongMessage {
   }
   if (kind === 'beaten') return readBeaten(reader)
   if (kind === 'hello') return { kind, boot: reader.varint() }
+  if (kind === 'note' || kind === 'noted') {
+    const note = { boot: reader.varint(), round: reader.varint(), timeMs: reader.varint() }
+    return kind === 'note' ? { kind, ...note } : { kind, ...note, version: reader.varint() }
+  }
   const partition = reader.varint()
   const term = reader.varint()
   switch (kind) {
@@ -190,6 +237,28 @@ export function readStrong(reader: ByteReader): StrongMessage {
   }
 }
 
+function readBlock(reader: ByteReader): Block {
+  const boot = reader.varint()
+  const number = reader.varint()
+  const after = reader.varint()
+  const upTo = reader.varint()
+  const uncommitted = readNumbers(reader)
+  const entries = reader.bytes(reader.varint())
+  return { kind: 'block', boot, number, after, upTo, uncommitted, entries }
+}
+
+function readCount(reader: ByteReader): number {
+  const count = reader.varint()
+  if (count > reader.remaining) throw new MalformedFrameError(reader.position, 'a list with more items than bytes')
+  return count
+}
+
+function readNumbers(reader: ByteReader): number[] {
+  const numbers: number[] = []
+  for (let count = readCount(reader); count > 0; count--) numbers.push(reader.varint())
+  return numbers
+}
+
 function readAppend(reader: ByteReader, partition: number, term: number): Append {
   const last = reader.varint()
   const before = last - reader.varint()
@@ -219,8 +288,7 @@ const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : read
 const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
 
 function readEntries(reader: ByteReader): Entry[] {
-  const count = reader.varint()
-  if (count > reader.remaining) throw new MalformedFrameError(reader.position, 'more entries than bytes')
+  const count = readCount(reader)
   const entries = new Array<Entry>(count)
   let time = 0
   for (let i = 0; i < count; i++) {

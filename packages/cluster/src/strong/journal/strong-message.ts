@@ -130,5 +130,43 @@ export interface Hello {
   readonly boot: number
 }
 
+/** The new entries of a turn for one follower, of all partitions in which it is level. Since protocol 6. */
+export interface Block {
+  readonly kind: 'block'
+  /** Of the leader, which numbers its blocks for this follower from 1 after each start. */
+  readonly boot: number
+  readonly number: number
+  /** The entries of the blocks after `after`, up to `upTo`, are committed, but for those of the partitions `uncommitted`. */
+  readonly after: number
+  readonly upTo: number
+  readonly uncommitted: readonly number[]
+  /** See block-format.ts. Each follows an entry of its own term. The receiver may change them. */
+  readonly entries: Uint8Array
+}
+
+/** The follower has the entries of a block, but for those of the partitions `refused`. */
+export interface Took {
+  readonly kind: 'took'
+  readonly boot: number
+  readonly number: number
+  readonly refused: readonly number[]
+  /** How many it has applied of the entries that the block named as committed. */
+  readonly applied: number
+}
+
+/** Asks a follower to note a time, so that the leader can close it for readers of the history. Since protocol 6. */
+export interface Note {
+  readonly kind: 'note'
+  readonly boot: number
+  readonly round: number
+  readonly timeMs: number
+}
+
+/** Each later promise of the follower has this time, or a later one. `version`: see `Beaten`. */
+export interface Noted extends Omit<Note, 'kind'> {
+  readonly kind: 'noted'
+  readonly version: number
+}
+
 export type PartitionMessage = Ask | Promised | Fetch | Fetched | Append | Appended | Lacks | Piece | Taken | Release
-export type StrongMessage = PartitionMessage | Beat | Beaten | Hello
+export type StrongMessage = PartitionMessage | Beat | Beaten | Hello | Block | Took | Note | Noted

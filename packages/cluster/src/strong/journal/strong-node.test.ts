@@ -532,6 +532,28 @@ test('a leader whose disk refuses the first entry of its next term forgets what 
   expect(history.answered).toBe(answered + 1)
 })
 
+test('if all disks are nearly full, values are refused before they are in a journal', () => {
+  const history = new StrongHistory()
+  const { number } = history.partition
+  const leader = history.member(1)
+  history.write(1)
+  history.work(5, [1, 2, 3])
+  for (const { store } of history.members) store.isNearlyFull = true
+  history.work(200, [1, 2, 3])
+  expect(history.members.map((member) => member.node.refuses(member.number))).toEqual([true, true, true])
+  const applied = () => history.members.map(({ node }) => node.status(number)!.applied)
+  const before = applied()
+
+  history.write(1)
+  history.work(50, [1, 2, 3])
+  expect([history.answered, applied()]).toEqual([1, before])
+
+  for (const { store } of history.members) store.isNearlyFull = false
+  history.write(1)
+  history.work(50, [1, 2, 3])
+  expect([history.answered, leader.node.refuses(1)]).toEqual([2, false])
+})
+
 test('a leader whose disk refuses what is committed goes on with reads, and says that it should not lead', () => {
   const history = new StrongHistory()
   const [first, second] = history.members

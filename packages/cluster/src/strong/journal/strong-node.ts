@@ -1,23 +1,40 @@
+import type { Catalog } from '@caskade/engine'
 import { type MemberNumber, sameMembers } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
 import { type Rows, sameRows } from '../../port/row.js'
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
+import { Closing, entriesFrom } from './closing.js'
 import { CommandView, type RecordView } from './command-view.js'
+import type { Entry, NumberedEntry } from './entry.js'
 import { Following } from './following.js'
+import { FollowingBlocks } from './following-blocks.js'
 import { Healing, isHealing } from './healing.js'
 import { journalVersion } from './journal-format.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { Leading } from './leading.js'
+import { LeadingBlocks } from './leading-blocks.js'
 import { Leases } from './leases.js'
 import { hiddenKind, locksOf } from './locks.js'
 import type { Office, Progress } from './office.js'
 import { copyOf, Owner } from './owner.js'
 import { OwnerData } from './owner-data.js'
+import { prefetchForCommands } from './owner-prefetch.js'
 import { PartitionJournal } from './partition-journal.js'
+import { PartitionTable } from './partition-table.js'
 import { reservedAhead } from './reserved-times.js'
 import { type PassReader, StorePass } from './store-pass.js'
-import type { Append, Appended, PartitionMessage, Release, StrongMessage } from './strong-message.js'
+import type {
+  Append,
+  Appended,
+  Beat,
+  Beaten,
+  Block,
+  Hello,
+  PartitionMessage,
+  Release,
+  StrongMessage,
+} from './strong-message.js'
 import { judgingMs, type StrongConfig, type StrongParts, type StrongSink } from './strong-parts.js'
 import { serves, TakingOffice } from './taking-office.js'
 import type { AttemptId } from './transaction-format.js'
@@ -62,6 +79,8 @@ export interface OpenTransaction {
   readonly value: Uint8Array
 }
 
+const noTransactions: readonly OpenTransaction[] = []
+
 /** For so long after a refusal, a disk is taken for full. */
 const refusalMs = 5000
 
@@ -87,11 +106,14 @@ export class StrongNode {
   commands = 0
   beats = 0
   beatsMs = 0
+  readonly closing: Closing
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
   readonly #leading: Leading
   readonly #following: Following
+  readonly #leadingBlocks: LeadingBlocks
+  readonly #followingBlocks: FollowingBlocks
   readonly #takingOffice: TakingOffice
   readonly #healing: Healing
   readonly #here: CommandView
@@ -108,6 +130,7 @@ export class StrongNode {
   /** At the last look. Answers may wait for it. */
   #syncedTicket = 0
   #beatenAtMs = Number.NEGATIVE_INFINITY
+  #isFull = false
   /** When the disk of this node, or that of a follower, has refused a write, as far as is known. */
   readonly #refusedAtMs = new Map<MemberNumber, number>()
   /** By follower: the time in the last heartbeat before a release. */
@@ -123,19 +146,25 @@ export class StrongNode {
       store,
       sink,
       leases,
+      table: new PartitionTable(),
       isGone,
       now,
-      judgedMs: 0,
+      judgedMs: storage.notedMs,
+      catalog: undefined,
       send: (owner, to, message, ticket = 0) => this.#send(to, message, Math.max(owner.promiseTicket, ticket)),
+      sendToNode: (to, message, ticket) => this.#send(to, message, ticket),
     }
     this.#parts = parts
     this.#pass = new StorePass(store, config.passBytesPerSecond)
     this.#here = new CommandView(store.records)
     this.#data = new OwnerData(parts, this.#owners)
+    this.closing = new Closing(parts, this.#data)
     const leave = (owner: Owner) => this.#leave(owner)
     const touch = (owner: Owner) => this.#touch(owner)
     this.#leading = new Leading(parts, this.#data, this.#pass, touch)
     this.#following = new Following(parts, this.#data, this.#pass, leave, touch)
+    this.#leadingBlocks = new LeadingBlocks(parts, this.#data, this.#leading, this.#owners, touch)
+    this.#followingBlocks = new FollowingBlocks(parts, this.#data, this.#owners)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
       this.#leading.lead(owner, office)
       this.#beatenAtMs = Number.NEGATIVE_INFINITY
@@ -156,7 +185,7 @@ export class StrongNode {
     const { storage, config } = this.#parts
     const { wentDown, isDamaged } = storage
     for (const { partition, state, commit, journal } of storage.stored()) {
-      const owner = new Owner(partition, journal)
+      const owner = new Owner(partition, journal, this.#parts.table)
       owner.promised = state.promised
       const { applied } = state
       const isKnown = journal.termAt(applied.number) === applied.term
@@ -241,10 +270,66 @@ export class StrongNode {
     }
   }
 
+  /** Commands will soon write to the first `count` of these partitions. It has no effect but on speed. */
+  prefetch(partitions: Int32Array, count: number): void {
+    prefetchForCommands(this.#owners, partitions, count)
+  }
+
+  /** What `begin` has returned. */
+  get view(): CommandView {
+    return this.#leading.view
+  }
+
   /** No member needs the first version of the journal any more. */
   raiseVersion(): void {
     const { storage } = this.#parts
     if (storage.version < journalVersion) this.#attempt(() => storage.raiseVersion())
+  }
+
+  /** All members understand blocks. They need the newest version of the journal too. */
+  beginBlocks(): void {
+    this.raiseVersion()
+    this.#leadingBlocks.isOn = true
+  }
+
+  // History
+
+  /** Entries from now on have what this catalog derives. */
+  adoptCatalog(catalog: Catalog | undefined, partitions: number): void {
+    this.#parts.catalog = catalog
+    this.#leading.adopt(catalog, partitions)
+  }
+
+  /** See `Closing.ask`. */
+  askToNote(now: Now): void {
+    this.#parts.now = now
+    const followers = new Set<MemberNumber>()
+    for (const owner of this.#owners) for (const member of owner?.office?.row.owners ?? []) followers.add(member)
+    followers.delete(this.#parts.self)
+    this.closing.ask(followers)
+  }
+
+  /** See `Closing.close`. This node must lead the partitions. */
+  close(partitions: readonly number[]): ReturnType<Closing['close']> {
+    return this.closing.close(partitions.map((partition) => this.#owners[partition]!))
+  }
+
+  /** See `entriesFrom`. */
+  entriesFrom(partitions: readonly number[], from: number, bytesMax: number): Entry[] | undefined {
+    const owners = partitions.map((partition) => this.#owners[partition]!)
+    try {
+      return entriesFrom(owners, from, bytesMax)
+    } catch (error) {
+      this.#refused(error)
+      return undefined
+    }
+  }
+
+  /** If the log is not synced up to the ticket, that begins now. */
+  isSynced(ticket: number): boolean {
+    const { storage } = this.#parts
+    if (storage.syncedTicket < ticket) this.#attempt(() => storage.sync())
+    return storage.syncedTicket >= ticket
   }
 
   // Damage
@@ -257,6 +342,13 @@ export class StrongNode {
   /** See `Healing.partitions`. At least 1 while the journal has damage. */
   get damagedPartitions(): number {
     return Math.max(this.#healing.partitions, Number(this.#data.isDroppingLog))
+  }
+
+  /** How many of its partitions cannot go on without their leader, because this node may lack entries or records. */
+  get partitionsBehind(): number {
+    let count = 0
+    for (const { isOwner, whole, partial } of this.#present()) if (isOwner && (!whole || partial)) count++
+    return count
   }
 
   /** The records of these partitions differ from those of the other owners. This node learns them again. */
@@ -282,17 +374,23 @@ export class StrongNode {
    * wrote nothing, and gets no answer.
    */
   end(id: number, deadlineMs: number): void {
-    const { running } = this.#leading
+    const { running, view } = this.#leading
+    const fullError = view.addsValues && view.hasWritten ? this.#fullError() : undefined
+    if (fullError !== undefined) {
+      view.clear()
+      throw fullError
+    }
     this.commands++
-    let hasWritten: boolean
+    let entry: NumberedEntry | undefined
     try {
-      hasWritten = this.#leading.end(id, deadlineMs)
+      entry = this.#leading.end(id, deadlineMs)
     } catch (error) {
       this.#refused(error)
       throw error
     }
-    if (hasWritten) this.#touch(running)
-    else if (!running.isRead) {
+    if (entry !== undefined) {
+      if (!this.#leadingBlocks.add(running, entry)) this.#touch(running)
+    } else if (!running.isRead) {
       running.isRead = true
       this.#read.push(running)
     }
@@ -317,7 +415,7 @@ export class StrongNode {
     const owner = this.#owners[partition]
     if (owner === undefined || this.isHealing) return undefined
     try {
-      const view = this.#leading.readNow(owner, source, start, end)
+      const view = this.#leading.readNow(owner, partition, source, start, end)
       if (view !== undefined) this.commands++
       return view
     } catch (error) {
@@ -447,8 +545,13 @@ export class StrongNode {
    * Records of transactions in a partition that this node leads, if it has known them for so long. They are committed, and
    * not ended as far as this node knows.
    */
-  openTransactions(partition: number, lockMs: number, outcomeMs: number): OpenTransaction[] {
-    if (this.leadsSince(partition) === 0) return []
+  openTransactions(partition: number, lockMs: number, outcomeMs: number): readonly OpenTransaction[] {
+    return this.leadsSince(partition) === 0 || this.#owners[partition]!.locks?.isAnyOpen === false
+      ? noTransactions
+      : this.#findOpen(partition, lockMs, outcomeMs)
+  }
+
+  #findOpen(partition: number, lockMs: number, outcomeMs: number): OpenTransaction[] {
     const { store, now } = this.#parts
     const found: OpenTransaction[] = []
     storeErrorOf(() => {
@@ -484,9 +587,17 @@ export class StrongNode {
 
   /** Whether the disk of the member refuses writes or is damaged, or it is about to stop, as far as this node knows. */
   refuses(member: MemberNumber): boolean {
-    if (member === this.#parts.self && (this.isStopping || this.isHealing)) return true
+    if (member === this.#parts.self && (this.isStopping || this.isHealing || this.#isFull)) return true
     if (this.#refusedAtMs.size === 0) return false
     return this.#parts.now.monotonicMs - (this.#refusedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) < refusalMs
+  }
+
+  /** Values are refused before they are in a journal: one that no store can take would hold up the deletions behind it. */
+  #fullError(): Error | undefined {
+    const error = this.#parts.store.fullError()
+    if (error !== undefined && !this.#isFull) this.#parts.sink.storageFailed(error)
+    this.#isFull = error !== undefined
+    return error
   }
 
   /** A write that the disk refuses costs much more than one that works. So after a refusal, work that is repeated anyway pauses. */
@@ -517,7 +628,8 @@ export class StrongNode {
     if (this.#touched.length > 0 || this.#read.length > 0) return 0
     const passAtMs = this.#isPausing || this.isHealing ? Number.POSITIVE_INFINITY : this.#pass.wakeAtMs
     const looksAtMs = this.#open.size > 0 ? this.#lookedAtMs + retryMs / 4 : Number.POSITIVE_INFINITY
-    return this.#owners.length > 0 ? Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4) : looksAtMs
+    if (this.#owners.length === 0) return looksAtMs
+    return Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4, this.#leadingBlocks.wakeAtMs)
   }
 
   /** `now` must be read after the messages have arrived: a lease is granted from then on. */
@@ -526,14 +638,25 @@ export class StrongNode {
     for (const message of messages) {
       const { kind } = message
       try {
-        if (kind === 'append') this.#onAppend(from, message)
+        if (kind === 'block') this.#onBlock(from, message)
+        else if (kind === 'took') this.#leadingBlocks.onTook(from, message)
+        else if (kind === 'append') this.#onAppend(from, message)
         else if (kind === 'appended') this.#onAppended(from, message)
+        else if (kind === 'note') this.closing.onNote(from, message)
+        else if (kind === 'noted') this.closing.onNoted(from, message)
         else if (kind === 'beat' || kind === 'beaten' || kind === 'hello') this.#receiveOfNode(from, message)
         else this.#receiveOfPartition(from, message)
       } catch (error) {
         this.#refused(error)
       }
     }
+  }
+
+  #onBlock(from: MemberNumber, block: Block): void {
+    if (this.#isPausing || this.isHealing) return
+    const { taken } = this.#followingBlocks
+    this.#followingBlocks.onBlock(from, block)
+    this.commands += this.#followingBlocks.taken - taken
   }
 
   #onAppend(from: MemberNumber, message: Append): void {
@@ -545,12 +668,12 @@ export class StrongNode {
     if (owner.partial || !owner.isOwner) this.#touch(owner)
   }
 
-  #onAppended(from: MemberNumber, message: Appended): void {
-    const owner = this.#ownerOf(message.partition)
-    if (this.#leading.onAppended(owner, from, message)) this.#touch(owner)
+  #onAppended(from: MemberNumber, { partition, term, has, applied }: Appended): void {
+    const owner = this.#ownerOf(partition)
+    if (this.#leading.onAppended(owner, from, term, has, applied)) this.#touch(owner)
   }
 
-  #receiveOfNode(from: MemberNumber, message: Exclude<StrongMessage, PartitionMessage>): void {
+  #receiveOfNode(from: MemberNumber, message: Beat | Beaten | Hello): void {
     const { leases, now, self } = this.#parts
     if (message.kind === 'beat') {
       const answer = leases.answer(from, message, this.#owners, now.monotonicMs)
@@ -559,7 +682,8 @@ export class StrongNode {
       if (message.refuses) this.#refusedAtMs.set(from, now.monotonicMs)
       else this.#refusedAtMs.delete(from)
       if (message.boot === this.#parts.boot) this.#noteRoundTrip(from, leases.heldClockMs(now) - message.sentMs)
-      if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from))
+      const wasKnown = leases.hasAnswered(from)
+      if (leases.receive(from, message)) this.#each((owner) => this.#leading.onRestart(owner, from, wasKnown))
     } else {
       const isNew = this.#leading.noteBoot(from, message.boot)
       this.#each((owner) => this.#leading.onHello(owner, from, isNew))
@@ -602,12 +726,14 @@ export class StrongNode {
       this.#lookedAtMs = now.monotonicMs
       for (const owner of this.#open) if (now.monotonicMs >= owner.quietUntilMs) this.#touch(owner)
     }
+    // Before any answer.
+    const isKept = this.#attempt(() => storage.commit())
+    this.#attempt(() => this.#leadingBlocks.commit())
+    this.#leadingBlocks.send()
     const touched = this.#touched
     this.#touched = []
     const read = this.#read
     this.#read = []
-    // Before any answer.
-    const isKept = this.#attempt(() => storage.commit())
     let needsSync = false
     for (const owner of touched) {
       owner.isTouched = false
@@ -716,6 +842,7 @@ export class StrongNode {
   #leave(owner: Owner): void {
     const { office } = owner
     owner.office = undefined
+    owner.forgetFindings()
     if (office === undefined) return
     // They have those of entries that may never be committed.
     owner.locks = undefined
@@ -771,7 +898,7 @@ export class StrongNode {
   #ownerOf(partition: number): Owner {
     let owner = this.#owners[partition]
     if (owner === undefined) {
-      owner = new Owner(partition, new PartitionJournal(this.#parts.storage))
+      owner = new Owner(partition, new PartitionJournal(this.#parts.storage), this.#parts.table)
       this.#owners[partition] = owner
     }
     return owner
@@ -798,7 +925,10 @@ export class StrongNode {
     const { now, config, leases, self, boot } = this.#parts
     if (now.monotonicMs - this.#beatenAtMs < config.leaseMs / 4) return
     this.#beatenAtMs = now.monotonicMs
+    this.#fullError()
     if (this.#owners.length > 0) this.#attempt(() => this.#data.reserveTimes())
+    // The disk may have refused it so far.
+    if (this.#leadingBlocks.isOn) this.raiseVersion()
     this.#healing.noteProgress()
     const followers = new Set<MemberNumber>()
     const told = new Set<MemberNumber>()

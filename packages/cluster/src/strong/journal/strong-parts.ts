@@ -1,8 +1,10 @@
+import type { Catalog } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
 import type { Owner } from './owner.js'
+import type { PartitionTable } from './partition-table.js'
 import type { PartitionMessage, StrongMessage } from './strong-message.js'
 
 export interface StrongConfig extends LeaseConfig {
@@ -82,14 +84,19 @@ export interface StrongParts {
   readonly store: StrongStore
   readonly sink: StrongSink
   readonly leases: Leases
+  readonly table: PartitionTable
   /** The member has lost its data for good, and never answers again. */
   readonly isGone: (member: MemberNumber) => boolean
   /** The time of the present input. */
   now: Now
+  /** Of the topology. */
+  catalog?: Catalog | undefined
   /** See `judgingMs`. */
   judgedMs: number
   /** `ticket`: what the message says must be on disk before it leaves, besides the promise. */
   send(owner: Owner, to: MemberNumber, message: PartitionMessage, ticket?: number): void
+  /** For a message about many partitions. Its `ticket` must cover their promises. */
+  sendToNode(to: MemberNumber, message: StrongMessage, ticket?: number): void
 }
 
 /**

@@ -154,7 +154,9 @@ export class TakingOffice {
       sink.unfit(owner.partition, term, from)
       return
     }
-    if (owner.damaged && !this.#keepsDamage(owner, office, isCertain)) return
+    const { damaged } = owner
+    if (damaged && !this.#keepsDamage(owner, office, isCertain)) return
+    office.hasKeptDamage ||= damaged
     office.asks = 0
     office.source = { from, isCertain, after: owner.commit }
     if (from === self) this.#takeOffice(owner, office)

@@ -58,21 +58,36 @@ export type Step =
       readonly lent: readonly LentKeys[]
       /** As the server encodes it. */
       readonly command: Uint8Array
+      /** With history: the latest time of the locks. */
+      readonly after?: number | undefined
     }
-  | { readonly kind: 'unlock'; readonly id: AttemptId; readonly writes: Uint8Array }
+  /** `after`, with history: the time of the home. */
+  | {
+      readonly kind: 'unlock'
+      readonly id: AttemptId
+      readonly writes: Uint8Array
+      readonly after?: number | undefined
+    }
   | { readonly kind: 'ask'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget' }
+  /** No step of a transaction: the history gets a reset. */
+  | { readonly kind: 'reset' }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
+  /** A page of a collection that the attempt has locked, and all its others if it has at most `pagesMax`. */
+  | { readonly kind: 'pages'; readonly key: Uint8Array; readonly pagesMax: number }
 
-const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read'] as const
+const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read', 'reset', 'pages'] as const
+/** Added to the kind if the time `after` follows it. */
+const withTime = 128
 
 /**
  * - `done`: the step has done its work.
  * - `busy`: nothing was done, because another transaction has locked a key.
  * - `over`: the attempt has been given up. Nothing was done, and never will be. The rest is the time of the partition.
  * - `too long`: nothing was done, because what is read or written fits into no message.
+ * - `wants`: nothing was done, because the command needs a record of another partition. The rest is its key.
  */
-const results = ['done', 'busy', 'over', 'too long'] as const
+const results = ['done', 'busy', 'over', 'too long', 'wants'] as const
 export type StepResult = (typeof results)[number]
 
 function readerOf(bytes: Uint8Array): ByteReader {
@@ -107,10 +122,17 @@ export const writeStep = (step: Step, forgotten: readonly AttemptId[] = []): Uin
   written((writer) => {
     writer.varint(forgotten.length)
     for (const id of forgotten) writer.shortBytes(id)
-    writer.u8(kinds.indexOf(step.kind))
-    if (step.kind === 'forget') return
+    const after = 'after' in step ? step.after : undefined
+    writer.u8(kinds.indexOf(step.kind) + (after === undefined ? 0 : withTime))
+    if (after !== undefined) writer.varint(after)
+    if (step.kind === 'forget' || step.kind === 'reset') return
     if (step.kind === 'read') {
       writeKeys(writer, step.keys)
+      return
+    }
+    if (step.kind === 'pages') {
+      writer.varint(step.pagesMax)
+      writer.shortBytes(step.key)
       return
     }
     writer.shortBytes(step.id)
@@ -148,12 +170,15 @@ export function readStep(bytes: Uint8Array): { readonly step: Step; readonly for
 }
 
 function readFields(reader: ByteReader): Step {
-  const kind = kinds[reader.u8()]
-  if (kind === 'forget') return { kind }
+  const first = reader.u8()
+  const kind = kinds[first % withTime]
+  const time = first >= withTime && { after: reader.varint() }
+  if (kind === 'forget' || kind === 'reset') return { kind }
   if (kind === 'read') return { kind, keys: readKeys(reader) }
+  if (kind === 'pages') return { kind, pagesMax: reader.varint(), key: reader.shortBytes() }
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
-  if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining) }
+  if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining), ...time }
   const limitMs = reader.varint()
   if (kind === 'ask') return { kind, id, limitMs, partition: reader.varint() }
   const waits = reader.u8() === 1
@@ -162,7 +187,7 @@ function readFields(reader: ByteReader): Step {
   const lent: LentKeys[] = []
   for (let count = reader.varint(); count > 0; count--)
     lent.push({ partition: reader.varint(), keys: readKeys(reader), records: reader.longBytes() })
-  return { kind, id, limitMs, waits, token, lent, command: reader.bytes(reader.remaining) }
+  return { kind, id, limitMs, waits, token, lent, command: reader.bytes(reader.remaining), ...time }
 }
 
 export const writeResult = (result: StepResult, rest?: Uint8Array): Uint8Array =>

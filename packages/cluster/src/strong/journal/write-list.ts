@@ -1,5 +1,9 @@
+import { OwnedMemory, ownedTogetherMax, viewOf } from '@caskade/engine'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
+import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
+import { type Entry, NumberedEntry } from './entry.js'
+import type { Owner } from './owner.js'
 
 /*
  * The writes of a command, one after another (docs/cluster/strong-formats.md#strong-format):
@@ -12,6 +16,9 @@ const flagExpires = 2
 const flagStamp = 4
 
 export const noWrites = new Uint8Array()
+
+/** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
+const entryMemory = new OwnedMemory(64 << 10)
 
 /** Collects the writes of a command. */
 export class WriteListBuilder {
@@ -80,6 +87,20 @@ export class WriteListBuilder {
     return this.#writer.copy()
   }
 
+  /** The next entry of the owner's journal, with a copy of the writes. */
+  entry({ partition, journal, commit }: Owner, term: number, time: number, hasHidden: boolean): NumberedEntry {
+    const { length } = this.#writer
+    const size = paddedBytes(entryHeaderBytes + length)
+    const isShort = size <= ownedTogetherMax
+    const start = entryHeaderBytes + (isShort ? entryMemory.reserve(size) : 0)
+    const bytes = isShort ? entryMemory.bytes : Buffer.allocUnsafeSlow(size)
+    const view = isShort ? entryMemory.view : viewOf(bytes)
+    const entry = new NumberedEntry(partition, journal.last + 1, term, time, bytes, start, start + length)
+    this.#writer.copyTo(bytes, view, start)
+    sealEntry(view, entry, commit, hasHidden)
+    return entry
+  }
+
   /** Returns the writes, and begins again. */
   take(): Uint8Array {
     const taken = this.copy()
@@ -116,6 +137,15 @@ export class WriteCursor {
     return this
   }
 
+  beginEntry(entry: Entry): this {
+    return entry instanceof NumberedEntry ? this.begin(entry.bytes, entry.start, entry.end) : this.begin(entry.writes)
+  }
+
+  /** No write follows the present one. */
+  get isLast(): boolean {
+    return this.#next >= this.#end
+  }
+
   /** Moves to the next write. False: there is none. */
   next(): boolean {
     const { bytes } = this
@@ -149,6 +179,12 @@ export class WriteCursor {
     if (!(keyLength > 0 && this.valueEnd <= this.#end)) throw new MalformedFrameError(at, 'a write beyond the end')
     return true
   }
+}
+
+/** Appends the writes of an entry. */
+export function writeWrites(writer: ByteWriter, entry: Entry): void {
+  if (entry instanceof NumberedEntry) writer.slice(entry.bytes, entry.start, entry.end)
+  else writer.bytes(entry.writes)
 }
 
 const u32 = (bytes: Uint8Array, at: number) =>

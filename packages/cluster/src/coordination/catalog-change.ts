@@ -1,0 +1,30 @@
+import type { Catalog } from '@caskade/engine'
+import { protocolOf } from '../port/protocol.js'
+import type { Topology } from '../port/topology.js'
+import { ChangeRefusal } from './change-outcome.js'
+import { topologyLimits } from './topology-limits.js'
+
+export interface SetCatalog {
+  readonly type: 'setCatalog'
+  /** The revision that it replaces. 0: there is no catalog yet. */
+  readonly revision: number
+  readonly value: Catalog
+}
+
+export function setCatalog(topology: Topology, { revision, value }: SetCatalog): Topology {
+  if (protocolOf(topology) < 6)
+    throw new ChangeRefusal(
+      'CASKADE_UPGRADE_NEEDED',
+      'history and indexes need protocol 6: run all nodes with this release, then run "caskade upgrade finish". ' +
+        '"caskade upgrade status" names the nodes that are not ready',
+    )
+  if (revision !== (topology.catalog?.revision ?? 0))
+    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', 'another change of the catalog came first')
+  const bytes = Buffer.byteLength(JSON.stringify(value))
+  if (bytes > topologyLimits.catalogBytes)
+    throw new ChangeRefusal(
+      'CASKADE_TOO_MANY',
+      `the catalog has at most ${topologyLimits.catalogBytes} bytes, not ${bytes}`,
+    )
+  return { ...topology, catalog: { revision: revision + 1, value } }
+}

@@ -1,0 +1,123 @@
+import type { RecordLog } from '@caskade/engine'
+import { partHeaderBytes } from '../strong/journal/block-format.js'
+import { blockHeaderBytes, isBlock, partEnd, sealPart, writeBlockHeader } from '../strong/journal/journal-format.js'
+import { ByteReader } from '../wire/byte-reader.js'
+import { ByteWriter } from '../wire/byte-writer.js'
+
+/** See `RecordLog`: a record leaves out one place for so many of its bytes. */
+const bytesPerPlace = 4
+
+/** The place of the part that begins so many bytes after the one at `place`. */
+export const placeAfter = (place: number, bytes: number): number => place + bytes / bytesPerPlace
+
+/**
+ * The records of a journal in a log of the engine. Since version 2, all records of a commit are the parts of one block,
+ * which is one record of the log. Each part has a place of its own.
+ */
+export class JournalRecords {
+  writesBlocks = false
+  /** So many bytes this process has written. */
+  written = 0
+  readonly #log: RecordLog
+  readonly #writer = new ByteWriter()
+  readonly #blockWriter = new ByteWriter()
+  readonly #reader = new ByteReader()
+  /** For each block its place, and the place after its last part. */
+  readonly #blocks: number[] = []
+  /** The last record of the log is a block that this process has begun. */
+  #hasBlock = false
+
+  constructor(log: RecordLog) {
+    this.#log = log
+  }
+
+  /** Passes the records of earlier processes on. Call it once, first. */
+  replay(take: (reader: ByteReader, place: number) => void): void {
+    const reader = this.#reader
+    for (const { place, bytes, start, end } of this.#log.records()) {
+      if (!isBlock(bytes, start)) {
+        reader.reset(bytes, start, end)
+        take(reader, place)
+        continue
+      }
+      this.#blocks.push(place, placeAfter(place, end - start))
+      for (let at = start + blockHeaderBytes; at < end; ) {
+        reader.reset(bytes, at, end)
+        const next = partEnd(reader)
+        take(reader, placeAfter(place, at - start))
+        at = next
+      }
+    }
+  }
+
+  /** Write the next record to it, then call `end`. */
+  begin(): ByteWriter {
+    const writer = this.#writer
+    writer.clear()
+    writer.length = partHeaderBytes
+    return writer
+  }
+
+  /** Returns the place of the record. If it throws, nothing has changed. */
+  end(): number {
+    const writer = this.#writer
+    if (this.writesBlocks) {
+      sealPart(writer)
+      return this.appendParts(writer.buffer, 0, writer.length)
+    }
+    const place = this.#log.append(writer.buffer, partHeaderBytes, writer.length)
+    this.#hasBlock = false
+    this.written += writer.length - partHeaderBytes
+    return place
+  }
+
+  /** Returns the place of the first one. If it throws, nothing has changed. */
+  appendParts(bytes: Uint8Array, start: number, end: number): number {
+    const blocks = this.#blocks
+    if (!this.#hasBlock || !this.#log.extend(bytes, start, end)) this.#beginBlock(bytes, start, end)
+    const place = blocks[blocks.length - 1]!
+    blocks[blocks.length - 1] = placeAfter(place, end - start)
+    this.written += end - start
+    return place
+  }
+
+  #beginBlock(bytes: Uint8Array, start: number, end: number): void {
+    const writer = this.#blockWriter
+    writer.clear()
+    writeBlockHeader(writer)
+    writer.slice(bytes, start, end)
+    const place = this.#log.append(writer.buffer, 0, writer.length)
+    this.#blocks.push(place, placeAfter(place, blockHeaderBytes))
+    this.#hasBlock = true
+  }
+
+  /** Valid until the next call. */
+  read(place: number): ByteReader {
+    const reader = this.#reader
+    const block = this.#blocks[this.#firstEndingAfter(place)]
+    const isPart = block !== undefined && block < place
+    const { bytes, start, end } = this.#log.read(isPart ? block : place)
+    reader.reset(bytes, isPart ? start + (place - block) * bytesPerPlace : start, end)
+    if (isPart) partEnd(reader)
+    return reader
+  }
+
+  /** Where in `#blocks` the first block is that ends after `place`. */
+  #firstEndingAfter(place: number): number {
+    const blocks = this.#blocks
+    let low = 0
+    for (let high = blocks.length / 2; low < high; ) {
+      const middle = (low + high) >>> 1
+      if (blocks[2 * middle + 1]! <= place) low = middle + 1
+      else high = middle
+    }
+    return 2 * low
+  }
+
+  /** Records before `place` are not needed any more. */
+  dropBefore(place: number): void {
+    this.#log.dropBefore(place)
+    // The last block may still get more parts.
+    this.#blocks.splice(0, Math.min(this.#firstEndingAfter(place), this.#blocks.length - 2))
+  }
+}

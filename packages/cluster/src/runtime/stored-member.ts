@@ -1,0 +1,18 @@
+import { join } from 'node:path'
+import { type EncryptionOptions, openStore } from '@caskade/engine'
+import { storedIdentity } from '../node/identity-store.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Topology } from '../port/topology.js'
+import { metaOf } from '../store/engine-replica-store.js'
+
+/** What the stopped node with this `directory` knew. `undefined`: it had not become a member. It changes no file. */
+export async function readStoredMember(
+  directory: string,
+  encryption?: EncryptionOptions,
+): Promise<{ member: MemberNumber; topology: Topology } | undefined> {
+  await using engine = await openStore(join(directory, 'node'), { readOnly: true, encryption })
+  const state = metaOf(engine)
+  const member = storedIdentity(state)?.member
+  const topology = (await import('../coordination/topology-exchange.js')).storedTopology(state)
+  return member && topology ? { member, topology } : undefined
+}

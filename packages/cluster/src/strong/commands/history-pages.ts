@@ -1,0 +1,43 @@
+import {
+  type Catalog,
+  CursorTooOldError,
+  comparePositions,
+  cursorOf,
+  endOfHistoryKey,
+  endOfTime,
+  type HistoryChange,
+  type HistoryPosition,
+  historyKeyAfter,
+  historyOff,
+  readHistoryRecord,
+  type SourcePage,
+} from '@caskade/engine'
+import { WriteCursor } from '../journal/write-list.js'
+import type { ListedPage } from './listing.js'
+import type { PageRange } from './page-format.js'
+
+const noKey = new Uint8Array()
+
+/** The listing of the history after a position. Without one, it only tells the times. `revision`: of the catalog. */
+export const historyRange = (revision: number, after: HistoryPosition | undefined, bytesMax: number): PageRange => ({
+  after: after === undefined ? noKey : historyKeyAfter(after),
+  prefix: noKey,
+  limit: 2 ** 31,
+  bytesMax,
+  keysOnly: false,
+  history: revision,
+})
+
+/** Throws if a leader has removed changes after the position, or no longer writes any. */
+export function historyPageOf({ id }: Catalog, after: HistoryPosition | undefined, page: ListedPage): SourcePage {
+  const { since, latest, isCut } = page.history!
+  if (since === 0) throw historyOff()
+  if (after !== undefined && comparePositions(after, endOfTime(since)) < 0)
+    throw new CursorTooOldError(cursorOf(id, endOfTime(since)))
+  const changes: HistoryChange[] = []
+  // The parts of a Buffer take longer to make.
+  const bytes = new Uint8Array(page.records.buffer, page.records.byteOffset, page.records.length)
+  for (const cursor = new WriteCursor().begin(bytes); cursor.next(); )
+    readHistoryRecord(bytes, cursor.keyStart, bytes, cursor.valueStart, cursor.valueEnd, changes)
+  return { changes, end: endOfHistoryKey(page.last!, 0), latest, isNewest: !isCut }
+}

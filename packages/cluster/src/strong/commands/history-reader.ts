@@ -1,0 +1,194 @@
+import {
+  compareBytes,
+  endOfHistoryKey,
+  endOfTime,
+  hiddenSpace,
+  hiddenSpaceOf,
+  historyKeyAfter,
+  hybridTimeOf,
+  markOfHistoryKey,
+  timeOfHistoryKey,
+  valueTag,
+} from '@caskade/engine'
+import type { MemberNumber } from '../../port/identity.js'
+import type { Now } from '../../port/now.js'
+import type { TopologyCatalog } from '../../port/topology.js'
+import { storeErrorOf } from '../../store/store-error.js'
+import type { Entry } from '../journal/entry.js'
+import type { StrongStore } from '../journal/journal-storage.js'
+import type { StrongNode } from '../journal/strong-node.js'
+import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
+import { addPartition, hasPartition, noPartitions, type PageAnswer, type PageRequest } from './page-format.js'
+
+interface Question {
+  readonly from: MemberNumber
+  readonly request: PageRequest
+  readonly askedAtMs: number
+  readonly deadlineMs: number
+}
+
+/** So long questions wait for the followers to note the time. Then they get the time of an earlier round. */
+const roundMsMax = 200
+/** A reader that is further behind is not looked for in the journals. As a hybrid time. */
+const recentMax = 3000 * 4096
+/** Of the entries that one turn reads in the journals. */
+const journalBytesMax = 2 << 20
+/** A scan waits so long for the store to sort its newest writes in steps. */
+const sortMsMax = 300
+/** Records that a scan looks at in one turn. */
+const scannedMax = 3000
+const noKey = new Uint8Array()
+
+/**
+ * Reads pages of the history at a leader. Each ends at the closed time of its partitions. Readers that keep up get the
+ * records from the journals, because a scan would sort the memtable.
+ */
+export class HistoryReader {
+  catalog: TopologyCatalog | undefined
+  wakeAtMs = Number.POSITIVE_INFINITY
+  readonly #strong: StrongNode
+  readonly #store: StrongStore
+  readonly #partitions: number
+  readonly #answer: (to: MemberNumber, answer: PageAnswer) => boolean
+  readonly #list = new WriteListBuilder()
+  /** For the next round of notes. */
+  #next: Question[] = []
+  /** Of the round that is under way. */
+  #waiting: Question[] = []
+  #roundEndsAtMs = 0
+  #pages: { readonly question: Question; readonly answer: PageAnswer; readonly ticket: number }[] = []
+
+  /** `answer` returns false if the answer cannot be sent now. */
+  constructor(
+    strong: StrongNode,
+    store: StrongStore,
+    partitions: number,
+    answer: (to: MemberNumber, answer: PageAnswer) => boolean,
+  ) {
+    this.#strong = strong
+    this.#store = store
+    this.#partitions = partitions
+    this.#answer = answer
+  }
+
+  ask(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
+    this.#next.push({ from, request, askedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
+    this.wakeAtMs = 0
+  }
+
+  /** Call it before the `tick` of the `StrongNode`, which sends the notes. */
+  beginRound(now: Now): void {
+    if (this.#next.length === 0 || this.#waiting.length > 0) return
+    this.#waiting = this.#next
+    this.#next = []
+    this.#roundEndsAtMs = now.monotonicMs + roundMsMax
+    this.#strong.askToNote(now)
+  }
+
+  /** Call it after the `tick` of the `StrongNode`, with the same time. */
+  tick(now: Now): void {
+    if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
+    const { monotonicMs } = now
+    const isOver = this.#strong.closing.isAnswered || monotonicMs >= this.#roundEndsAtMs
+    // One question in each turn, and the memory for answers is bounded.
+    const question = isOver && this.#pages.length === 0 ? this.#waiting.shift() : undefined
+    if (question !== undefined && question.deadlineMs > monotonicMs) this.#attempt(question, now)
+    this.#pages = this.#pages.filter(
+      ({ question, answer, ticket }) =>
+        question.deadlineMs > monotonicMs && !(this.#strong.isSynced(ticket) && this.#answer(question.from, answer)),
+    )
+    const goesOn = this.#pages.length === 0 && (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
+    const isIdle = this.#pages.length + this.#waiting.length + this.#next.length === 0
+    this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (goesOn ? 1 : 10)
+  }
+
+  /** If the store or the log fails, the partitions count as led elsewhere, and the asker tries again. */
+  #attempt(question: Question, now: Now): void {
+    if (storeErrorOf(() => this.#read(question, now)) !== undefined) this.#refuse(question)
+  }
+
+  #refuse(question: Question): void {
+    const { id, partitions } = question.request
+    this.#pages.push({ question, answer: { id, elsewhere: partitions, last: undefined, records: noKey }, ticket: 0 })
+  }
+
+  #read(question: Question, { monotonicMs, wallMs }: Now): void {
+    const { id, partitions, range } = question.request
+    const strong = this.#strong
+    const elsewhere = noPartitions(this.#partitions)
+    const wanted = noPartitions(this.#partitions)
+    const led: number[] = []
+    let latest = hybridTimeOf(wallMs) - 1
+    for (let partition = 0; partition < this.#partitions; partition++) {
+      if (!hasPartition(partitions, partition)) continue
+      // Without a lease, another leader may have later commits.
+      const leads = strong.leadsSince(partition) !== 0 && strong.holds(partition)
+      addPartition(leads ? wanted : elsewhere, partition)
+      if (leads) led.push(partition)
+      if (leads) latest = Math.max(latest, strong.timeOf(partition))
+    }
+    if (led.length === 0 || (this.catalog?.revision ?? 0) < range.history!) {
+      this.#refuse(question)
+      return
+    }
+    const since = this.catalog?.value.history?.since ?? 0
+    const { time, ticket } = strong.close(led)
+    const closed = historyKeyAfter(endOfTime(time))
+    const from = range.after.length === 0 ? undefined : endOfHistoryKey(range.after, 0).time
+    let cut: Uint8Array | undefined
+    this.#list.clear()
+    if (from !== undefined && from >= since && since > 0 && from <= time) {
+      const entries = time - from < recentMax ? strong.entriesFrom(led, from, journalBytesMax) : undefined
+      if (entries !== undefined) cut = this.#takeFromEntries(entries, range.after, time, range.bytesMax)
+      else if (monotonicMs - question.askedAtMs < sortMsMax && !this.#store.records.prepareScan()) {
+        this.#waiting.push(question)
+        return
+      } else cut = this.#scan(wanted, range.after, closed, range.bytesMax)
+    }
+    const history = { since, latest: Math.max(latest, time), isCut: cut !== undefined }
+    const answer = { id, elsewhere, last: cut ?? closed, records: this.#list.take(), history }
+    this.#pages.push({ question, answer, ticket })
+  }
+
+  /** These two fill the list, and return the key at which they have stopped before the closed time. */
+  #takeFromEntries(
+    entries: readonly Entry[],
+    after: Uint8Array,
+    closed: number,
+    bytesMax: number,
+  ): Uint8Array | undefined {
+    const found: { time: number; mark: number; bytes: Uint8Array; keyStart: number; keyEnd: number; end: number }[] = []
+    const cursor = new WriteCursor()
+    const afterTime = timeOfHistoryKey(after, 0)
+    for (const entry of entries) {
+      const { time } = entry
+      for (cursor.beginEntry(entry); time <= closed && cursor.next(); ) {
+        const { bytes, keyStart, keyEnd, valueEnd: end } = cursor
+        if (cursor.tag !== valueTag.derived || hiddenSpaceOf(bytes, keyStart, keyEnd) !== hiddenSpace.history) continue
+        if (time === afterTime && compareBytes(bytes.subarray(keyStart, keyEnd), after) <= 0) continue
+        found.push({ time, mark: markOfHistoryKey(bytes, keyStart), bytes, keyStart, keyEnd, end })
+      }
+    }
+    // The records of one commit are in order, and stay so.
+    for (const { bytes, keyStart, keyEnd, end } of found.sort((a, b) => a.time - b.time || a.mark - b.mark)) {
+      this.#list.put(bytes, keyStart, keyEnd, bytes, keyEnd, end, 0, valueTag.derived)
+      if (this.#list.length >= bytesMax) return bytes.subarray(keyStart, keyEnd)
+    }
+    return undefined
+  }
+
+  #scan(wanted: Uint8Array, after: Uint8Array, closed: Uint8Array, bytesMax: number): Uint8Array | undefined {
+    let seen = 0
+    let seenBytes = 0
+    for (const record of this.#store.records.borrowRange({ gt: after, lte: closed })) {
+      const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, tag } = record
+      if (hasPartition(wanted, this.#store.partitionOf(keyBytes, keyStart, keyEnd)))
+        this.#list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, 0, tag)
+      seenBytes += valueEnd - valueStart
+      // Most records may be of other leaders.
+      if (this.#list.length >= bytesMax || ++seen >= scannedMax || seenBytes >= 4 * bytesMax)
+        return Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,155 @@
+import { viewOf } from '@caskade/engine'
+import type { ByteReader } from '../../wire/byte-reader.js'
+import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
+
+/*
+ * docs/cluster/strong-formats.md#block-format
+ *
+ * The entries of a block have the same bytes in the leader's memory, in the message, and in the logs of all owners: each is a
+ * part of a record of the journal.
+ *
+ * length of the rest, without the zeros u32 | type u8 | has hidden records u8 | lag u16 | partition u16 | term u32 |
+ * number u53 | time u53 | writes | zeros up to a multiple of 8
+ */
+
+/** Among the types of the journal's records. */
+export const blockEntryType = 8
+export const partHeaderBytes = 4
+const typeAt = 4
+const hiddenAt = 5
+const lagAt = 6
+const partitionAt = 8
+const termAt = 10
+const numberAt = 14
+const timeAt = 22
+export const entryHeaderBytes = 30
+/** Says nothing about what is committed. */
+const lagUnknown = 0xffff
+
+/** A part of so many bytes takes so many with its zeros. */
+export const paddedBytes = (bytes: number): number => (bytes + 7) & ~7
+
+export interface EntryHeader {
+  readonly partition: number
+  readonly term: number
+  readonly number: number
+  readonly time: number
+  /** The writes are from `start` to `end`. */
+  readonly start: number
+  readonly end: number
+}
+
+/** Writes what is before and after the writes. `commit`: the last entry that the writer of the log has applied. */
+export function sealEntry(view: DataView, entry: EntryHeader, commit: number, hasHidden: boolean): void {
+  const { start, end } = entry
+  const at = start - entryHeaderBytes
+  view.setUint32(at, end - at - partHeaderBytes, true)
+  view.setUint8(at + typeAt, blockEntryType)
+  view.setUint8(at + hiddenAt, hasHidden ? 1 : 0)
+  view.setUint16(at + lagAt, Math.min(entry.number - 1 - commit, lagUnknown), true)
+  view.setUint16(at + partitionAt, entry.partition, true)
+  view.setUint32(at + termAt, entry.term, true)
+  setU53(view, at + numberAt, entry.number)
+  setU53(view, at + timeAt, entry.time)
+  for (let zero = end, last = at + paddedBytes(end - at); zero < last; zero++) view.setUint8(zero, 0)
+}
+
+function setU53(view: DataView, at: number, value: number): void {
+  const high = Math.floor(value / 0x1_0000_0000)
+  view.setUint32(at, value - high * 0x1_0000_0000, true)
+  view.setUint32(at + 4, high, true)
+}
+
+/** Reads a record of the journal with this type, after that byte and up to its writes. `commit`: `undefined` if not known. */
+export function readEntryHeader(reader: ByteReader): Omit<EntryHeader, 'start' | 'end'> & { commit?: number } {
+  reader.u8()
+  const lag = reader.u16()
+  const header = { partition: reader.u16(), term: reader.u32(), number: reader.u53(), time: reader.u53() }
+  return lag === lagUnknown ? header : { ...header, commit: header.number - 1 - lag }
+}
+
+/** Goes through the entries of a block. It allocates nothing, but a view for other memory than the last time. */
+export class BlockCursor {
+  bytes: Uint8Array = new Uint8Array()
+  #view = viewOf(this.bytes)
+  /** The present entry, with header and zeros. */
+  from = 0
+  to = 0
+  #end = 0
+
+  begin(bytes: Uint8Array, start = 0, end = bytes.length): this {
+    if (bytes !== this.bytes) {
+      this.bytes = bytes
+      this.#view = viewOf(bytes)
+    }
+    this.to = start
+    this.#end = end
+    return this
+  }
+
+  /** Moves to the next entry. False: there is none. */
+  next(): boolean {
+    const from = this.to
+    if (from >= this.#end) return false
+    this.from = from
+    this.to = from + paddedBytes(partHeaderBytes + this.#view.getUint32(from, true))
+    return true
+  }
+
+  /** Call it before `next`, for the bytes of another node. @throws MalformedFrameError */
+  check(): void {
+    const view = this.#view
+    for (let at = this.to; at < this.#end; ) {
+      const left = this.#end - at
+      const bytes = left < entryHeaderBytes ? 0 : partHeaderBytes + view.getUint32(at, true)
+      const isEntry = bytes >= entryHeaderBytes && bytes <= left && paddedBytes(bytes) <= left
+      if (
+        !isEntry ||
+        view.getUint8(at + typeAt) !== blockEntryType ||
+        view.getUint32(at + timeAt + 4, true) >= 0x20_0000
+      )
+        throw new MalformedFrameError(at, 'not an entry of a block')
+      at += paddedBytes(bytes)
+    }
+  }
+
+  get partition(): number {
+    return this.#view.getUint16(this.from + partitionAt, true)
+  }
+
+  get term(): number {
+    return this.#view.getUint32(this.from + termAt, true)
+  }
+
+  get number(): number {
+    return this.#u53(numberAt)
+  }
+
+  get time(): number {
+    return this.#u53(timeAt)
+  }
+
+  #u53(at: number): number {
+    const view = this.#view
+    return view.getUint32(this.from + at, true) + view.getUint32(this.from + at + 4, true) * 0x1_0000_0000
+  }
+
+  /** Whether it writes records of transactions. */
+  get hasHidden(): boolean {
+    return this.#view.getUint8(this.from + hiddenAt) !== 0
+  }
+
+  /** Of the writes. */
+  get start(): number {
+    return this.from + entryHeaderBytes
+  }
+
+  get end(): number {
+    return this.from + partHeaderBytes + this.#view.getUint32(this.from, true)
+  }
+
+  /** For the log of a follower: so many entries before this one it has not applied. */
+  setLag(lag: number): void {
+    this.#view.setUint16(this.from + lagAt, Math.min(lag, lagUnknown), true)
+  }
+}

@@ -1,0 +1,130 @@
+import { Violation } from './checked-partition.js'
+import { inFile, type StrongBug } from './strong-bugs.js'
+import type { StrongModules } from './strong-cluster.js'
+import { StrongHistory, type StrongHistoryOptions } from './strong-history.js'
+
+const leading = inFile('leading-blocks.js')
+const following = inFile('following-blocks.js')
+const data = inFile('owner-data.js')
+
+/** Each breaks one of the rules for blocks in docs/cluster/strong.md. */
+export const blockBugs: Record<string, StrongBug> = {
+  'an entry of a block is taken after a gap': following(
+    'numbers[line + column.last] === number - 1',
+    'numbers[line + column.last] < number',
+  ),
+  'a block of a replaced leader is taken': following(' && owner.promised === term && owner.leader === leader', ''),
+  'a finding in the table outlasts the state of its owner': data(
+    'Object.assign(owner, changes);\n        owner.forgetFindings();',
+    'Object.assign(owner, changes);',
+  ),
+  'a block is answered before it is synced': following("config.durability === 'machine'", 'false'),
+  'a refused entry counts as taken': leading('isRefused?.has(entry.partition)', 'false'),
+  'the answer to a block of an earlier process counts': leading(' || boot !== this.#parts.boot', ''),
+  'one answer to a block commits it': leading('taken.filter(this.#hasMajority)', 'taken'),
+  'a block names no exceptions': following('!exceptions.has(partition)', 'true'),
+  'blocks count as committed whose exceptions are lost': following('number <= after', 'false'),
+  'a block is applied before the log has it': following('ticket > storage.committedTicket', 'false'),
+  'a follower does not store what a block has committed': following('if (start < end)', 'if (false)'),
+  'entries of a lost block are never sent again': leading('this.#touchAll([block, ...block.told])', ''),
+}
+
+/** Member 1 leads, its row is settled, and the others are level. So nobody looks at the partition without a reason. */
+export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
+  const history = new StrongHistory(options)
+  history.beginBlocks()
+  for (const member of history.members) history.tell(member)
+  history.work(1, history.rows[0]!.owners)
+  return history
+}
+
+/** Of five owners, only members 1 and 2 have a write. `then` follows, and then the other three go on without it. */
+function withoutMajority(modules: StrongModules | undefined, then: (history: StrongHistory) => void): void {
+  const history = withBlocks({ modules, rates: [1, 1, 1, 1, 1] })
+  history.write(1)
+  history.work(3, [1, 2])
+  then(history)
+  history.appoint(3)
+  history.work(300, [3, 4, 5])
+}
+
+/** See `strongHistories`. */
+export const blockHistories: Record<string, (modules?: StrongModules) => void> = {
+  'the answer to a block of an earlier process counts'(modules) {
+    const history = withBlocks({ modules })
+    history.write(1)
+    history.work(5, [1, 2])
+    history.start(history.member(1))
+    history.appoint(1)
+    history.work(300, [1, 2, 3])
+    history.write(1)
+    history.turn(1)
+    history.deliver('took', 2, 1, ({ boot, number }) => boot === 1 && number === 1)
+    history.turn(1)
+    history.appoint(2)
+    history.work(300, [2, 3])
+    history.write(2)
+    history.work(5, [2, 3])
+  },
+
+  'a block of a replaced leader is taken'(modules) {
+    const history = withBlocks({ modules })
+    history.appoint(2)
+    history.work(150, [2, 3], ({ kind }) => kind === 'append')
+    history.write(1)
+    history.work(5, [1, 3])
+    history.work(200, [2, 3])
+  },
+
+  'a finding in the table outlasts the state of its owner'(modules) {
+    const history = withBlocks({ modules })
+    const leader = history.member(1)
+    const readsNow = () => leader.node.readNow(1, Uint8Array.of(1, 97), 0, 2, history.clock(leader)) !== undefined
+    if (!readsNow()) throw new Error('the leader does not read at once')
+    leader.node.distrust([1])
+    if (readsNow()) throw new Violation('a leader reads records that it does not trust')
+  },
+
+  'a block is answered before it is synced'(modules) {
+    const history = withBlocks({ modules, durability: 'machine' })
+    const { storage } = history.member(2)
+    storage.isQuick = false
+    history.write(1)
+    history.work(5, [1, 2])
+    history.restartMachine(2, 0)
+    storage.isQuick = true
+    history.appoint(2)
+    history.work(300, [2, 3])
+  },
+
+  'one answer to a block commits it': (modules) => withoutMajority(modules, () => {}),
+
+  'a block names no exceptions': (modules) => withoutMajority(modules, (history) => history.work(30, [1, 2])),
+
+  'blocks count as committed whose exceptions are lost': (modules) =>
+    withoutMajority(modules, (history) => {
+      history.work(30, [1, 2], ({ kind }) => kind === 'block')
+      history.write(1)
+      history.work(2, [1, 2])
+    }),
+
+  'a block is applied before the log has it'(modules) {
+    const history = withBlocks({ modules })
+    history.write(1)
+    history.work(30, [1, 2])
+    // Member 3 gets the entry and hears that it is committed, and then its process ends.
+    history.deliver('block', 1, 3, ({ number }) => number === 1)
+    history.deliver('block', 1, 3, ({ number }) => number === 2)
+    const member = history.member(3)
+    history.start(member)
+    if (member.store.contents(1).a !== undefined && member.node.ownCopies[0]!.last.number < 2)
+      throw new Violation('the store has an entry that the journal lacks')
+  },
+
+  'entries of a lost block are never sent again'(modules) {
+    const history = withBlocks({ modules })
+    history.write(1)
+    history.work(100, [1, 2, 3], ({ kind }) => kind === 'block')
+    if (history.answered === 0) throw new Violation('only blocks are lost, but the write is not answered')
+  },
+}

@@ -1,0 +1,14 @@
+import { inFile, type StrongBug } from './strong-bugs.js'
+
+const view = inFile('command-view.js')
+
+/** Each lets the entries of an index differ from a full scan. */
+export const indexBugs = {
+  'a deletion leaves its entries': view('this.#derived?.delete(source, start, end);', ''),
+  'the old record is read past the writes that are not committed': view(
+    '=> this.borrow(source, start, end)',
+    '=> this.#records.borrow(source, start, end)',
+  ),
+  'an entry outlives its record': view('value, valueStart, valueEnd, expiresAt, tag);', 'value, 0, 0, 0, tag);'),
+  'a leader keeps its first catalog': view('this.#derived.catalog = catalog', 'this.#derived.catalog ??= catalog'),
+} satisfies Record<string, StrongBug>

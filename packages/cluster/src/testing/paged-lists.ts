@@ -1,0 +1,69 @@
+import { Collection, type Entry, hiddenPrefix, hiddenSpace, noPage, slotOfKey } from '@caskade/engine'
+import { partitionOfSlot } from '../placement/partition.js'
+import type { CommandStore, RecordView } from '../strong/journal/command-view.js'
+import { Violation } from './checked-partition.js'
+import type { ModelStrongStore } from './model-journal.js'
+
+/** The lists of `ListClients` as collections with a page for every few values. */
+export class PagedLists {
+  readonly #partitions: number
+  #ids = 0
+
+  constructor(partitions: number) {
+    this.#partitions = partitions
+  }
+
+  /** Pages lie in the slot of their head. So a list gets a hash tag of the partition that its first byte names. */
+  keyOf(key: Uint8Array): Uint8Array {
+    for (let tag = 0; Buffer.from(key).includes('list'); tag++) {
+      const tagged = Buffer.concat([key, Buffer.from(`{${tag}}`)])
+      if (partitionOfSlot(slotOfKey(tagged, 0, tagged.length), this.#partitions) === key[0]) return tagged
+    }
+    return key
+  }
+
+  #open(records: Pick<RecordView, 'borrow'>, key: Uint8Array): Collection {
+    const store = records as CommandStore
+    const newId = () => Buffer.from(`${++this.#ids}`.padStart(8))
+    const place = { heads: store, hidden: store, storedKey: () => key, newId, pageBytes: 24 }
+    return new Collection(place, key, 'list', store.borrow(key, 0, key.length))
+  }
+
+  /** As the text that a plain list would have. */
+  read(store: RecordView, plainKey: Uint8Array): Pick<Entry, 'value'> | undefined {
+    const key = this.keyOf(plainKey)
+    if (key === plainKey) return store.getEntry(key)
+    const list = this.#open(store, key)
+    list.check()
+    return list.exists
+      ? { value: Buffer.concat(Array.from(list.trees[0]!.fromRank(0), ({ value }) => value)) }
+      : undefined
+  }
+
+  /** For `runListCommand`. A write also pops the last elements and pushes them again, so that pages come and go. */
+  over(store: CommandStore): CommandStore {
+    const putSync = (plainKey: Uint8Array, text: Uint8Array) => {
+      const key = this.keyOf(plainKey)
+      if (key === plainKey) return store.putSync(key, text)
+      const list = this.#open(store, key)
+      const tree = list.trees[0]!
+      const kept = Math.max(0, tree.count - 30)
+      tree.deleteAt(kept, tree.count - kept)
+      for (let at = kept; at < text.length; at++) tree.insertAt(at, noPage, text.subarray(at, at + 1))
+      list.save()
+      return 0
+    }
+    return { getEntry: (key: Uint8Array) => this.read(store, key), putSync } as CommandStore
+  }
+
+  /** The store has no other pages of the partition than those that the heads of these keys reach. */
+  checkPages({ records }: ModelStrongStore, partition: number, keys: readonly Uint8Array[]): void {
+    const heads = keys.filter((key) => key[0] === partition && this.keyOf(key) !== key)
+    const reached = heads.flatMap((key) => [...this.#open(records, this.keyOf(key)).pageNumbers()]).length
+    let stored = 0
+    for (const { keyBytes, keyStart, keyEnd } of records.borrowRange({ prefix: hiddenPrefix(hiddenSpace.page) }))
+      if (partitionOfSlot(slotOfKey(keyBytes, keyStart, keyEnd), this.#partitions) === partition) stored++
+    if (stored !== reached)
+      throw new Violation(`partition ${partition} has ${stored} pages, and its heads reach ${reached}`)
+  }
+}

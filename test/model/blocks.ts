@@ -1,0 +1,70 @@
+import { apply } from './commands.js'
+import { onAppended } from './replicating.js'
+import { keeps, type MessageOf, type Node, replyTo, termOf, type World } from './world.js'
+
+/* Rules 35 to 37. A block has entries of many partitions. The model follows one of its entries. */
+
+/** Sends the entry `number` in a new block. */
+export function block(world: World, node: Node, to: number, number = node.journal.length): void {
+  const { id: from, office, journal, boot } = node
+  if (!office?.first || number <= office.first || number > journal.length) return
+  const { term } = office
+  node.sentBlocks = [...node.sentBlocks, { to, number, term }]
+  world.sent = {
+    kind: 'block',
+    from,
+    to,
+    term,
+    boot,
+    block: node.sentBlocks.length,
+    number,
+    entry: journal[number - 1]!,
+  }
+}
+
+export function onBlock(world: World, node: Node, message: MessageOf<'block'>): void {
+  const { from, term, boot, block, number, entry } = message
+  const isTaken =
+    !node.damaged &&
+    (node.promised === term || !keeps(world, 'block-only-of-promised-term')) &&
+    (node.journal.length === number - 1 || !keeps(world, 'block-entry-is-next')) &&
+    (termOf(node.journal.at(-1)) === term || !keeps(world, 'block-entry-follows-own-term'))
+  if (isTaken) {
+    node.journal = [...node.journal, entry]
+    node.acknowledged = Math.max(node.acknowledged, number)
+    node.takenBlocks = [...node.takenBlocks, { from, boot, block, number, term }]
+  }
+  world.sent = { kind: 'took', ...replyTo(message), term: 0, boot, block, isRefused: !isTaken }
+}
+
+/** The answer names neither term nor number: the leader remembers them. */
+export function onTook(world: World, node: Node, { from, to, boot, block, isRefused }: MessageOf<'took'>): void {
+  const sent = node.sentBlocks[block - 1]
+  if (sent?.to !== from || (boot !== node.boot && keeps(world, 'block-answer-names-boot'))) return
+  if (isRefused && keeps(world, 'block-answer-names-refusals')) return
+  const term = keeps(world, 'block-answer-counts-in-its-term') ? sent.term : node.promised
+  onAppended(world, node, { kind: 'appended', from, to, term, has: sent.number })
+}
+
+/** Says that the blocks after `after`, up to the newest one, are committed, or that this partition is an exception. */
+export function notice(
+  world: World,
+  { id: from, sentBlocks, office, commit, boot }: Node,
+  to: number,
+  after = 0,
+): void {
+  const isException = sentBlocks
+    .slice(after)
+    .some((sent) => sent.to === to && !(sent.term === office?.term && sent.number <= commit))
+  world.sent = { kind: 'notice', from, to, term: 0, boot, after, upTo: sentBlocks.length, isException }
+}
+
+export function onNotice(world: World, node: Node, message: MessageOf<'notice'>): void {
+  if (node.damaged || (message.isException && keeps(world, 'notice-names-exceptions'))) return
+  for (const { from, boot, block, number, term } of node.takenBlocks) {
+    if (from !== message.from || block > message.upTo) continue
+    if (boot !== message.boot && keeps(world, 'notice-names-boot')) continue
+    if (block <= message.after && keeps(world, 'notice-only-for-its-blocks')) continue
+    if (node.promised === term && termOf(node.journal[number - 1]) === term) apply(world, node, number)
+  }
+}

@@ -1,0 +1,87 @@
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { rounds } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
+import { caskadeCluster } from './caskade-cluster.js'
+import { collectionPlan } from './collection-plans.js'
+import { simulationRun } from './simulation-run.js'
+
+const timeout = 600_000
+const run = (seed: number, faults: readonly string[]) =>
+  simulationRun(collectionPlan(seed, faults), { cluster: caskadeCluster })
+
+test('collections stay whole through kills and moves, and the same seed gives the same run', { timeout }, async () => {
+  const faults = ['crash', 'partition-full', 'join']
+  const { violations, counts, traceHash } = await run(1, faults)
+  expect(violations).toEqual([])
+  for (const name of ['commits', 'blockingPops', 'garbage', 'checkedAtEnd'])
+    expect(counts[`collections.${name}`], name).toBeGreaterThan(0)
+  expect((await run(1, faults)).traceHash).toBe(traceHash)
+})
+
+/** The search begins with `seed`, which has found the bug before. A short run has one bug for each check. */
+const bugs = [
+  {
+    name: 'the collector takes the pages of a head that exists',
+    bug: { file: 'garbage-step.js', text: 'if (isHeadOf(ownerKey, key, head))', instead: 'if (false)' },
+    violation: 'page \\d+ is missing',
+    seed: 1,
+    faults: [],
+  },
+  {
+    name: 'a head forgets what the counts of its pages lack',
+    bug: { file: 'collection-format.js', text: 'lackingFirst), lackingLast)', instead: 'lackingFirst), 0)' },
+    violation: 'has a wrong count',
+    seed: 1,
+    faults: [],
+  },
+  {
+    name: 'the collector leaves the owner record',
+    bug: { file: 'garbage-collector.js', text: 'deleted: [each.ownerKey]', instead: 'deleted: []' },
+    violation: 'owner records stay behind',
+    seed: 1,
+    faults: [],
+  },
+  {
+    name: 'a move between partitions leaves the element in its source',
+    bug: { file: 'spanning-store.js', text: 'if (this.#replaced.length === 0)', instead: 'if (true)' },
+    violation: 'popped twice',
+    seed: 2,
+    faults: [],
+  },
+  {
+    name: 'a pop with an unknown outcome is just tried again',
+    bug: { file: 'run-once.js', text: 'if (answer.reply.length > 1)', instead: 'if (false)' },
+    violation: 'never popped',
+    seed: 1,
+    faults: ['partition-one-way'],
+  },
+  {
+    name: 'the collector leaves a head that has expired',
+    bug: { file: 'garbage-step.js', text: 'if (version === 0 && head === undefined)', instead: 'if (false)' },
+    violation: 'page \\d+ is missing',
+    seed: 3,
+    faults: [],
+  },
+  {
+    name: 'the collector lists only the first pages',
+    bug: { file: 'garbage-collector.js', text: 'yield entries;', instead: 'return yield entries;' },
+    violation: 'a page stays behind',
+    seed: 1,
+    faults: [],
+  },
+].slice(0, rounds(7, 5))
+
+test.each(bugs.map(({ name, ...each }) => [name, each] as const))(
+  'the checks notice that %s',
+  { timeout },
+  async (_, { bug, ...search }) => {
+    const main = fileURLToPath(new URL('collection-bug-main.js', import.meta.url))
+    const args = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href, main, JSON.stringify(search)]
+    const env = { ...process.env, CHAOS_BUG: JSON.stringify(bug) }
+    const { stdout } = await promisify(execFile)(process.execPath, args, { env })
+    expect(stdout, 'the seed that finds it').toMatch(/^\d+\n$/)
+    expect((await run(Number(stdout), search.faults)).violations).toEqual([])
+  },
+)
