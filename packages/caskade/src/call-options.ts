@@ -28,7 +28,7 @@ const optionNames = {
   keys: scan,
   entries: [...scan, 'encoding'],
   scan: [...scan, 'encoding'],
-  watch: ['prefix', 'signal'],
+  watch: ['prefix', 'signal', 'since'],
 }
 
 const operationNames = {

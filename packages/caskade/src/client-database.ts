@@ -11,23 +11,41 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
-import { checkOptionsObject, expiryAfter } from '@caskade/engine'
+import { checkOptionsObject, expiryAfter, type StoreHistory, type StoreIndexes } from '@caskade/engine'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
+import { changeHistory, changeStream } from './change-stream.js'
 import type {
   AsBytes,
   BatchOperation,
   Change,
   Condition,
   Entry,
+  HistoryOptions,
+  HistoryState,
+  IndexOptions,
+  IndexState,
   Key,
   KeyRange,
   PutOptions,
+  QueryOptions,
+  QueryResults,
   Results,
   ScanOptions,
+  StreamChange,
+  StreamOptions,
   Transaction,
   WatchOptions,
 } from './database.js'
-import { checkText, type Encodings, encodeKey, encodeRange, encodeValue, RecordDecoder } from './record-codec.js'
+import { createIndex, IndexResults } from './index-calls.js'
+import {
+  checkText,
+  type Encodings,
+  encodeKey,
+  encodeRange,
+  encodeValue,
+  RecordDecoder,
+  refuseCollection,
+} from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions, RemoteSession, RequestOptions } from './remote-database.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
 
@@ -135,6 +153,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     for (let conflicts = 0; ; conflicts++) {
       const record = await this.#client.get(checkedKey(key), this.#atLeader).catch(refuseExpire)
       if (record === undefined || (options?.ifVersion ?? record.version) !== record.version) return undefined
+      refuseCollection('expire', record)
       const put: Operation = {
         type: 'put',
         key: record.key,
@@ -168,6 +187,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
       const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#atLeader)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
         throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
+      refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
       if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
     }
@@ -241,16 +261,54 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     }
   }
 
-  watch<T extends V>(options: WatchOptions = {}): AsyncIterable<Change<T, K>> {
+  watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
+  watch<T extends V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
+  watch(options: WatchOptions | StreamOptions = {}): AsyncIterable<unknown> {
     checkOptions('watch', options)
     const { prefix = '', signal = this.#call.signal } = options
-    return this.#changes(this.#client.watch(encodeKey(prefix), { ...this.#call, signal })) as AsyncIterable<
-      Change<T, K>
-    >
+    const call = { ...this.#call, signal }
+    if (!('since' in options)) return this.#changes(this.#client.watch(encodeKey(prefix), call))
+    const records = (prefix: Uint8Array) => strongOnly(this.#client.pages({ prefix }, call))
+    return changeStream(this.rawHistory, records, this.#decoder, { ...options, signal })
   }
 
   async *#changes(changes: AsyncIterable<ClientChange>): AsyncGenerator<Change<unknown, K>, undefined> {
     for await (const change of changes) yield this.#decoder.change(change)
+  }
+
+  history(options?: HistoryOptions | boolean): Promise<HistoryState> {
+    return changeHistory(this.rawHistory, options)
+  }
+
+  /** With the bytes of all databases, for backups. */
+  get rawClient(): Client {
+    return this.#client
+  }
+
+  get rawHistory(): StoreHistory {
+    return this.#client.history(this.#call)
+  }
+
+  // Indexes
+
+  createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
+    return createIndex(this.#indexes, name, options as IndexOptions)
+  }
+
+  dropIndex(name: string): Promise<boolean> {
+    return this.#indexes.drop(name)
+  }
+
+  indexes(): Promise<IndexState[]> {
+    return this.#indexes.list()
+  }
+
+  query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
+    return new IndexResults(this.#indexes, index, options, (record, asBytes) => this.#decoder.entry(record, asBytes))
+  }
+
+  get #indexes(): StoreIndexes {
+    return this.#client.indexes(this.#call)
   }
 
   close(): Promise<void> {
@@ -260,6 +318,11 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
+}
+
+/** The changes of multi-master buckets are not in the history, so a snapshot has none of their records. */
+async function* strongOnly(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator<StoredRecord[], undefined> {
+  for await (const records of pages) yield records.filter(({ context }) => context === undefined)
 }
 
 function checkedKey(key: Key): Key {

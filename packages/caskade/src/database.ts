@@ -63,12 +63,119 @@ export interface WatchOptions {
   signal?: AbortSignal
 }
 
+export interface StreamOptions extends WatchOptions {
+  /**
+   * The cursor of a change: those after it. A date: those from then on. `'snapshot'`: a `put` for each record, and then
+   * all changes.
+   */
+  since: string | Date
+}
+
+/** An event of `watch` with `since`. */
+export type StreamChange<V = unknown, K extends Key = string> = (
+  | Change<V, K>
+  /** Nothing has changed under the prefix up to this cursor. */
+  | { type: 'progress' }
+  /** Writes may be lost, or have gone past the history: read all records again. */
+  | { type: 'reset' }
+) & {
+  /** Pass it as `since` to go on after this event, at any node. Until a snapshot is complete it is `'snapshot'`. */
+  cursor: string
+  /** It ends a commit: the events so far leave the records as they have been at one moment. */
+  last: boolean
+}
+
+export interface HistoryOptions {
+  /** So long changes are kept. At first one day. */
+  keepMs?: number
+  /** The oldest changes go earlier if the history takes more of one disk. At first 4 GiB. */
+  bytesMax?: number
+}
+
+export type HistoryState =
+  | { isOn: false }
+  | (Required<HistoryOptions> & {
+      isOn: true
+      /** The oldest cursor from which changes can be read. */
+      oldest: string
+      /** From this cursor on come the changes that are made from now on. */
+      newest: string
+      /** The span that is really kept. */
+      keptMs: number
+      /** About so much disk space it takes. In a cluster: at one node. */
+      bytes: number
+    })
+
 /**
  * Results in the order of their keys. Each iteration begins anew, and sees the database as it is at that time.
  * With a server, it also sees some writes that are made while it goes on.
  */
 export interface Results<T> extends AsyncIterable<T> {
   toArray(): Promise<T[]>
+}
+
+/** In ascending order: `null`, `false`, `true`, numbers, and strings by their UTF-8 bytes. */
+export type IndexValue = null | boolean | number | string
+
+/** The paths to what an index can take from a `T`: its members that are no objects, with dots between the names. */
+export type IndexPath<T, Depth extends unknown[] = []> = unknown extends T
+  ? string
+  : Depth['length'] extends 5
+    ? string
+    : T extends IndexValue | undefined | readonly unknown[] | Uint8Array
+      ? never
+      : {
+          [Name in keyof T & string]-?:
+            | (unknown extends T[Name]
+                ? Name
+                : [Extract<T[Name], IndexValue | readonly unknown[]>] extends [never]
+                  ? never
+                  : Name)
+            | `${Name}.${IndexPath<T[Name], [...Depth, 0]>}`
+        }[keyof T & string]
+
+export interface IndexOptions<T = unknown> {
+  /** Only records whose keys begin with this. Default: all. */
+  prefix?: string
+  /** One to four, such as `customer.id`. An array at one of them gives an entry for each element. */
+  paths: readonly IndexPath<T>[]
+}
+
+export interface QueryOptions {
+  /** The values at the first paths of the index. */
+  eq?: readonly IndexValue[]
+  /** This and the next four are for the value at the path after those. */
+  gt?: IndexValue
+  gte?: IndexValue
+  lt?: IndexValue
+  lte?: IndexValue
+  startsWith?: string
+  /** From the last value to the first. */
+  reverse?: boolean
+  /** At most so many records. */
+  limit?: number
+  /** Goes on after a `page` of the same query. */
+  cursor?: string | undefined
+}
+
+/** Records in the order of their values. One that changes meanwhile may come twice, or not at all. */
+export interface QueryResults<T> extends Results<T> {
+  /** Up to `limit` records, and the cursor for those after them. `undefined`: none follow. The last page may be empty. */
+  page(): Promise<{ entries: T[]; cursor: string | undefined }>
+}
+
+export interface IndexState {
+  name: string
+  prefix: string
+  paths: readonly string[]
+  /** Until then, queries fail with `CASKADE_INDEX_NOT_READY`. */
+  isReady: boolean
+  /** While it is not ready: about so many records have been indexed. */
+  scanned?: number
+  /** Why it is not being built now, such as a full disk. */
+  problem?: { code: string; message: string }
+  /** Records that lack entries: for more than 1,000 elements, arrays at two paths, a key of more than 4,096 bytes. */
+  skipped: { longArrays: number; twoArrays: number; longKeys: number }
 }
 
 /**
@@ -133,11 +240,34 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   scan(options: ScanOptions & AsBytes): Results<Entry<Uint8Array, K>>
   scan<T extends V = V>(options?: ScanOptions): Results<Entry<T, K>>
   /**
+   * Every write after a cursor: once, in one order, and each commit in one piece. It needs `history`. It goes on through
+   * changes of leaders and lost connections, and ends when the database is closed. Throws `CASKADE_TOO_OLD` if the next
+   * change is no longer kept.
+   */
+  watch<T extends V = V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
+  /**
    * Every write from now on, in order. Records that expire are no change. Ends when the database is closed. Throws
    * `CASKADE_TOO_OLD` if the reader is so slow that the next change is no longer kept. With a server, also if a
    * connection ends or a leader changes. In a cluster, only the changes of each key are in order.
    */
   watch<T extends V = V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
+  /**
+   * With `true` or options it switches the history on, which keeps every write for `watch` with `since`. `false` switches
+   * it off, and removes it. Without an argument it changes nothing. Resolves to what is kept.
+   */
+  history(options?: HistoryOptions | boolean): Promise<HistoryState>
+
+  /**
+   * Creates an index on values in JSON records, and resolves when the existing ones are in it. From then on each write changes
+   * the record and the index together. The same call again does nothing.
+   */
+  createIndex<T extends V = V>(name: string, options: IndexOptions<T>): Promise<void>
+  /** Resolves to whether there was one. */
+  dropIndex(name: string): Promise<boolean>
+  indexes(): Promise<IndexState[]>
+  /** The records that have these values at the paths of an index. */
+  query(index: string, options: QueryOptions & AsBytes): QueryResults<Entry<Uint8Array, K>>
+  query<T extends V = V>(index: string, options?: QueryOptions): QueryResults<Entry<T, K>>
 
   close(): Promise<void>
 }

@@ -5,7 +5,7 @@ import { openStore, valueTag } from '@caskade/engine'
 import { afterAll, expect, expectTypeOf, test } from 'vitest'
 import type { Entry } from './database.js'
 import { open } from './open.js'
-import { databaseSuite } from './testing/database-suite.js'
+import { databaseSuite, historySuite, indexSuite } from './testing/database-suite.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'caskade-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -14,6 +14,10 @@ const place = () => join(directory, String(count++))
 
 databaseSuite('a directory', () => open(place()))
 databaseSuite(':memory:', () => open(':memory:'))
+historySuite('a directory', () => open(place()))
+historySuite(':memory:', () => open(':memory:'))
+indexSuite('a directory', () => open(place()))
+indexSuite(':memory:', () => open(':memory:'))
 
 test('records are there when a directory is opened again, and in a backup', async () => {
   const at = place()
@@ -188,6 +192,11 @@ test('the type of a database says what its calls return', async () => {
   await users.put('b', 1)
   // @ts-expect-error
   expect(() => users.keys({ prefix: 'a', limits: 1 })).toThrow(TypeError)
+
+  await users.createIndex('by-name', { paths: ['name'] })
+  expectTypeOf(await users.query('by-name', { eq: ['Ada'] }).toArray()).toEqualTypeOf<Entry<User>[]>()
+  // @ts-expect-error
+  await users.createIndex('by-age', { paths: ['age'] })
 
   await using any = await open(':memory:', { keyEncoding: 'bytes' })
   expectTypeOf(any.get('a')).resolves.toEqualTypeOf<unknown>()

@@ -7,8 +7,8 @@ import { StoreDatabase } from './store-database.js'
 /** Options of the storage engine, and the form in which keys and values are returned. */
 export interface OpenOptions extends StoreOptions, Encodings {}
 
-/** `caskade://[:password@]host[:port][,host[:port]…]`: the Redis ports of one or more nodes. */
-export type ServerUrl = `caskade://${string}`
+/** `caskade://[[user]:password@]host[:port][,host[:port]…]`: the Redis ports of one or more nodes. `caskades://`: those with TLS. */
+export type ServerUrl = `caskade://${string}` | `caskades://${string}`
 
 /**
  * From the first segment straight to a large one: the flushes of small ones cost more than their puts. But not yet to 64 MiB,
@@ -54,7 +54,8 @@ export async function open(place: string, given: OpenOptions & RemoteOptions = {
     if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
   const scheme = /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
   // A program with a directory does not load the client.
-  if (scheme === 'caskade') return (await import('./client-database.js')).openRemote(place, given)
+  if (scheme === 'caskade' || scheme === 'caskades')
+    return (await import('./client-database.js')).openRemote(place, given)
   if (scheme !== undefined)
     throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options

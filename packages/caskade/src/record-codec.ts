@@ -3,6 +3,7 @@ import { isDate, isUint8Array } from 'node:util/types'
 import type { Change as StoredChange, StoredRecord } from '@caskade/client'
 import {
   type BorrowedRecord,
+  collectionTypeOf,
   keptBuffer,
   kindOf,
   type KeyRange as StoredRange,
@@ -72,7 +73,8 @@ function flawOf(value: unknown, depth: number): Flaw | undefined {
 function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
   if (tag === valueTag.binary) return keptBuffer(bytes, start, end)
   const text = textOf(bytes, start, end)
-  if (tag === valueTag.json) return JSON.parse(text)
+  // Callers have put a description in the place of a collection's head.
+  if (tag === valueTag.json || collectionTypeOf(tag) !== undefined) return JSON.parse(text)
   // Redis clients store bytes of any kind.
   return isLossless(text, bytes, start, end) ? text : keptBuffer(bytes, start, end)
 }
@@ -104,6 +106,12 @@ function decodeKey(key: Uint8Array): string {
 
 const isLossless = (text: string, bytes: Uint8Array, start: number, end: number) =>
   !text.includes(replacementCharacter) || isUtf8(bytes.subarray(start, end))
+
+/** For calls that would write the description of a collection over it. */
+export function refuseCollection(call: string, record: { readonly tag: number } | undefined): void {
+  const type = record && collectionTypeOf(record.tag)
+  if (type !== undefined) throw new TypeError(`this key has a ${type}, which ${call} cannot change: use Redis commands`)
+}
 
 export interface Encodings {
   /** `bytes`: return values as the bytes that are stored, whatever their type. */

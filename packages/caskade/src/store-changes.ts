@@ -1,5 +1,17 @@
 import { ReadableStream } from 'node:stream/web'
-import { CaskadeError, type Change, isChangeUnder, type Store } from '@caskade/engine'
+import {
+  CaskadeError,
+  type Change,
+  isChangeUnder,
+  isDerivedChange,
+  isOfCollection,
+  isPageKey,
+  type Store,
+  versionMin,
+  withoutHead,
+} from '@caskade/engine'
+
+export type VersionedChange = Change & { readonly version: number }
 
 /** How far a slow reader may be behind, even if the log no longer has what comes next. */
 const readAheadBytes = 16 << 20
@@ -10,7 +22,12 @@ const changeBytes = 200
  * The changes from now on of keys that begin with `prefix`, until the store closes. They are read ahead, because the log
  * keeps them only until they have been flushed to a table.
  */
-export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSignal | undefined): AsyncIterable<Change> {
+export function changesUnder(
+  store: Store,
+  prefix: Uint8Array,
+  signal: AbortSignal | undefined,
+): AsyncIterable<VersionedChange> {
+  const versioned = versions(store)
   const left = new AbortController()
   // Not `AbortSignal.any`, which refuses a signal of another realm.
   const onAbort = () => left.abort(signal!.reason)
@@ -18,7 +35,7 @@ export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSign
   const changes = store.changes(store.stats().sequence, { live: true, signal: left.signal })[Symbol.asyncIterator]()
   if (signal?.aborted) onAbort()
   else signal?.addEventListener('abort', onAbort)
-  return new ReadableStream<Change>(
+  return new ReadableStream<VersionedChange>(
     {
       async pull(controller) {
         for (;;) {
@@ -27,7 +44,8 @@ export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSign
             return endIfClosed(error)
           })
           if (step.done) return controller.close()
-          if (isChangeUnder(step.value, prefix)) return controller.enqueue(step.value)
+          const change = versioned(step.value)
+          if (change !== undefined && isChangeUnder(change, prefix)) return controller.enqueue(change)
         }
       },
       cancel() {
@@ -40,6 +58,21 @@ export function changesUnder(store: Store, prefix: Uint8Array, signal: AbortSign
       size: (change) => changeBytes + (change.type === 'put' ? change.key.length + change.value.length : 0),
     },
   )
+}
+
+/** Leaves out derived records and pages. The log has no hybrid time of a deletion: it gets one between those of its neighbours. */
+function versions(store: Store): (change: Change) => VersionedChange | undefined {
+  let latest = store.catalog?.latest ?? 0
+  let beginsBatch = true
+  return (change) => {
+    const guessed = latest + Number(beginsBatch)
+    beginsBatch = change.batchEnd
+    if (store.catalog?.value !== undefined && isDerivedChange(change)) return undefined
+    if (change.type !== 'deleteRange' && isPageKey(change.key) && store.isFormatRaised === true) return undefined
+    latest = change.type === 'put' ? change.version : latest < versionMin ? change.sequence : guessed
+    if (change.type === 'put' && isOfCollection(change.tag)) return withoutHead({ ...change, value: new Uint8Array() })
+    return { ...change, version: latest }
+  }
 }
 
 function endIfClosed(error: unknown): IteratorReturnResult<undefined> {

@@ -2,14 +2,22 @@ import {
   type BorrowedRecord,
   EventTurn,
   expiryAfter,
+  historyOf,
+  indexesOf,
+  isOfCollection,
   isThenable,
+  rangesSparingPages,
   type Store,
-  type Change as StoredChange,
   type Entry as StoredEntry,
+  type StoreHistory,
+  type StoreIndexes,
   Utf8Scratch,
   versionOf,
+  withMembers,
+  withoutHead,
 } from '@caskade/engine'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
+import { changeHistory, changeStream } from './change-stream.js'
 import type {
   AsBytes,
   BatchOperation,
@@ -18,17 +26,34 @@ import type {
   EmbeddedDatabase,
   EmbeddedResults,
   Entry,
+  HistoryOptions,
+  HistoryState,
+  IndexOptions,
+  IndexState,
   Key,
   KeyRange,
   PutOptions,
+  QueryOptions,
+  QueryResults,
   ScanOptions,
+  StreamChange,
+  StreamOptions,
   Transaction,
   WatchOptions,
 } from './database.js'
-import { checkText, type Encodings, encodeKey, encodeRange, encodeValue, RecordDecoder } from './record-codec.js'
+import { createIndex, IndexResults } from './index-calls.js'
+import {
+  checkText,
+  type Encodings,
+  encodeKey,
+  encodeRange,
+  encodeValue,
+  RecordDecoder,
+  refuseCollection,
+} from './record-codec.js'
 import { gaveUp, putDirectly } from './record-writer.js'
-import { changesUnder } from './store-changes.js'
-import { StoreResults } from './store-results.js'
+import { changesUnder, type VersionedChange } from './store-changes.js'
+import { pagesUnder, StoreResults } from './store-results.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
 
 /** The API over a store of the engine. */
@@ -50,7 +75,9 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   getSync<T>(key: Key, options?: AsBytes): T {
     checkOptions('get', options)
     const record = this.#borrow(key)
-    return (record && this.#decoder.value(record, options)) as T
+    if (record === undefined) return undefined as T
+    const shown = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
+    return this.#decoder.value(shown, options) as T
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
@@ -65,12 +92,19 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
-    const stored = this.#store.getEntry(encodeKey(key))
+    const stored = this.#entry(encodeKey(key))
     return this.#inTurn((stored && this.#decoder.entry(stored, options)) as T, 1)
   }
 
   async has(key: Key): Promise<boolean> {
     return this.#inTurn(this.#borrow(key) !== undefined, 1)
+  }
+
+  #entry(key: Uint8Array): StoredEntry | undefined {
+    const entry = this.#store.getEntry(key)
+    if (entry === undefined || !isOfCollection(entry.tag)) return entry
+    const head = this.#borrow(key)
+    return head && { ...entry, value: withMembers(this.#store, key, head).bytes }
   }
 
   /** The result is valid until the next call on the store. */
@@ -147,6 +181,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     checkOptions('update', options)
     for (;;) {
       const record = this.#borrow(key)
+      refuseCollection('update', record)
       const version = versionOf(record)
       const expiresAt = record?.expiresAt ?? 0
       const changed = change(record && (this.#decoder.value(record) as T))
@@ -163,7 +198,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
     return runTransaction(
       {
-        read: async (key) => this.#inTurn(this.#store.getEntry(key), 1),
+        read: async (key) => this.#inTurn(this.#entry(key), 1),
         entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
@@ -187,7 +222,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async clear(...range: [KeyRange?]): Promise<void> {
-    await this.#store.deleteRange(encodeRange(clearedRange(range)))
+    const store = this.#store
+    for (const part of rangesSparingPages(store, encodeRange(clearedRange(range)))) await store.deleteRange(part)
   }
 
   async atomic<T>(apply: () => T): Promise<T> {
@@ -235,14 +271,14 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   entries<T>(options?: ScanOptions & Encodings): EmbeddedResults<[K, T]> {
     checkOptions('entries', options)
     return this.#results(options, false, (stored) => {
-      const { key, value } = this.#decoder.entry(stored, options)
+      const { key, value } = this.#decoder.entry(withoutHead(stored), options)
       return [key, value as T]
     })
   }
 
   scan<T>(options?: ScanOptions & Encodings): EmbeddedResults<Entry<T, K>> {
     checkOptions('scan', options)
-    return this.#results(options, false, (stored) => this.#decoder.entry(stored, options) as Entry<T, K>)
+    return this.#results(options, false, (stored) => this.#decoder.entry(withoutHead(stored), options) as Entry<T, K>)
   }
 
   #results<T>(
@@ -255,17 +291,56 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return new StoreResults(() => this.#store.scan(options), limit, toResult, this.#turn)
   }
 
-  watch<T extends V>(options: WatchOptions = {}): AsyncIterable<Change<T, K>> {
+  watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
+  watch<T extends V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
+  watch(options: WatchOptions | StreamOptions = {}): AsyncIterable<unknown> {
     checkOptions('watch', options)
+    if ('since' in options)
+      return changeStream(this.rawHistory, (prefix) => pagesUnder(this.#store, prefix), this.#decoder, options)
     const { prefix = '', signal } = options
-    return this.#changes(changesUnder(this.#store, encodeKey(prefix), signal)) as AsyncIterable<Change<T, K>>
+    return this.#changes(changesUnder(this.#store, encodeKey(prefix), signal))
   }
 
-  async *#changes(stored: AsyncIterable<StoredChange>): AsyncGenerator<Change<unknown, K>, undefined> {
-    for await (const change of stored) yield this.#decoder.change({ version: change.sequence, ...change })
+  async *#changes(stored: AsyncIterable<VersionedChange>): AsyncGenerator<Change<unknown, K>, undefined> {
+    for await (const change of stored) yield this.#decoder.change(change)
+  }
+
+  // Indexes
+
+  createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
+    return createIndex(this.#indexes, name, options as IndexOptions)
+  }
+
+  dropIndex(name: string): Promise<boolean> {
+    return this.#indexes.drop(name)
+  }
+
+  indexes(): Promise<IndexState[]> {
+    return this.#indexes.list()
+  }
+
+  query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
+    return new IndexResults(this.#indexes, index, options, (record, asBytes) => this.#decoder.entry(record, asBytes))
+  }
+
+  get #indexes(): StoreIndexes {
+    return indexesOf(this.#store)
   }
 
   // The whole database
+
+  history(options?: HistoryOptions | boolean): Promise<HistoryState> {
+    return changeHistory(this.rawHistory, options)
+  }
+
+  /** With the bytes of all databases, for backups. */
+  get rawStore(): Store {
+    return this.#store
+  }
+
+  get rawHistory(): StoreHistory {
+    return historyOf(this.#store)
+  }
 
   backup(directory: string): Promise<void> {
     return this.#store.checkpoint(directory)

@@ -1,8 +1,30 @@
-import { databaseOfKey, type Entry, type EventTurn, type Scan, valueTag } from '@caskade/engine'
+import { databaseOfKey, type Entry, type EventTurn, type Scan, type Store, scanSteps, valueTag } from '@caskade/engine'
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
 const passedPerTurn = 1000
+
+const pageBytes = 256 << 10
+
+/** The directory of a server has other records too. */
+const isListed = ({ key, tag }: Entry): boolean => tag !== valueTag.hidden && databaseOfKey(key) === 0
+
+/** Each page is a scan of its own, so a reader that stalls keeps no file. */
+export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenerator<Entry[], undefined> {
+  for (let after: Uint8Array | undefined, hasMore = true; hasMore; ) {
+    const page: Entry[] = []
+    let bytes = 0
+    hasMore = false
+    for await (const entry of store.scan({ prefix, after })) {
+      after = entry.key
+      if (isListed(entry)) page.push(entry)
+      bytes += 100 + entry.key.length + entry.value.length
+      hasMore = bytes >= pageBytes
+      if (hasMore) break
+    }
+    yield page
+  }
+}
 
 export class StoreResults<T> implements EmbeddedResults<T> {
   readonly #scan: () => Scan
@@ -42,22 +64,17 @@ export class StoreResults<T> implements EmbeddedResults<T> {
   /** With `pauses`, it yields `pause` where the next result takes long. */
   *#results(pauses: boolean): Generator<T | typeof pause, undefined> {
     const scan = this.#scan()
-    const entries = scan[Symbol.iterator]()
-    try {
-      for (let left = this.#limit, passed = 1; left > 0; ) {
-        while (pauses && scan.prepareStep?.() === false) yield pause
-        const { done, value: entry } = entries.next()
-        if (done) return
-        // If the directory is that of a server.
-        if (entry.tag === valueTag.hidden || databaseOfKey(entry.key) !== 0) {
-          if (pauses && passed++ % passedPerTurn === 0) yield pause
-          continue
-        }
+    let left = this.#limit
+    let passed = 1
+    if (left <= 0) return void scan[Symbol.iterator]().return?.()
+    for (const entry of pauses ? scanSteps(scan) : scan) {
+      if (entry === undefined) yield pause
+      else if (!isListed(entry)) {
+        if (pauses && passed++ % passedPerTurn === 0) yield pause
+      } else {
         yield this.#toResult(entry)
-        left--
+        if (--left <= 0) return
       }
-    } finally {
-      entries.return?.()
     }
   }
 }

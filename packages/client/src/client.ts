@@ -8,13 +8,17 @@ import {
   keysWithin,
   kindOf,
   type ScanOptions,
+  type StoreHistory,
+  type StoreIndexes,
   scanRange,
   slotCount,
   slotOfKey,
 } from '@caskade/engine'
 import { ClusterMap } from './cluster-map.js'
 import { closed, hasCode } from './errors.js'
-import { type CallOptions, type ClientOptions, checkCall, checkClientOptions, parseUrl } from './options.js'
+import { HistoryRequests } from './history.js'
+import { indexRequests } from './indexes.js'
+import { type CallOptions, type ClientOptions, checkCall, checkClientOptions, parseUrl, withTlsOf } from './options.js'
 import { PendingRequests } from './pending-requests.js'
 import {
   type Change,
@@ -39,12 +43,16 @@ const recordsAtOnce = 1000
 /** A node takes a million arguments. */
 const operationsMax = 200_000
 
-/** Resolves when one of the nodes in `caskade://[:password@]host[:port][,host[:port]…]` has answered. */
+/** Resolves when one of the nodes in `caskade://[[user]:password@]host[:port][,host[:port]…]` has answered. `caskades://` uses TLS. */
 export async function connect(url: string, options: ClientOptions = {}, call: CallOptions = {}): Promise<Client> {
   checkClientOptions(options)
   checkCall(call)
-  const { seeds, password } = parseUrl(url)
-  const map = new ClusterMap(seeds, { ...options, password: options.password ?? password })
+  const { seeds, user, password } = parseUrl(url)
+  const map = new ClusterMap(seeds, {
+    ...withTlsOf(url, options),
+    user: options.user ?? user,
+    password: options.password ?? password,
+  })
   await map.open(call)
   return new Client(map, options)
 }
@@ -55,11 +63,13 @@ export class Client implements AsyncDisposable {
   readonly #requests: PendingRequests
   readonly #lanes: WriteLanes | undefined
   readonly #watches = new Set<Watch>()
+  readonly #history: HistoryRequests
   #closing: Promise<void> | undefined
 
   /** Use `connect`. */
   constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
     this.#map = map
+    this.#history = new HistoryRequests(map)
     this.#requests = new PendingRequests(map, pendingBytesMax)
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
@@ -191,6 +201,12 @@ export class Client implements AsyncDisposable {
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
   }
 
+  /** For `@caskade/backup`: a command at any node. After a failure it is sent again, so that must do no harm. */
+  rawCommand(args: readonly (string | number | Uint8Array)[], call: CallOptions = {}): Promise<unknown> {
+    checkCall(call)
+    return this.#ask(args, 'read', call)
+  }
+
   /** At any node. */
   #ask(args: readonly Argument[], kind: 'read' | 'write', call: CallOptions): Promise<Reply> {
     const slot = Math.floor(Math.random() * slotCount)
@@ -212,9 +228,22 @@ export class Client implements AsyncDisposable {
     return watch
   }
 
+  /** Every write to the strong buckets, in one order: its settings, and its pages. */
+  history(call: CallOptions = {}): StoreHistory {
+    checkCall(call)
+    return this.#history.with(call)
+  }
+
+  /** Indexes on the values of JSON records. Their queries go to the leaders. */
+  indexes(call: CallOptions = {}): StoreIndexes {
+    checkCall(call)
+    return indexRequests((args) => this.#ask(args, 'read', call))
+  }
+
   /** Waits for the requests that are under way. */
   close(): Promise<void> {
     for (const watch of this.#watches) watch.end()
+    this.#history.close()
     this.#closing ??= this.#requests.close().then(() => this.#map.close())
     return this.#closing
   }

@@ -67,7 +67,7 @@ export class ClusterMap {
 
   /** If the first to answer is alone, the others get some time to tell of a cluster. */
   async #greet(connections: readonly Connection[]): Promise<void> {
-    const answers = connections.map((connection) => connection.ask('PING'))
+    const answers = connections.map((connection) => connection.ask('CASKADE.HELLO', ''))
     await Promise.any(answers)
     if (this.hello.epoch === 0) await Promise.race([Promise.allSettled(answers), sleep(silenceMs, 0, { ref: false })])
   }

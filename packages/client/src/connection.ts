@@ -1,6 +1,8 @@
-import { connect, type Socket } from 'node:net'
+import { connect, isIP, type Socket } from 'node:net'
+import { connect as connectTls, type SecureContextOptions } from 'node:tls'
 import { CaskadeError } from '@caskade/engine'
 import { errorOf, unavailable } from './errors.js'
+import type { TlsOptions } from './options.js'
 import { type Argument, type Encoded, ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
 
 /** A command and who waits for its reply. Unless it is left out, it gets one call of `answered` or `failed`. */
@@ -17,7 +19,10 @@ export interface Exchange {
 export interface ConnectionOptions {
   /** For the greeting, and for `ask`. */
   readonly silenceMs: number
+  readonly user?: string | undefined
   readonly password: string | undefined
+  /** Absent: no TLS. */
+  readonly tls?: TlsOptions | undefined
   /** Gets the reply to CASKADE.HELLO. If it throws, nothing is sent. */
   greeted(hello: Reply): void
   failed(): void
@@ -29,6 +34,13 @@ const lookEveryMs = 250
 /** So many commands are sent without waiting for the end of the turn: the node works on them while others are made. */
 const commandsAtOnce = 64
 
+/** With TLS, what is written leaves only when the certificate of the node has been checked. */
+function socketTo(host: string, port: number, tls: TlsOptions | undefined): Socket {
+  if (tls === undefined) return connect({ host, port })
+  const { servername = isIP(host) ? undefined : host } = tls
+  return connectTls({ ...(tls as SecureContextOptions), host, port, servername })
+}
+
 /** One socket. Commands of one turn of the event loop are sent together. It does not keep the process alive. */
 export class Connection {
   /** Why it has ended. */
@@ -36,7 +48,7 @@ export class Connection {
   readonly #address: string
   readonly #options: ConnectionOptions
   readonly #socket: Socket
-  readonly #timer = setInterval(() => this.#look(), lookEveryMs).unref()
+  readonly #timer: NodeJS.Timeout
   /** Those before `#answered` have their replies, those before `#sent` were sent. `undefined`: done, or left out. */
   #exchanges: (Exchange | undefined)[] = []
   #answered = 0
@@ -52,7 +64,9 @@ export class Connection {
     this.#options = options
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address)!
     const reader = new ReplyReader((reply) => this.#take(reply))
-    this.#socket = connect({ host, port: Number(port), noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 })
+    this.#socket = socketTo(host!, Number(port), options.tls)
+      .setNoDelay(true)
+      .setKeepAlive(true, 60_000)
       .unref()
       .on('data', (chunk) => {
         this.#silentMs = 0
@@ -65,14 +79,15 @@ export class Connection {
       .on('drain', this.#flush)
       .on('error', (error) => this.#fail(error))
       .on('close', () => this.#fail(new Error('the node has closed the connection')))
-    this.#allowed = options.password ? 2 : 1
+    this.#timer = setInterval(() => this.#look(), lookEveryMs).unref()
+    this.#allowed = options.user || options.password ? 2 : 1
     this.#greet().catch((error: Error) => this.#fail(error))
   }
 
   async #greet(): Promise<void> {
-    const { password } = this.#options
+    const { user, password = '' } = this.#options
     const [, hello] = await Promise.all([
-      password && this.ask('AUTH', 'default', password),
+      (user || password) && this.ask('AUTH', user || 'default', password),
       this.ask('CASKADE.HELLO', ''),
     ])
     this.#options.greeted(hello)
@@ -154,7 +169,9 @@ export class Connection {
     if (this.error !== undefined) return
     this.#options.failed()
     // With several addresses of a host, there is only a code.
-    const message = `${this.#address}: ${error.message || (error as NodeJS.ErrnoException).code}`
+    const { code, reason } = error as NodeJS.ErrnoException & { reason?: unknown }
+    const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
+    const message = `${this.#address}: ${text}`
     this.close(error instanceof CaskadeError ? new CaskadeError(error.code, message) : unavailable(message, error))
   }
 

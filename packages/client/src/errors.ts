@@ -6,6 +6,7 @@ const codes: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^TRYAGAIN|^ERR max number of clients/, 'CASKADE_UNAVAILABLE'],
   [/^UNCERTAIN/, 'CASKADE_UNCERTAIN'],
   [/^NOAUTH|^WRONGPASS/, 'CASKADE_UNAUTHORIZED'],
+  [/^NOPERM/, 'CASKADE_FORBIDDEN'],
   [/^WRONGBUCKET/, 'CASKADE_WRONG_BUCKET_KIND'],
   [/^MISCONF The disk/, 'CASKADE_DISK_FULL'],
   [/^MISCONF/, 'CASKADE_READ_ONLY'],

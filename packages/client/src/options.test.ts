@@ -11,7 +11,11 @@ test('a URL has seeds, and perhaps a password', () => {
   })
 })
 
-test.each([':secret@', ':secret@a,', ':secret@a:70000', ':secret@a/1', ':secret@a?b', 'ada:secret@a', ':secret%@a'])(
+test('a URL may name a user', () => {
+  expect(parseUrl('caskade://team%2Fada:a:b@db')).toEqual({ seeds: ['db:7379'], user: 'team/ada', password: 'a:b' })
+})
+
+test.each([':secret@', ':secret@a,', ':secret@a:70000', ':secret@a/1', ':secret@a?b', 'secret@a', ':secret%@a'])(
   'caskade://%s is refused without showing the password',
   (rest) => expect(() => parseUrl(`caskade://${rest}`)).toThrow(/^(?!.*secret).*URL/),
 )

@@ -22,8 +22,24 @@ export interface CallOptions {
   session?: Session | undefined
 }
 
+/** The texts of PEM files, as `node:tls` takes them. */
+export interface TlsOptions {
+  /** The authorities that are trusted. Default: those of Node. */
+  ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined
+  /** For nodes that want a certificate from their clients. */
+  cert?: string | Uint8Array | undefined
+  key?: string | Uint8Array | undefined
+  /** Of `key`. */
+  passphrase?: string | undefined
+  /** The name that the certificates of all nodes have. Default: the host that each is reached at. */
+  servername?: string | undefined
+}
+
 export interface ClientOptions {
-  /** Instead of one in the URL. */
+  /** Only with `caskades://`. */
+  tls?: TlsOptions | undefined
+  /** These two instead of those in the URL. Without a name, the user is `default`. */
+  user?: string | undefined
   password?: string | undefined
   /** `false`: writes have no token, which is less work for the nodes. Then a lost answer is `CASKADE_UNCERTAIN`. */
   retryWrites?: boolean | undefined
@@ -38,7 +54,7 @@ export interface ClientOptions {
 export const defaultTimeoutMs = 10_000
 /** Half of the time for which nodes remember a token. */
 const timeoutMaxMs = 300_000
-const defaultPort = 7379
+const [plainPort, tlsPort] = [7379, 9379]
 
 export function checkCallOptions(options: CallOptions): void {
   checkCall(options)
@@ -62,14 +78,41 @@ export function checkCall(options: CallOptions): void {
 
 export function checkClientOptions(options: ClientOptions): void {
   checkOptionsObject('connect', options)
-  const { password, retryWrites, poolSize, pendingBytesMax, zone, ...unknown } = options
+  const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, ...unknown } = options
   refuseAny(unknown)
+  if (tls !== undefined) checkTlsOptions(tls)
   checkNumber('poolSize', poolSize, 64)
   checkNumber('pendingBytesMax', pendingBytesMax, Number.MAX_SAFE_INTEGER)
   checkBoolean('retryWrites', retryWrites)
-  for (const [name, text = ''] of Object.entries({ password, zone }))
+  for (const [name, text = ''] of Object.entries({ user, password, zone }))
     if (typeof text !== 'string') throw new TypeError(`${name} is a string`)
 }
+
+function checkTlsOptions(options: TlsOptions): void {
+  checkOptionsObject('tls', options)
+  const { ca, cert, key, passphrase: _passphrase, servername: _servername, ...unknown } = options
+  refuseAny(unknown)
+  if ((cert === undefined) !== (key === undefined)) throw new TypeError('tls has both cert and key, or none of them')
+  // Node would take a path for a list without authorities, and an empty text for its own list.
+  for (const [name, given] of Object.entries({ ca, cert, key }))
+    if (given !== undefined && !isPem(given))
+      throw new TypeError(`tls.${name} is the content of a PEM file, as readFileSync returns it`)
+}
+
+function isPem(given: unknown): boolean {
+  if (Array.isArray(given)) return given.length > 0 && given.every(isPem)
+  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given
+  return typeof text === 'string' && text.includes('-----BEGIN ')
+}
+
+/** `options` for the connections to the nodes of `url`: with `tls` exactly if it begins with `caskades://`. */
+export function withTlsOf(url: string, options: ClientOptions): ClientOptions {
+  if (isTlsUrl(url)) return { ...options, tls: options.tls ?? {} }
+  if (options.tls !== undefined) throw new TypeError('the option tls needs a URL that begins with caskades://')
+  return options
+}
+
+const isTlsUrl = (url: string) => /^caskades:/i.test(url)
 
 function refuseAny(options: object): void {
   for (const name in options) throw new TypeError(`there is no option ${name} for a server`)
@@ -84,16 +127,21 @@ function checkNumber(name: string, number: number | undefined, max: number): voi
 }
 
 /** `seeds`: as `host:port`. Errors do not repeat the URL, which may have a password. */
-export function parseUrl(url: string): { seeds: string[]; password: string | undefined } {
-  const [, password, hosts = ''] = /^caskade:\/\/(?:(?:default)?:(.*)@)?([^@/]+)\/?$/i.exec(url) ?? []
+export function parseUrl(url: string): { seeds: string[]; user: string | undefined; password: string | undefined } {
+  const [, user, password, hosts = ''] = /^caskades?:\/\/(?:([^:@/]*):(.*)@)?([^@/]+)\/?$/i.exec(url) ?? []
+  const defaultPort = isTlsUrl(url) ? tlsPort : plainPort
   const seeds = hosts.split(',').map((seed) => {
     const [, host, port = defaultPort] = /^(\[[\w:.%]+\]|[\w.-]+)(?::(\d+))?$/.exec(seed) ?? []
     if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return `${host}:${Number(port)}`
-    throw new TypeError('the URL of a server is caskade://[:password@]host[:port][,host[:port]…]')
+    throw new TypeError('the URL of a server is caskade://[[user]:password@]host[:port][,host[:port]…]')
   })
   try {
-    return { seeds, password: password && decodeURIComponent(password) }
+    return {
+      seeds,
+      user: user && user !== 'default' ? decodeURIComponent(user) : undefined,
+      password: password && decodeURIComponent(password),
+    }
   } catch {
-    throw new TypeError('a password in a URL is percent-encoded: write % as %25')
+    throw new TypeError('a name or password in a URL is percent-encoded: write % as %25')
   }
 }

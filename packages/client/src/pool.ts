@@ -43,7 +43,9 @@ export class Pool {
   open(silenceMs: number): Connection {
     return new Connection(this.address, {
       silenceMs,
+      user: this.#options.user,
       password: this.#options.password,
+      tls: this.#options.tls,
       greeted: (hello) => this.#greeted(this, hello),
       failed: () => {
         this.state = 'down'

@@ -3,6 +3,9 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { BatchOperation, Database, Key } from '../database.js'
 
+export { historySuite } from './history-suite.js'
+export { indexSuite } from './index-suite.js'
+
 const bytes = (...values: number[]) => Buffer.from(values)
 const textBytes = (text: string) => Buffer.from(text)
 

@@ -1,0 +1,185 @@
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import type { Database, QueryOptions } from '../database.js'
+
+const withCode = (code: string) => ({ code: `CASKADE_${code}` })
+
+/** What the indexes of every database must do, wherever its records are. */
+export function indexSuite(name: string, open: () => Promise<Database>): void {
+  describe(`index suite: ${name}`, () => {
+    let db: Database
+    const keys = async (options?: QueryOptions, index = 'i') =>
+      (await db.query(index, options).toArray()).map(({ key }) => key)
+    const putAll = (records: Record<string, unknown>) =>
+      Promise.all(Object.entries(records).map(([key, value]) => db.put(key, value)))
+    const dropAll = async () => {
+      for (const index of await db.indexes()) await db.dropIndex(index.name)
+      await db.clear()
+    }
+    beforeAll(async () => {
+      db = await open()
+    })
+    beforeEach(dropAll)
+    afterAll(async () => {
+      await dropAll()
+      await db.close()
+    })
+
+    test('finds records from before and after its creation, by equality, range and prefix', async () => {
+      const order = (id: string, at: number) => ({ customer: { id }, at })
+      await putAll({ 'o:1': order('ann', 3), 'o:2': order('bob', 1), other: order('ann', 2) })
+      await db.createIndex('i', { prefix: 'o:', paths: ['customer.id', 'at'] })
+      await putAll({ 'o:3': order('ann', -1.5), 'o:4': order('anna', 2) })
+      const version = await db.put('o:5', order('ann', 20), { ttl: 600_000 })
+      expect(await keys()).toEqual(['o:3', 'o:1', 'o:5', 'o:4', 'o:2'])
+      expect(await keys({ eq: ['ann'], reverse: true })).toEqual(['o:5', 'o:1', 'o:3'])
+      expect(await keys({ eq: ['ann'], gt: -1.5, lte: 20, limit: 1 })).toEqual(['o:1'])
+      expect(await keys({ startsWith: 'ann', gt: 'ann' })).toEqual(['o:4'])
+      expect(await keys({ gte: 'c', lt: 'a' })).toEqual([])
+      expect(await db.query('i', { eq: ['ann', 20] }).toArray()).toEqual([
+        { key: 'o:5', value: order('ann', 20), version, expiresAt: (await db.getEntry('o:5'))!.expiresAt },
+      ])
+      const [raw] = await db.query('i', { eq: ['bob'], encoding: 'bytes' }).toArray()
+      expect(Buffer.from(raw!.value).toString()).toBe('{"customer":{"id":"bob"},"at":1}')
+    })
+
+    test('follows every kind of write', async () => {
+      await db.createIndex('i', { paths: ['n'] })
+      await putAll({ a: { n: 1 }, b: { n: 2 }, c: { n: 3 }, d: { n: 4 }, e: { n: 5 }, 'x:1': { n: 6 } })
+      await db.put('a', { n: 9 })
+      await db.del('b')
+      await db.update<{ n: number }>('c', (old) => ({ n: old!.n - 10 }))
+      await db.batch([
+        { type: 'put', key: 'f', value: { n: 7 } },
+        { type: 'put', key: 'f', value: { n: 8 } },
+        { type: 'put', key: 'd', value: 'no longer JSON' },
+      ])
+      await db.transaction(async (tx) => {
+        tx.put('g', await tx.get('e'))
+        tx.del('e')
+      })
+      await db.clear({ prefix: 'x:' })
+      expect(await keys()).toEqual(['c', 'g', 'f', 'a'])
+      await db.expire('g', 1)
+      await expect.poll(() => db.has('g')).toBe(false)
+      await db.put('g', { n: 100 })
+      await db.put('h', { n: 0 }, { ttl: 600_000 })
+      await db.expire('h', null)
+      expect(await keys()).toEqual(['c', 'h', 'f', 'a', 'g'])
+      await db.clear()
+      expect(await keys()).toEqual([])
+    })
+
+    test('orders the types, and leaves out what has no value at a path', async () => {
+      await db.createIndex('i', { paths: ['v'] })
+      const ordered = [null, false, true, -1e300, 0, 2, 10, '', '10', 'z', '{', 'é']
+      await putAll(Object.fromEntries(ordered.map((v, i) => [`k${i}`, { v }])))
+      await putAll({
+        text: '{"v":1}',
+        bytes: Buffer.from('{"v":1}'),
+        object: { v: {} },
+        lacks: { w: 1 },
+        list: [1],
+        empty: { v: [] },
+      })
+      expect(await keys()).toEqual(ordered.map((_, i) => `k${i}`))
+      expect(await keys({ eq: [null] })).toEqual(['k0'])
+      expect(await db.get('text')).toBe('{"v":1}')
+    })
+
+    test('has an entry for each different element of an array, and counts what exceeds a limit', async () => {
+      await db.createIndex('i', { paths: ['tags', 'n'] })
+      const many = Array.from({ length: 1001 }, (_, i) => i)
+      await putAll({
+        a: { tags: ['x', 'y', 'x', ['z'], {}], n: 1 },
+        b: { tags: 'y', n: 0 },
+        two: { tags: ['x'], n: [1] },
+        many: { tags: many, n: 1 },
+      })
+      await db.put('k'.repeat(4097), { tags: 'x', n: 1 })
+      expect(await keys({ eq: ['x'] })).toEqual(['a'])
+      expect(await keys({ gte: 'x' })).toEqual(['a', 'b', 'a'])
+      expect(await keys({ gte: 999, lt: '' })).toEqual(['many'])
+      expect((await db.indexes())[0]!.skipped).toEqual({ longArrays: 1, twoArrays: 1, longKeys: 1 })
+      await db.put('a', { tags: ['y', 'w'], n: 1 })
+      await Promise.all(['two', 'many', 'k'.repeat(4097)].map((key) => db.del(key)))
+      expect(await keys()).toEqual(['a', 'b', 'a'])
+      expect(await db.indexes()).toEqual([
+        {
+          name: 'i',
+          prefix: '',
+          paths: ['tags', 'n'],
+          isReady: true,
+          skipped: { longArrays: 0, twoArrays: 0, longKeys: 0 },
+        },
+      ])
+    })
+
+    test('compares all of a long string', async () => {
+      await db.createIndex('i', { paths: ['s'] })
+      const long = 'é'.repeat(128)
+      await putAll({ same: { s: long }, a: { s: `${long}a` }, b: { s: `${long}b` } })
+      expect(await keys({ eq: [long] })).toEqual(['same'])
+      expect(await keys({ startsWith: `${long}b` })).toEqual(['b'])
+      expect(await keys({ gt: long, lt: `${long}b` })).toEqual(['a'])
+    })
+
+    test('gives pages that follow each other, in both directions', async () => {
+      const all = Array.from({ length: 1200 }, (_, i) => `k${i}`)
+      await putAll(Object.fromEntries(all.map((key, i) => [key, { n: i }])))
+      await db.createIndex('i', { paths: ['n'] })
+      for (const reverse of [false, true]) {
+        const found: string[] = []
+        let cursor: string | undefined
+        do {
+          const page = await db.query('i', { gte: 0, reverse, limit: 500, cursor }).page()
+          found.push(...page.entries.map(({ key }) => key))
+          cursor = page.cursor
+        } while (cursor !== undefined)
+        expect(found).toEqual(reverse ? all.toReversed() : all)
+      }
+      let count = 0
+      for await (const _ of db.query('i', { limit: 1100 })) count++
+      expect(count).toBe(1100)
+      expect(await db.keys().toArray()).toHaveLength(1200)
+      const { cursor } = await db.query('i', { gte: 0, limit: 1 }).page()
+      for (const other of [
+        { gte: 1, cursor },
+        { gte: 0, reverse: true, cursor },
+        { gte: 0, cursor: 'x' },
+      ])
+        await expect(keys(other)).rejects.toMatchObject(withCode('BAD_CURSOR'))
+    })
+
+    test('the same definition again does nothing, and an index that was dropped leaves nothing behind', async () => {
+      await db.put('a', { m: 1, n: 2 })
+      await db.createIndex('i', { paths: ['n'] })
+      await db.createIndex('i', { prefix: '', paths: ['n'] })
+      await expect(db.createIndex('i', { paths: ['m'] })).rejects.toMatchObject(withCode('INDEX_EXISTS'))
+      expect([await db.dropIndex('i'), await db.dropIndex('i')]).toEqual([true, false])
+      await expect(keys()).rejects.toMatchObject(withCode('UNKNOWN_INDEX'))
+      await db.createIndex('i', { paths: ['m'] })
+      expect([await keys({ eq: [1] }), await keys({ eq: [2] })]).toEqual([['a'], []])
+    })
+
+    test('says what is wrong with a definition or a query', async () => {
+      const refused: [options: unknown, message: RegExp][] = [
+        [{ paths: ['tags[0]'] }, /is no path/],
+        [{ paths: ['$.a'] }, /is no path/],
+        [{ paths: ['a..b'] }, /is no path/],
+        [{ paths: ['a', 'a.b'] }, /different values/],
+        [{ paths: [] }, /1 to 4 paths/],
+        [{ paths: 'a' }, /are an array/],
+        [{ paths: ['a'], unique: true }, /no option unique/],
+        [undefined, /are an object/],
+      ]
+      for (const [options, message] of refused)
+        await expect(db.createIndex('i', options as never)).rejects.toThrow(message)
+      await expect(db.createIndex('a b', { paths: ['a'] })).rejects.toThrow(/name of an index/)
+      expect(await db.indexes()).toEqual([])
+      await db.createIndex('i', { paths: ['a'] })
+      await expect(keys({ eq: [1], gt: 1 })).rejects.toThrow(/conditions for 2 paths/)
+      for (const options of [{ eq: 1 }, { eq: [undefined] }, { gte: new Date() }, { lt: Number.NaN }, { prefix: 'a' }])
+        expect(() => db.query('i', options as never)).toThrow(TypeError)
+    })
+  })
+}

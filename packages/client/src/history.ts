@@ -1,0 +1,89 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type CaskadeError,
+  CursorTooOldError,
+  checkHistorySettings,
+  decodeHistoryPage,
+  type StoreHistory,
+  slotCount,
+} from '@caskade/engine'
+import type { ClusterMap } from './cluster-map.js'
+import { type Connection, keepingAlive, silenceMs } from './connection.js'
+import { closed, hasCode } from './errors.js'
+import { type CallOptions, defaultTimeoutMs } from './options.js'
+import type { Argument, Reply } from './resp.js'
+
+const retryMs = 100
+/** A request waits at most so long at a node, so that one that hangs is noticed. */
+const waitMsMax = 5000
+const idleMax = 4
+
+/** Asks any node for the history. A request may wait there, so each has a connection to itself. */
+export class HistoryRequests {
+  readonly #map: ClusterMap
+  readonly #idle: Connection[] = []
+  readonly #busy = new Set<Connection>()
+  #isClosed = false
+
+  constructor(map: ClusterMap) {
+    this.#map = map
+  }
+
+  with(call: CallOptions): StoreHistory {
+    return {
+      set: async (settings) => {
+        checkHistorySettings(settings)
+        await this.#ask(settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? ''], call)
+      },
+      status: async () => JSON.parse(String(await this.#ask(['STATUS'], call))),
+      read: async ({ since, prefix = '', database = '', limit = '', waitMs = 0, signal = call.signal }) => {
+        // A blank is no cursor either, and the empty argument means none.
+        const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
+        return decodeHistoryPage((await this.#ask(args, { ...call, signal }).catch(withOldest)) as Buffer)
+      },
+    }
+  }
+
+  /** Each of these requests may be repeated. */
+  async #ask(args: readonly Argument[], { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
+    for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(retryMs)) {
+      signal?.throwIfAborted()
+      if (this.#isClosed) throw closed()
+      this.#map.refreshIfDue(performance.now())
+      const connection = this.#connection()
+      const abort = () => connection.close(closed())
+      this.#busy.add(connection)
+      signal?.addEventListener('abort', abort)
+      try {
+        return await keepingAlive(connection.ask('CASKADE.HISTORY', ...args))
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
+        // Another node may do better.
+        abort()
+        if (performance.now() >= deadlineMs) throw error
+      } finally {
+        signal?.removeEventListener('abort', abort)
+        this.#busy.delete(connection)
+        if (this.#idle.length === idleMax) abort()
+        else if (connection.error === undefined) this.#idle.push(connection)
+      }
+    }
+  }
+
+  #connection(): Connection {
+    const idle = this.#idle.pop()
+    if (idle !== undefined && idle.error === undefined) return idle
+    return this.#map.leaderOf(Math.floor(Math.random() * slotCount)).open(waitMsMax + silenceMs)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const connection of [...this.#idle.splice(0), ...this.#busy]) connection.close(closed())
+  }
+}
+
+function withOldest(error: CaskadeError): never {
+  const oldest = hasCode(error, 'CASKADE_TOO_OLD') ? /cursor (\d+-\d+)/.exec(error.message)?.[1] : undefined
+  throw oldest === undefined ? error : new CursorTooOldError(oldest)
+}
