@@ -1,0 +1,98 @@
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  diffieHellman,
+  generateKeyPairSync,
+  hkdfSync,
+  randomBytes,
+} from 'node:crypto'
+import { promisify } from 'node:util'
+import { deflateRaw, inflateRaw } from 'node:zlib'
+import { damaged } from './errors.js'
+import { type BackupKey, publicKeyOf, rawPublicKey } from './keys.js'
+
+/*
+ * docs/operations/backup-formats.md#backup-object-format
+ *
+ *   "CSKB" | version u8 | mode u8 | 32 bytes: a new public key, a salt, or zeros | deflated content | tag, 16 bytes
+ */
+
+const magic = 'CSKB'
+const version = 1
+const mode = { plain: 0, forRestoreKey: 1, forWriteKey: 2 } as const
+const headerBytes = 38
+const tagBytes = 16
+/** Each object has its own key. */
+const nonce = Buffer.alloc(12)
+const contentBytesMax = 2 ** 30
+const chunkSize = 1 << 20
+
+/** What an object is bound to: under another name, or in the target of another database, it is refused. */
+export interface ObjectPlace {
+  readonly databaseId: string
+  readonly name: string
+  /** Absent: the target is not encrypted. */
+  readonly key: BackupKey | undefined
+  /** The write key can read it too. */
+  readonly isForWriter?: boolean
+}
+
+const modeOf = ({ key, isForWriter }: ObjectPlace) =>
+  key === undefined ? mode.plain : isForWriter ? mode.forWriteKey : mode.forRestoreKey
+
+const boundTo = (header: Buffer, { databaseId, name }: ObjectPlace) =>
+  Buffer.concat([header, Buffer.from(`${databaseId}/${name}`)])
+
+const objectKey = (key: BackupKey, shared: Buffer, header: Buffer) =>
+  Buffer.from(hkdfSync('sha256', Buffer.concat([shared, key.secret]), header, 'caskade backup object', 32))
+
+const checksum = (bound: Buffer, body: Buffer) =>
+  createHash('sha256').update(bound).update(body).digest().subarray(0, tagBytes)
+
+export async function sealObject(content: Uint8Array, place: ObjectPlace): Promise<Buffer> {
+  const body = await promisify(deflateRaw)(content, { level: 1, chunkSize })
+  const header = Buffer.alloc(headerBytes)
+  header.write(magic)
+  header.set([version, modeOf(place)], magic.length)
+  const { key } = place
+  if (key === undefined) return Buffer.concat([header, body, checksum(boundTo(header, place), body)])
+  const pair = place.isForWriter ? undefined : generateKeyPairSync('x25519')
+  header.set(pair ? rawPublicKey(pair.publicKey) : randomBytes(32), 6)
+  const shared = pair ? diffieHellman({ privateKey: pair.privateKey, publicKey: key.publicKey }) : Buffer.alloc(0)
+  const cipher = createCipheriv('aes-256-gcm', objectKey(key, shared, header), nonce).setAAD(boundTo(header, place))
+  return Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()])
+}
+
+/** Throws `CASKADE_CORRUPTION` with the name of the object. */
+export async function openObject(object: Buffer, place: ObjectPlace): Promise<Buffer> {
+  const { name, key } = place
+  if (object.length < headerBytes + tagBytes || object.toString('latin1', 0, magic.length) !== magic)
+    throw damaged(name, 'is cut, or is no object of a backup')
+  if (object[4] !== version) throw damaged(name, `has format ${object[4]}: it is damaged, or of a later release`)
+  const header = object.subarray(0, headerBytes)
+  const [body, tag] = [object.subarray(headerBytes, -tagBytes), object.subarray(-tagBytes)]
+  const bound = boundTo(header, place)
+  let checked: Buffer | undefined
+  if (object[5] === modeOf(place))
+    checked = key ? decrypt(key, header, bound, body, tag) : checksum(bound, body).equals(tag) ? body : undefined
+  if (checked === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
+  return promisify(inflateRaw)(checked, { maxOutputLength: contentBytesMax, chunkSize }).catch(() => {
+    throw damaged(name, 'cannot be decompressed')
+  })
+}
+
+function decrypt(key: BackupKey, header: Buffer, bound: Buffer, body: Buffer, tag: Buffer): Buffer | undefined {
+  try {
+    const shared =
+      header[5] === mode.forWriteKey
+        ? Buffer.alloc(0)
+        : diffieHellman({ privateKey: key.privateKey!, publicKey: publicKeyOf(header.subarray(6)) })
+    const decipher = createDecipheriv('aes-256-gcm', objectKey(key, shared, header), nonce)
+    const plain = decipher.setAAD(bound).setAuthTag(tag).update(body)
+    decipher.final()
+    return plain
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,112 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import {
+  baseName,
+  type Contents,
+  chooseMoment,
+  contentsOf,
+  endOfMs,
+  pieceName,
+  piecesBetween,
+  pruneBefore,
+} from './coverage-policy.js'
+
+const startMs = Date.UTC(2027, 0)
+const timeOf = (ms: number) => endOfMs(startMs + ms)
+const moments = Array.from({ length: 45 }, (_, ms) => ms)
+
+const contentsWith = (bases: number[][], pieces: number[][]) =>
+  contentsOf([
+    'changes/something else',
+    ...bases.map(([from, to]) => baseName(timeOf(from!), timeOf(to!), '00000000')),
+    ...pieces.map(([from, to]) => pieceName(timeOf(from!), timeOf(to!))),
+  ])
+
+const spans = (maxLength: number, longest: number) =>
+  fc.array(
+    fc.tuple(fc.nat(30), fc.integer({ min: 1, max: longest })).map(([from, length]) => [from, from + length]),
+    { maxLength },
+  )
+const anyContents = fc.tuple(spans(4, 3), spans(20, 8)).map(([bases, pieces]) => contentsWith(bases, pieces))
+
+/** By the definition: a base that has ended, and a piece for each millisecond since it began. */
+const isCovered = ({ bases, pieces }: Contents, ms: number) =>
+  bases.some(
+    (base) =>
+      base.to <= timeOf(ms) &&
+      moments
+        .map(timeOf)
+        .filter((time) => time > base.from && time <= timeOf(ms))
+        .every((time) => pieces.some(({ from, to }) => from < time && time <= to)),
+  )
+
+test('exactly the covered moments are chosen, each with pieces that have no gap', () => {
+  fc.assert(
+    fc.property(anyContents, (contents) => {
+      for (const ms of moments) {
+        if (!isCovered(contents, ms)) {
+          expect(() => chooseMoment(contents, startMs + ms)).toThrow(
+            expect.objectContaining({ code: 'CASKADE_NO_SUCH_MOMENT' }),
+          )
+          continue
+        }
+        const { base, time } = chooseMoment(contents, startMs + ms)
+        let at = base.from
+        for (const { from, to } of piecesBetween(contents, base.from, time)) {
+          expect(from <= at && to > at).toBe(true)
+          at = to
+        }
+        expect(base.to <= time && at >= time).toBe(true)
+      }
+    }),
+    { numRuns: 40 },
+  )
+})
+
+test('pruning keeps every moment from the oldest wanted one on, and the newest', () => {
+  fc.assert(
+    fc.property(anyContents, fc.nat(44), (contents, oldest) => {
+      const before = pruneBefore(contents, timeOf(oldest))
+      const left = {
+        bases: contents.bases.filter(({ from }) => from >= before),
+        pieces: contents.pieces.filter(({ to }) => to > before),
+      }
+      const covered = moments.filter((ms) => isCovered(contents, ms))
+      const wanted = covered.filter((ms) => ms >= oldest || ms === covered.at(-1))
+      expect(wanted.filter((ms) => !isCovered(left, ms))).toEqual([])
+    }),
+    { numRuns: 300 },
+  )
+})
+
+test('pruning drops a base that a later one replaces', () => {
+  const contents = contentsWith(
+    [
+      [0, 1],
+      [10, 11],
+      [20, 21],
+    ],
+    [[0, 30]],
+  )
+  expect([5, 15, 29, 40].map((ms) => pruneBefore(contents, timeOf(ms)))).toEqual([0, 10, 20, 20].map(timeOf))
+})
+
+test('a moment that is not covered names the nearest ones, and the newest is not taken across a gap', () => {
+  const pieces = [
+    [0, 10],
+    [20, 30],
+  ]
+  expect(() =>
+    chooseMoment(
+      contentsWith(
+        [
+          [0, 1],
+          [20, 22],
+        ],
+        pieces,
+      ),
+      startMs + 15,
+    ),
+  ).toThrow(/\.015Z cannot be restored.*\.010Z and .*\.022Z/)
+  expect(() => chooseMoment(contentsWith([[0, 1]], pieces), undefined)).toThrow(pieceName(timeOf(10), timeOf(20)))
+})

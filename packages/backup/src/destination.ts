@@ -1,0 +1,29 @@
+import type { BackupRecord } from './backup-record-format.js'
+import type { Settings } from './repository.js'
+
+/** What a restore is to do, and how far it is. Its destination keeps it until the end. */
+export interface RestorePlan {
+  readonly databaseId: string
+  /** The name of its summary. */
+  readonly base: string
+  /** A hybrid time. */
+  readonly time: number
+  /** So many slices and their records are written. */
+  readonly slices: number
+  readonly records: number
+}
+
+/** A directory or a running database, which was empty. */
+export interface Destination extends AsyncDisposable {
+  /** For the changes that a restore collects. */
+  readonly workDirectory: string
+  /** So many bytes of slices it wants at a time. */
+  readonly batchBytes: number
+  /** The plan of a restore that was interrupted. Throws `CASKADE_BAD_DESTINATION` if it has anything else. */
+  unfinished(): Promise<RestorePlan | undefined>
+  begin(plan: RestorePlan, settings: Settings): Promise<void>
+  /** Writing the same records again changes nothing. Resolves to their number. */
+  write(records: Iterable<BackupRecord>): Promise<number>
+  note(plan: RestorePlan): Promise<void>
+  finish(settings: Settings): Promise<void>
+}

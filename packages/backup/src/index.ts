@@ -1,0 +1,16 @@
+export { type BackupEvent, type BackupOptions, backup } from './backup-run.js'
+export { BackupError, type BackupErrorCode } from './errors.js'
+export {
+  type BackupList,
+  listBackup,
+  pruneBackup,
+  type Verified,
+  type VerifyOptions,
+  verifyBackup,
+} from './inspection.js'
+export { newKeys } from './keys.js'
+export type { RestoreProgress } from './moment-reader.js'
+export type { TargetOptions } from './repository.js'
+export { type Restored, type RestoreOptions, restore } from './restore-run.js'
+export type { Database } from './source.js'
+export type { S3Options } from './target.js'

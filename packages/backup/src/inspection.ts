@@ -1,0 +1,196 @@
+import { createHash } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { openStore } from '@caskade/engine'
+import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
+import { checkAmount, lastProof, pruneRepository } from './backup-run.js'
+import {
+  type Contents,
+  chainsOf,
+  chooseMoment,
+  gapAfter,
+  pieceName,
+  restorableSpans,
+  usableBases,
+  wholeMsOf,
+} from './coverage-policy.js'
+import { DirectoryDestination } from './directory-destination.js'
+import { codeOf } from './errors.js'
+import { MomentReader, type RestoreProgress, workEncryption } from './moment-reader.js'
+import { pieceStart } from './piece-writer.js'
+import { ahead } from './read-ahead.js'
+import { Repository, type TargetOptions } from './repository.js'
+import { restoreTo } from './restore-run.js'
+
+/* What can be done with a target alone: list, prune and verify. */
+
+export interface BackupList {
+  /** Every moment in these can be restored. */
+  readonly spans: readonly { readonly from: Date; readonly to: Date }[]
+  /** The first moment of each base. */
+  readonly bases: readonly Date[]
+  /** When `verifyBackup` has last restored it. */
+  readonly provenAt: Date | undefined
+}
+
+const dateOf = (time: number) => new Date(wholeMsOf(time))
+
+/** Needs no key. */
+export async function listBackup(target: string, options: TargetOptions = {}): Promise<BackupList> {
+  using repository = await Repository.open(target, options)
+  await repository.attach('names')
+  const contents = await repository.contents()
+  const provenAt = await lastProof(repository)
+  return {
+    spans: restorableSpans(contents).map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) })),
+    bases: usableBases(contents).map(({ from }) => dateOf(from)),
+    provenAt: provenAt === 0 ? undefined : new Date(provenAt),
+  }
+}
+
+/** Removes what only moments need that are more than `keepMs` older than the newest one. Needs no key. */
+export async function pruneBackup(
+  target: string,
+  options: TargetOptions & { keepMs: number },
+): Promise<{ objects: number }> {
+  checkAmount('keepMs', options.keepMs ?? Number.NaN)
+  using repository = await Repository.open(target, options)
+  await repository.attach('names')
+  const newest = restorableSpans(await repository.contents()).at(-1)?.to
+  return { objects: newest === undefined ? 0 : await pruneRepository(repository, wholeMsOf(newest) - options.keepMs) }
+}
+
+export interface VerifyOptions extends TargetOptions {
+  /** Also restores the newest moment, and notes in the target that this has worked. */
+  restore?: boolean | undefined
+  /** Where that happens. Default: the directory for temporary files. */
+  workDirectory?: string | undefined
+  onProgress?: ((progress: RestoreProgress) => void) | undefined
+}
+
+export interface Verified {
+  readonly objects: number
+  /** Each names an object. */
+  readonly problems: readonly string[]
+  /** `bases`: from how many the moment was made, with the same result. */
+  readonly restored?: { readonly at: Date; readonly records: number; readonly bases: number }
+}
+
+/** Reads every object that a restore may need. */
+export async function verifyBackup(target: string, options: VerifyOptions = {}): Promise<Verified> {
+  using repository = await Repository.open(target, options)
+  await repository.attach('contents')
+  const contents = await repository.contents()
+  const found = await readAll(repository, contents, options)
+  if (found.problems.length > 0 && (await wasPruned(repository, contents))) return await verifyBackup(target, options)
+  if (!options.restore || found.problems.length > 0) return found
+  const work = await mkdtemp(join(options.workDirectory ?? tmpdir(), 'caskade-verify-'))
+  try {
+    const { problems, restored } = await prove(repository, contents, work, options)
+    if (problems.length > 0) return { ...found, problems }
+    const earlier = await repository.target.list('proofs')
+    const name = `proofs/${Date.now()}`
+    await repository.write(name, Buffer.from(JSON.stringify(restored)))
+    // Credentials may lack the right to delete, and only the newest proof counts.
+    await repository.remove(earlier.filter((each) => each !== name)).catch(() => {})
+    return { ...found, restored }
+  } finally {
+    await rm(work, { recursive: true, force: true })
+  }
+}
+
+/** Whether a runner has removed a base since these contents were listed. Its objects were then rightly missing. */
+async function wasPruned({ target }: Repository, { bases }: Contents): Promise<boolean> {
+  const present = await target.list('bases')
+  return bases.some(({ name }) => !present.includes(name))
+}
+
+async function readAll(repository: Repository, contents: Contents, options: VerifyOptions): Promise<Verified> {
+  const problems: string[] = []
+  const noted = (error: unknown): undefined => {
+    if (codeOf(error) !== 'CASKADE_CORRUPTION') throw error
+    problems.push((error as Error).message)
+  }
+  const usable = usableBases(contents).map(({ base }) => base)
+  const objects = new Map<string, string | undefined>(contents.pieces.map(({ name }) => [name, undefined]))
+  for (const base of contents.bases) {
+    if (!usable.includes(base)) problems.push(`the base ${base.name} lacks ${gapAfter(contents, base.from)}`)
+    for (const { name, sha256 } of (await repository.summaryOf(base).catch(noted))?.parts ?? [])
+      objects.set(name, sha256)
+  }
+  if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
+  const chains = chainsOf(contents)
+  const gapBefore = new Map(chains.slice(1).map(({ from }, i) => [from, pieceName(chains[i]!.to, from)]))
+  let [done, records] = [0, 0]
+  const read = async ([name, sha256]: [string, string | undefined]) => ({
+    name,
+    content: await repository.read(name, sha256).catch(noted),
+  })
+  for await (const { name, content } of ahead([...objects], 4, read)) {
+    options.signal?.throwIfAborted()
+    const isPiece = name.startsWith('changes/')
+    const gap = isPiece ? gapBefore.get(Number(name.slice(8, 24))) : undefined
+    if (gap !== undefined && content?.[0] === pieceStart.followsAnother)
+      problems.push(`the changes of ${gap} are missing`)
+    if (content !== undefined) for (const _ of decodeRecords(content.subarray(Number(isPiece)))) records++
+    options.onProgress?.({ done: ++done, total: objects.size, records })
+  }
+  return { objects: objects.size + contents.bases.length, problems }
+}
+
+/** Of the records that have not expired at `nowMs`, in their order. */
+class Digest {
+  readonly #hash = createHash('sha256')
+  readonly #nowMs: number
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs
+  }
+
+  add({ key, value, tag, expiresAt }: Pick<BackupRecord, 'key' | 'value' | 'tag' | 'expiresAt'>): void {
+    if (expiresAt !== 0 && expiresAt <= this.#nowMs) return
+    this.#hash.update(encodeRecords([{ kind: 'put', key, value, tag, expiresAt, stamp: 0, time: 0 }]))
+  }
+
+  end(): string {
+    return this.#hash.digest('hex')
+  }
+}
+
+/** Restores the newest moment, and compares the store with what the base before gives, or the same base if it is the only one. */
+async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions) {
+  const { key, signal, onProgress } = options
+  const encryption = workEncryption(key)
+  const { base, time } = chooseMoment(contents, undefined)
+  const directory = join(work, 'restored')
+  await using destination = new DirectoryDestination(directory, signal, encryption)
+  const { at, records } = await restoreTo(destination, repository, contents, {
+    buckets: false,
+    key,
+    signal,
+    onProgress,
+  })
+  await using store = await openStore(directory, { readOnly: true, encryption })
+  const entries = store.scan()
+  // A minute ahead, since a scan hides the records that have expired when it begins.
+  const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
+  const [found, wanted] = [new Digest(nowMs), new Digest(nowMs)]
+  for await (const entry of entries) found.add(entry)
+
+  const other = usableBases(contents).findLast((each) => each.base !== base && each.to >= time)?.base ?? base
+  await using reader = await MomentReader.open(
+    repository,
+    await repository.summaryOf(other),
+    join(work, 'changes'),
+    encryption,
+  )
+  await reader.readChanges(contents, { base: other, time }, signal, onProgress)
+  for await (const slice of reader.slices(0)) {
+    signal?.throwIfAborted()
+    for (const record of slice.records) if (record.kind === 'put') wanted.add(record)
+  }
+  const problems =
+    found.end() === wanted.end() ? [] : [`a restore from ${base.name} has other records than ${other.name} gives`]
+  return { problems, restored: { at, records, bases: other === base ? 1 : 2 } }
+}

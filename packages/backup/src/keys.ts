@@ -1,0 +1,52 @@
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto'
+import { BackupError } from './errors.js'
+
+/** Both files have the secret, without which nobody can make an object that a restore accepts. */
+export interface BackupKey {
+  readonly publicKey: KeyObject
+  /** Only the restore key has it. */
+  readonly privateKey: KeyObject | undefined
+  readonly secret: Buffer
+  /** The same for both files. */
+  readonly fingerprint: string
+}
+
+export const rawPublicKey = (key: KeyObject): Buffer => Buffer.from(key.export({ format: 'jwk' }).x!, 'base64url')
+
+export const publicKeyOf = (raw: Buffer): KeyObject =>
+  createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x: raw.toString('base64url') } })
+
+/** The texts of two new key files. `writeKey` makes backups, and cannot read them. `restoreKey` can do both. */
+export function newKeys(): { writeKey: string; restoreKey: string } {
+  const { x, d } = generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' })
+  const secret = randomBytes(32).toString('base64url')
+  return {
+    writeKey: `caskade-backup-write-key-1 ${x} ${secret}\n`,
+    restoreKey: `caskade-backup-restore-key-1 ${x} ${secret} ${d}\n`,
+  }
+}
+
+export function parseKey(text: string): BackupKey {
+  const [, kind, x, secretText, d] =
+    /^caskade-backup-(write|restore)-key-1 ([\w-]{43}) ([\w-]{43})(?: ([\w-]{43}))?$/.exec(text.trim()) ?? []
+  if (x === undefined || (kind === 'restore') !== (d !== undefined))
+    throw new BackupError(
+      'CASKADE_WRONG_KEY',
+      'this is no key for backups: give write.key or restore.key, as "caskade key new --backup" makes them',
+    )
+  const raw = Buffer.from(x, 'base64url')
+  const secret = Buffer.from(secretText!, 'base64url')
+  const privateKey =
+    d === undefined ? undefined : createPrivateKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x, d } })
+  if (privateKey !== undefined && !rawPublicKey(createPublicKey(privateKey)).equals(raw))
+    throw new BackupError('CASKADE_WRONG_KEY', 'this restore key is damaged: its parts do not fit together')
+  const fingerprint = createHash('sha256').update(raw).update(secret).digest('hex').slice(0, 16)
+  return { publicKey: publicKeyOf(raw), privateKey, secret, fingerprint }
+}

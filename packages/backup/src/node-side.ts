@@ -1,0 +1,9 @@
+/* `@caskade/backup/node-side`: what a node of Caskade shares with backups. Programs do not need it. */
+export { decodeRecords, encodeRecords, recordOf } from './backup-record-format.js'
+export { syncDirectory } from './whole-file.js'
+
+/** By this `keepMs`, a day and a millisecond, nodes know that the history is on only while one of them makes a backup. */
+export const temporaryKeepMs = 86_400_001
+
+/** Has the plan of a restore into a running database, until that is complete. */
+export const restoreKey = 'caskade-restore:unfinished'

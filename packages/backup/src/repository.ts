@@ -1,0 +1,174 @@
+import { createHash } from 'node:crypto'
+import type { Catalog } from '@caskade/engine'
+import { type ObjectPlace, openObject, sealObject } from './backup-object-format.js'
+import { type Base, type Contents, contentsOf } from './coverage-policy.js'
+import { BackupError, damaged } from './errors.js'
+import { type BackupKey, parseKey } from './keys.js'
+import { ahead } from './read-ahead.js'
+import { openTarget, type S3Options, type Target } from './target.js'
+
+export interface TargetOptions {
+  /** The text of a key file. */
+  key?: string | undefined
+  s3?: S3Options | undefined
+  signal?: AbortSignal | undefined
+}
+
+/** As the HTTP API has it, without its state. */
+export interface BucketSettings {
+  readonly prefix: string
+  readonly kind: 'strong' | 'multi-master'
+  readonly rule?: string
+  readonly ttlSeconds?: number
+}
+
+/** What a database has besides its records. */
+export interface Settings {
+  readonly catalog: Catalog | undefined
+  readonly buckets: readonly BucketSettings[]
+}
+
+export interface Part {
+  readonly name: string
+  /** Of the object. */
+  readonly sha256: string
+  readonly records: number
+  /** In base64: the last key of a strong bucket in this part or an earlier one. */
+  readonly lastKey: string
+}
+
+export interface Summary extends Settings {
+  readonly parts: readonly Part[]
+}
+
+const descriptionName = 'repository.json'
+const format = 1
+
+interface Description {
+  readonly format: number
+  readonly databaseId: string
+  readonly keyFingerprint: string | null
+}
+
+const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex')
+
+/** The objects of one database in a target: docs/operations/backup-formats.md. */
+export class Repository implements Disposable {
+  readonly place: string
+  readonly target: Target
+  readonly #key: BackupKey | undefined
+  #databaseId = ''
+
+  private constructor(place: string, target: Target, key: BackupKey | undefined) {
+    this.place = place
+    this.target = target
+    this.#key = key
+  }
+
+  /** Call `claim` or `attach` next. */
+  static async open(place: string, { key, s3, signal }: TargetOptions): Promise<Repository> {
+    const parsed = key === undefined ? undefined : parseKey(key)
+    return new Repository(place, await openTarget(place, s3, signal), parsed)
+  }
+
+  get databaseId(): string {
+    return this.#databaseId
+  }
+
+  /** For a writer. An empty target becomes that of this database. */
+  async claim(databaseId: string): Promise<void> {
+    let found = await this.#describe()
+    if (found === undefined) {
+      if ((await this.target.list('bases')).length > 0) throw damaged(descriptionName, 'is missing')
+      const description: Description = { format, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
+      await this.target.put(descriptionName, Buffer.from(`${JSON.stringify(description)}\n`))
+      found = (await this.#describe()) ?? description
+    }
+    this.#checkWriter(found, databaseId)
+    this.#databaseId = databaseId
+  }
+
+  /** `needs`: the names of the objects are not encrypted. */
+  async attach(needs: 'names' | 'contents'): Promise<void> {
+    const found = await this.#describe()
+    if (found === undefined)
+      throw new BackupError('CASKADE_BAD_TARGET', `there is no backup in ${this.place}: it has no ${descriptionName}`)
+    this.#databaseId = found.databaseId
+    if (needs === 'names') return
+    this.#checkKey(found)
+    if (this.#key !== undefined && this.#key.privateKey === undefined)
+      throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: give the restore key')
+  }
+
+  /** Refuses a target or key that cannot work, before the database gets a history and with it an id. */
+  async probe(databaseId: () => Promise<string | undefined>): Promise<void> {
+    const found = await this.#describe()
+    if (found !== undefined) this.#checkWriter(found, await databaseId())
+  }
+
+  #checkWriter(found: Description, databaseId: string | undefined): void {
+    if (found.databaseId !== databaseId)
+      throw new BackupError(
+        'CASKADE_BAD_TARGET',
+        `${this.place} has the backups of another database, or of this one before it was restored: name another path`,
+      )
+    this.#checkKey(found)
+  }
+
+  #checkKey({ keyFingerprint }: Description): void {
+    const given = this.#key?.fingerprint ?? null
+    if (given === keyFingerprint) return
+    const has = keyFingerprint === null ? 'is not encrypted' : `is encrypted with the key ${keyFingerprint}`
+    const got = given === null ? 'no key was given' : `the given key is ${given}`
+    throw new BackupError('CASKADE_WRONG_KEY', `${this.place} ${has}, but ${got}`)
+  }
+
+  async #describe(): Promise<Description | undefined> {
+    const bytes = await this.target.get(descriptionName)
+    if (bytes === undefined) return undefined
+    let found: Description | undefined
+    try {
+      found = JSON.parse(bytes.toString())
+    } catch {}
+    if (found?.format === format && /^[0-9a-f]{32}$/.test(found.databaseId)) return found
+    if (Number(found?.format) > format)
+      throw new BackupError('CASKADE_BAD_TARGET', `a later release has written ${this.place}: use that one`)
+    throw damaged(descriptionName, 'is damaged')
+  }
+
+  /** A base is written after its pieces, so it is listed before them. */
+  async contents(): Promise<Contents> {
+    const bases = await this.target.list('bases')
+    return contentsOf([...bases, ...(await this.target.list('changes'))])
+  }
+
+  #placeOf(name: string): ObjectPlace {
+    return { databaseId: this.#databaseId, name, key: this.#key, isForWriter: name.endsWith('.progress') }
+  }
+
+  /** Resolves to the SHA-256 of the object. */
+  async write(name: string, content: Uint8Array): Promise<string> {
+    const object = await sealObject(content, this.#placeOf(name))
+    await this.target.put(name, object)
+    return sha256Of(object)
+  }
+
+  async read(name: string, sha256?: string): Promise<Buffer> {
+    const object = await this.target.get(name)
+    if (object === undefined) throw damaged(name, 'is missing')
+    if (sha256 !== undefined && sha256Of(object) !== sha256) throw damaged(name, 'is cut or changed, or is another one')
+    return openObject(object, this.#placeOf(name))
+  }
+
+  async summaryOf({ name }: Base): Promise<Summary> {
+    return JSON.parse((await this.read(name)).toString())
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    for await (const _ of ahead(names, 8, (name) => this.target.delete(name)));
+  }
+
+  [Symbol.dispose](): void {
+    this.target.close()
+  }
+}

@@ -1,0 +1,136 @@
+import { Buffer } from 'node:buffer'
+import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
+import type { EncryptionOptions } from '@caskade/engine'
+import type { BackupRecord } from './backup-record-format.js'
+import { checkAmount } from './backup-run.js'
+import { type Contents, chooseMoment, momentText, usableBases, wholeMsOf } from './coverage-policy.js'
+import type { Destination, RestorePlan } from './destination.js'
+import { DirectoryDestination } from './directory-destination.js'
+import { BackupError } from './errors.js'
+import { type Moment, MomentReader, type RestoreProgress, settingsAt, workEncryption } from './moment-reader.js'
+import { Repository, type Settings, type TargetOptions } from './repository.js'
+import { ServerDestination } from './server-destination.js'
+import { clientOf, type Database } from './source.js'
+
+export interface RestoreOptions extends TargetOptions {
+  /** All writes up to the end of this millisecond. Default: the newest moment. */
+  at?: Date | undefined
+  /** A directory can have no buckets. A backup with some is restored to one only if this is false. */
+  buckets?: boolean | undefined
+  /** So fast records are sent to a server. Default 0: no limit. */
+  bytesPerSecond?: number | undefined
+  /** For a server: where the changes since the base are collected. Default: the directory for temporary files. */
+  workDirectory?: string | undefined
+  /** The keys for the files of a directory, as in the option `encryption` of a store. */
+  fileEncryption?: EncryptionOptions | undefined
+  onProgress?: ((progress: RestoreProgress) => void) | undefined
+}
+
+export interface Restored {
+  readonly at: Date
+  readonly records: number
+  /** Prefixes of the buckets that a directory has not got. */
+  readonly omittedBuckets: readonly string[]
+}
+
+/**
+ * Restores into a new or empty directory, or into an empty node or cluster that `open('caskade://…')` has returned. After an
+ * interruption, the same call goes on.
+ */
+export async function restore(target: string, to: string | Database, options: RestoreOptions = {}): Promise<Restored> {
+  const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
+  if (at !== undefined && !(at instanceof Date && Number.isFinite(at.getTime())))
+    throw new TypeError('at is a valid Date')
+  checkAmount('bytesPerSecond', bytesPerSecond)
+  // Otherwise the directory would be plain.
+  if ('encryption' in options && typeof options.encryption === 'object')
+    throw new TypeError('the keys for the files of a restored directory are the option fileEncryption')
+  const client = typeof to === 'object' && to !== null ? clientOf(to) : undefined
+  if (client === undefined && (typeof to !== 'string' || to === '' || /^\w{2,}:\/\//.test(to)))
+    throw new TypeError("a restore goes to the path of a directory, or to what open('caskade://…') has returned")
+  using repository = await Repository.open(target, options)
+  await repository.attach('contents')
+  await using destination =
+    client === undefined
+      ? new DirectoryDestination(resolve(to as string), signal, options.fileEncryption)
+      : new ServerDestination(client, { workDirectory, bytesPerSecond, signal })
+  return await restoreTo(destination, repository, await repository.contents(), options)
+}
+
+export async function restoreTo(
+  destination: Destination,
+  repository: Repository,
+  contents: Contents,
+  { at, buckets = true, key, fileEncryption, signal, onProgress }: RestoreOptions,
+): Promise<Restored> {
+  const { databaseId } = repository
+  const begun = await destination.unfinished()
+  const moment = begun ? momentOf(begun, databaseId, contents, at) : chooseMoment(contents, at?.getTime())
+  const summary = await repository.summaryOf(moment.base)
+  const settings = (await settingsAt(repository, contents, moment)) ?? summary
+  const deleted = deletedBuckets(summary, settings)
+  const omittedBuckets = destination instanceof DirectoryDestination ? settings.buckets.map(({ prefix }) => prefix) : []
+  if (omittedBuckets.length > 0 && buckets)
+    throw new BackupError(
+      'CASKADE_BAD_DESTINATION',
+      `a directory cannot have the buckets ${omittedBuckets.join(', ')}: restore to a running node with --url. With ` +
+        '--no-buckets, their settings and the keys of multi-master buckets are left out',
+    )
+  let plan: RestorePlan = begun ?? { databaseId, base: moment.base.name, time: moment.time, slices: 0, records: 0 }
+  await destination.begin(plan, settings)
+  if (plan.slices <= summary.parts.length) {
+    await using reader = await MomentReader.open(
+      repository,
+      summary,
+      destination.workDirectory,
+      workEncryption(key ?? fileEncryption),
+    )
+    await reader.readChanges(contents, moment, signal, onProgress)
+    let batch: Iterable<BackupRecord>[] = []
+    let batchBytes = 0
+    for await (const { bytes, records } of reader.slices(plan.slices)) {
+      signal?.throwIfAborted()
+      const slices = plan.slices + batch.push(records)
+      batchBytes += bytes
+      if (batchBytes < destination.batchBytes && slices < reader.sliceCount) continue
+      plan = { ...plan, slices, records: plan.records + (await destination.write(inTurn(batch, deleted))) }
+      await destination.note(plan)
+      onProgress?.(reader.progress(slices, plan.records))
+      batch = []
+      batchBytes = 0
+    }
+  }
+  await destination.finish(settings)
+  return { at: new Date(wholeMsOf(moment.time)), records: plan.records, omittedBuckets }
+}
+
+/** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
+function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] {
+  return base.buckets
+    .filter(({ kind }) => kind === 'multi-master')
+    .filter(({ prefix, rule }) => !buckets.some((each) => each.prefix === prefix && each.rule === rule))
+    .map(({ prefix }) => Buffer.from(prefix))
+}
+
+/** Without the values that the base has of the `deleted` buckets. */
+function* inTurn(lists: readonly Iterable<BackupRecord>[], deleted: readonly Buffer[]): Generator<BackupRecord> {
+  const isDeleted = (key: Uint8Array) => deleted.some((prefix) => prefix.equals(key.subarray(0, prefix.length)))
+  for (const list of lists)
+    for (const record of list) if (record.kind !== 'sibling' || !isDeleted(record.key)) yield record
+}
+
+/** That of an interrupted restore, which must be the one that is asked for. */
+function momentOf(plan: RestorePlan, databaseId: string, contents: Contents, at: Date | undefined): Moment {
+  const { time } = plan
+  const refusal = (why: string) =>
+    new BackupError(
+      'CASKADE_BAD_DESTINATION',
+      `a restore to ${momentText(time)} has begun there, ${why}: empty the destination to begin anew`,
+    )
+  if (plan.databaseId !== databaseId) throw refusal('from another target')
+  if (at !== undefined && at.getTime() !== wholeMsOf(time)) throw refusal('which is another moment')
+  const found = usableBases(contents).find(({ base, to }) => base.name === plan.base && to >= time)
+  if (found === undefined) throw refusal('and the target no longer has that moment')
+  return { base: found.base, time }
+}

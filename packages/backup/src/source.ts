@@ -1,0 +1,94 @@
+import { Buffer } from 'node:buffer'
+import { historyOf, isDerivedKey, type Store, type StoreHistory, type StoreIndexes, valueTag } from '@caskade/engine'
+import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
+import type { Settings } from './repository.js'
+
+/** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
+export interface Database {
+  close(): Promise<void>
+}
+
+interface Call {
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal
+}
+
+/** A request outlasts a change of leaders. */
+export const callWith = (signal: AbortSignal | undefined): Call => ({ timeoutMs: 60_000, ...(signal && { signal }) })
+
+/** A part of `Client` of `@caskade/client`. */
+export interface RawClient {
+  history(call: Call): StoreHistory
+  indexes(call: Call): StoreIndexes
+  rawCommand(args: readonly (string | number | Uint8Array)[], call: Call): Promise<unknown>
+}
+
+export interface DumpPage {
+  /** A list of records. Those of strong buckets ascend by their keys. */
+  readonly records: Uint8Array
+  /** The next page begins after it. `undefined`: nothing follows. */
+  readonly last: Uint8Array | undefined
+}
+
+/** In milliseconds since 1970. 0: none. */
+export interface BackupState {
+  readonly restorableAt: number
+  readonly provenAt: number
+}
+
+/** A database, as backups read it. */
+export interface Source {
+  readonly history: StoreHistory
+  settings(): Promise<Settings>
+  dump(after: Uint8Array): Promise<DumpPage>
+  /** For the metrics of its nodes. */
+  report(state: BackupState): Promise<void>
+}
+
+const pageBytes = 1 << 20
+
+export const clientOf = (database: Database): RawClient | undefined =>
+  'rawCommand' in database ? (database as unknown as RawClient) : (database as { rawClient?: RawClient }).rawClient
+
+export function sourceOf(database: Database, signal: AbortSignal | undefined): Source {
+  const isObject = typeof database === 'object' && database !== null
+  const client = isObject ? clientOf(database) : undefined
+  if (client !== undefined) return clientSource(client, signal)
+  const store = isObject ? (database as { rawStore?: Store }).rawStore : undefined
+  if (store !== undefined) return storeSource(store)
+  throw new TypeError('a backup is made of what open() of the package caskade has returned')
+}
+
+export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
+  const call = callWith(signal)
+  return {
+    history: client.history(call),
+    settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS'], call))),
+    async dump(after) {
+      const [last, records] = (await client.rawCommand(['CASKADE.DUMP', after], call)) as [Buffer, Buffer]
+      return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
+    },
+    async report({ restorableAt, provenAt }) {
+      await client.rawCommand(['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt], call)
+    },
+  }
+}
+
+function storeSource(store: Store): Source {
+  return {
+    history: historyOf(store),
+    settings: async () => ({ catalog: store.catalog?.value, buckets: [] }),
+    async dump(after) {
+      const records: BackupRecord[] = []
+      let bytes = 0
+      for await (const entry of store.scan(after.length === 0 ? {} : { after })) {
+        if (entry.tag === valueTag.hidden || isDerivedKey(entry.key)) continue
+        records.push(recordOf(entry))
+        bytes += bytesOfRecord(records.at(-1)!)
+        if (bytes >= pageBytes) return { records: encodeRecords(records), last: entry.key }
+      }
+      return { records: encodeRecords(records), last: undefined }
+    },
+    async report() {},
+  }
+}

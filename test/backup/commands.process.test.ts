@@ -1,0 +1,72 @@
+import { execFile } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createTestCluster } from '@caskade/server/testing'
+import { open } from 'caskade'
+import { expect, onTestFinished, test } from 'vitest'
+import { caskadePath } from '../server-process.js'
+import { killed, restoreKey, scratch, writeKey } from './runner.js'
+
+const password = 'open-sesame'
+
+function caskade(...args: string[]): Promise<{ code: unknown; text: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, [caskadePath, ...args], (error, out, err) =>
+      resolve({ code: error?.code ?? 0, text: out + err }),
+    )
+  })
+}
+
+async function nodeWithPassword() {
+  const node = await createTestCluster({ config: { password } })
+  onTestFinished(() => node.close())
+  const db = await open(`caskade://:${password}@${node.host}:${node.port}`)
+  onTestFinished(() => db.close())
+  return { db, flags: ['--url', node.url, '--password', password] }
+}
+
+test('a runner and a restore that were killed are run again, and give all records', async () => {
+  const inside = scratch()
+  const target = inside('target')
+  writeFileSync(inside('write.key'), writeKey)
+  writeFileSync(inside('restore.key'), restoreKey)
+  const [source, empty] = [await nodeWithPassword(), await nodeWithPassword()]
+  for (let i = 0; i < 100; i++) await source.db.put(`key:${i}`, `${i}`.padEnd(100_000))
+
+  const run = ['backup', 'run', target, '--key-file', inside('write.key'), ...source.flags]
+  await killed([...run, '--bytes-per-second', '1k'], () => existsSync(`${target}/changes`))
+  expect(await caskade('backup', 'list', target)).toMatchObject({ code: 1, text: '0 bases; last proven: never\n' })
+  expect((await caskade(...run, '--once')).code).toBe(0)
+  expect((await caskade('status', ...source.flags)).text).toMatch(/restorable up to 20.*, last proven never/)
+
+  const restore = ['restore', target, '--key-file', inside('restore.key'), '--work-dir', inside(''), ...empty.flags]
+  await killed([...restore, '--bytes-per-second', '1k'], () => empty.db.has('key:0'))
+  expect(await caskade(...restore, '--no-progress')).toMatchObject({
+    code: 0,
+    text: expect.stringMatching(/: 100 records\n$/),
+  })
+  let count = 0
+  for await (const { key, value } of empty.db.scan()) count += Number(value === key.slice(4).padEnd(100_000)) || 1000
+  expect(count).toBe(100)
+
+  const [folder] = readdirSync(`${target}/parts`)
+  const part = `parts/${folder}/${readdirSync(`${target}/parts/${folder}`)[0]}`
+  writeFileSync(`${target}/${part}`, readFileSync(`${target}/${part}`).subarray(1))
+  const verified = await caskade('backup', 'verify', target, '--key-file', inside('restore.key'))
+  expect(verified).toMatchObject({ code: 4, text: expect.stringContaining(part) })
+})
+
+test('without a target, "list" is the name of a backup; wrong flags are refused', async () => {
+  const inside = scratch()
+  const { flags } = await nodeWithPassword()
+  const named = await caskade('backup', ...flags, 'list', '-o', 'json')
+  const { name, path } = JSON.parse(named.text)
+  expect(name).toBe('list')
+  const refusals = [
+    [['backup', 'run', inside('target'), ...flags], '--no-encryption'],
+    [['backup', 'prune', inside('target')], '--keep-days'],
+    [['restore', `file://${inside('target')}`, '--at', '2027-02-30T10:00Z'], '--at takes a time with its zone'],
+    [['restore', path, '--at', '2027-01-30T10:00Z'], '--at needs the target'],
+  ] as const
+  for (const [args, text] of refusals)
+    expect(await caskade(...args)).toMatchObject({ code: 2, text: expect.stringContaining(text) })
+})

@@ -1,0 +1,69 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { type BackupEvent, type BackupOptions, backup, type Database, newKeys } from '@caskade/backup'
+import { expect, onTestFinished } from 'vitest'
+import { caskadePath } from '../server-process.js'
+import { TemporaryDirectory } from '../temporary-directory.js'
+
+export const { writeKey, restoreKey } = newKeys()
+
+/** Gives paths in a directory that is removed after the test. */
+export function scratch(): (name: string) => string {
+  const directory = new TemporaryDirectory()
+  onTestFinished(() => directory[Symbol.dispose]())
+  return (name) => `${directory.path}/${name}`
+}
+
+/** Runs the command until the condition holds, and then kills it. */
+export async function killed(args: string[], isFarEnough: () => boolean | Promise<boolean>): Promise<void> {
+  const child = spawn(process.execPath, [caskadePath, ...args], { stdio: 'ignore' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = once(child, 'exit')
+  await expect.poll(isFarEnough, { timeout: 60_000, interval: 20 }).toBe(true)
+  child.kill('SIGKILL')
+  await ended
+}
+
+/** A continuous backup with small objects, which ends with the test at the latest. */
+export class Runner {
+  readonly events: BackupEvent[] = []
+  readonly #stop = new AbortController()
+  readonly #ended: Promise<void>
+  #failure: unknown
+
+  constructor(database: Database, target: string, options: BackupOptions = {}) {
+    const onEvent = (event: BackupEvent) => {
+      this.events.push(event)
+      options.onEvent?.(event)
+    }
+    const all = { key: writeKey, pieceEveryMs: 30, partBytes: 1, ...options, onEvent, signal: this.#stop.signal }
+    this.#ended = backup(database, target, all).catch((error: unknown) => {
+      this.#failure = error
+    })
+    onTestFinished(() => this.stop())
+  }
+
+  count(type: BackupEvent['type']): number {
+    if (this.#failure !== undefined) throw this.#failure
+    return this.events.filter((event) => event.type === type).length
+  }
+
+  get restorableMs(): number {
+    return this.count('restorable') && this.events.findLast((event) => event.type === 'restorable')!.at.getTime()
+  }
+
+  /** `meanwhile` may let a clock go on. */
+  async reach(ms: number, meanwhile = () => {}): Promise<void> {
+    const reached = () => {
+      meanwhile()
+      return this.restorableMs
+    }
+    await expect.poll(reached, { timeout: 60_000, interval: 20 }).toBeGreaterThanOrEqual(ms)
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort()
+    await this.#ended
+    this.count('failure')
+  }
+}
