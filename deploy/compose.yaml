@@ -1,4 +1,8 @@
-# A cluster of three nodes on one machine: see docs/guides/run-as-a-service.md.
+# A cluster of three nodes on one machine, with TLS and encrypted files: see docs/guides/run-as-a-service.md.
+#   caskade cert init --cert-dir deploy/secrets
+#   caskade cert issue node caskade-1 caskade-2 caskade-3 localhost 127.0.0.1 --cert-dir deploy/secrets
+#   (umask 077; caskade key new >deploy/secrets/files.key)
+#   sudo chown 1000 deploy/secrets/node.key deploy/secrets/cluster-secret deploy/secrets/files.key
 #   CASKADE_PASSWORD=... docker compose --file deploy/compose.yaml up --detach
 name: caskade
 
@@ -7,11 +11,19 @@ x-node: &node
   restart: unless-stopped
   # Twice drain-ms, and time to flush.
   stop_grace_period: 60s
+  secrets: [node.crt, node.key, ca.crt, cluster-secret, files.key]
+  ulimits: { core: 0 }
 
 x-settings: &settings
   CASKADE_PASSWORD: ${CASKADE_PASSWORD:?the nodes need a password}
   CASKADE_PEER_HOST: 0.0.0.0
   CASKADE_JOIN: caskade-1,caskade-2,caskade-3
+  CASKADE_TLS_CERT_FILE: /run/secrets/node.crt
+  CASKADE_TLS_KEY_FILE: /run/secrets/node.key
+  CASKADE_TLS_CA_FILE: /run/secrets/ca.crt
+  CASKADE_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
+  CASKADE_ENCRYPTION_KEY_FILE: /run/secrets/files.key
+  CASKADE_PLAIN_PORTS: "false"
 
 # With a fixed host name and a name as its address, a node whose volume was emptied takes the place of its former self.
 services:
@@ -20,21 +32,28 @@ services:
     hostname: caskade-1
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-1 }
     volumes: ["data-1:/var/lib/caskade"]
-    ports: ["127.0.0.1:7379:7379", "127.0.0.1:7380:7380"]
+    ports: ["127.0.0.1:9379:9379", "127.0.0.1:9380:9380"]
   caskade-2:
     <<: *node
     hostname: caskade-2
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-2 }
     volumes: ["data-2:/var/lib/caskade"]
-    ports: ["127.0.0.1:7382:7379", "127.0.0.1:7383:7380"]
+    ports: ["127.0.0.1:9382:9379", "127.0.0.1:9383:9380"]
   caskade-3:
     <<: *node
     hostname: caskade-3
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-3 }
     volumes: ["data-3:/var/lib/caskade"]
-    ports: ["127.0.0.1:7385:7379", "127.0.0.1:7386:7380"]
+    ports: ["127.0.0.1:9385:9379", "127.0.0.1:9386:9380"]
 
 volumes:
   data-1:
   data-2:
   data-3:
+
+secrets:
+  node.crt: { file: secrets/node.crt }
+  node.key: { file: secrets/node.key }
+  ca.crt: { file: secrets/ca.crt }
+  cluster-secret: { file: secrets/cluster-secret }
+  files.key: { file: secrets/files.key }

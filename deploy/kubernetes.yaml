@@ -1,5 +1,9 @@
-# A cluster of three nodes: see docs/guides/run-as-a-service.md. First:
-#   kubectl create secret generic caskade --from-literal=password=...
+# A cluster of three nodes, with TLS and encrypted files: see docs/guides/run-as-a-service.md. First, with your namespace:
+#   caskade cert init
+#   caskade cert issue node caskade caskade.NAMESPACE.svc '*.caskade-peers.NAMESPACE.svc' localhost 127.0.0.1
+#   (umask 077; caskade key new >files.key; openssl rand -hex 32 >password)
+#   kubectl create secret generic caskade --from-file=password --from-file=files.key --from-file=tls/cluster-secret \
+#     --from-file=tls/ca.crt --from-file=tls/node.crt --from-file=tls/node.key
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,8 +25,8 @@ spec:
   selector:
     app.kubernetes.io/name: caskade
   ports:
-    - { name: redis, port: 7379 }
-    - { name: http, port: 7380 }
+    - { name: redis, port: 9379 }
+    - { name: http, port: 9380 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -89,18 +93,30 @@ spec:
               value: caskade-0.caskade-peers,caskade-1.caskade-peers,caskade-2.caskade-peers
             - name: CASKADE_PASSWORD_FILE
               value: /run/secrets/caskade/password
+            - name: CASKADE_TLS_CERT_FILE
+              value: /run/secrets/caskade/node.crt
+            - name: CASKADE_TLS_KEY_FILE
+              value: /run/secrets/caskade/node.key
+            - name: CASKADE_TLS_CA_FILE
+              value: /run/secrets/caskade/ca.crt
+            - name: CASKADE_CLUSTER_SECRET_FILE
+              value: /run/secrets/caskade/cluster-secret
+            - name: CASKADE_ENCRYPTION_KEY_FILE
+              value: /run/secrets/caskade/files.key
+            - name: CASKADE_PLAIN_PORTS
+              value: "false"
           ports:
-            - { name: redis, containerPort: 7379 }
-            - { name: http, containerPort: 7380 }
+            - { name: redis, containerPort: 9379 }
+            - { name: http, containerPort: 9380 }
             - { name: peers, containerPort: 7381 }
-            - { name: cluster-clients, containerPort: 7879 }
+            - { name: cluster-clients, containerPort: 9879 }
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             timeoutSeconds: 5
             periodSeconds: 10
             failureThreshold: 12
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: http, scheme: HTTPS }
             timeoutSeconds: 2
             periodSeconds: 2
             # Longer than a change of leaders, during which no node is ready.
@@ -110,9 +126,9 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/caskade }
-            - { name: password, mountPath: /run/secrets/caskade, readOnly: true }
+            - { name: secrets, mountPath: /run/secrets/caskade, readOnly: true }
       volumes:
-        - name: password
+        - name: secrets
           # 288 is 0440.
           secret: { secretName: caskade, defaultMode: 288 }
   volumeClaimTemplates:

@@ -105,9 +105,33 @@ groups:
           description: Stop the node, set the clock of its machine, and start it again.
 
       - alert: CaskadeNoBackup
-        expr: time() - caskade_backup_time_seconds > 26 * 3600
+        expr: time() - caskade_backup_time_seconds > 26 * 3600 unless time() - caskade_backup_restorable_time_seconds < 26 * 3600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has made no backup for more than a day.
           description: Check the job that runs "caskade backup".
+
+      - alert: CaskadeBackupBehind
+        expr: time() - (caskade_backup_restorable_time_seconds != 0) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The newest moment that the backup of node {{ $labels.instance }} can restore is more than ten minutes old.
+          description: Read the output of "caskade backup run". After a gap it must first make a new base.
+
+      - alert: CaskadeBackupNotProven
+        expr: time() - (caskade_backup_proven_time_seconds != 0) > 8 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: No restore has proven the backup of node {{ $labels.instance }} for more than eight days.
+          description: Check the job that runs "caskade backup verify --restore".
+
+      - alert: CaskadeCertificateExpires
+        expr: (caskade_certificate_expiry_timestamp_seconds != 0) - time() < 14 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of node {{ $labels.instance }} expires in less than 14 days. Then clients refuse the node.
+          description: Replace its files. The node reads them within a minute; with credentials of systemd, restart it.

@@ -7,7 +7,14 @@ import { install, packageDirectories, prune } from './prepare.mjs'
 
 /** Each is a package with those of ours that it needs. */
 export const library = ['caskade', '@caskade/client', '@caskade/engine']
-export const server = ['@caskade/server', '@caskade/cluster', '@caskade/loadgen', '@caskade/engine']
+export const server = [
+  '@caskade/server',
+  '@caskade/backup',
+  '@caskade/client',
+  '@caskade/cluster',
+  '@caskade/loadgen',
+  '@caskade/engine',
+]
 const level = ['@caskade/level', '@caskade/engine']
 
 const published = packageDirectories()

@@ -5,15 +5,25 @@ import { root } from './pnpm.mjs'
 
 export const allowedSkipsPath = 'test/allowed-skips.txt'
 
-const firstLine = (message = '') => message.trim().split('\n')[0]
+const reasonCharsMax = 1500
+
+/** A message in one line, without its stack. Of a long one, the beginning and the end. */
+function reasonOf(message = '') {
+  const line = message
+    .replace(/\n\s+at .*/g, '')
+    .replace(/\s+/g, ' ')
+    .trim()
+  const half = reasonCharsMax / 2
+  return line.length <= reasonCharsMax ? line : `${line.slice(0, half)} … ${line.slice(-half)}`
+}
 
 /** A file that does not load has no tests, and counts as one failure. */
 export const failuresOf = ({ testResults }) =>
   testResults.flatMap(({ name, status, message, assertionResults }) => {
     const path = relative(root, name)
     const failed = assertionResults.filter((test) => test.status === 'failed')
-    if (status === 'failed' && failed.length === 0) return [`${path}: ${firstLine(message)}`]
-    return failed.map((test) => `${path} > ${test.fullName}: ${firstLine(test.failureMessages[0])}`)
+    if (status === 'failed' && failed.length === 0) return [`${path}: ${reasonOf(message)}`]
+    return failed.map((test) => `${path} > ${test.fullName}: ${reasonOf(test.failureMessages[0])}`)
   })
 
 /** The skipped tests, each with its reason from the list if it has one. Those after a failed hook count as that failure. */

@@ -1,4 +1,4 @@
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { CommandBuffer } from './command-buffer.js'
 import type { Driver, Reply } from './driver.js'
 import { greetingEntry, InFlightRing, modifyEntry } from './in-flight-ring.js'
@@ -9,16 +9,12 @@ import { ReceiveBuffer } from './receive-buffer.js'
 import { ReplyJudge } from './reply-judge.js'
 import type { RunTally } from './run-tally.js'
 import { backOffMs, type Pacer, type PhaseTimes } from './schedule.js'
+import { connectEventOf, connectTo, type Target } from './target-socket.js'
 import type { Verifier } from './verifier.js'
 import { readModifyWriteOperation, readOperation, scanOperation } from './workload.js'
 
 /** An operation that starts more than this after its time counts as late. */
 const lateMs = 1
-
-export interface Target {
-  host: string
-  port: number
-}
 
 /** What the connections of a phase share. */
 export interface PhaseContext {
@@ -90,22 +86,18 @@ export class ConnectionRun {
 
   open(): void {
     const { readBuffer } = this.#context
-    const socket = connect({
-      ...this.#plan.target,
-      noDelay: true,
-      onread: {
-        buffer: readBuffer,
-        callback: (length, bytes) => {
-          if (socket === this.#socket && bytes === readBuffer) this.#receive(readBuffer, length)
-          return true
-        },
+    const socket = connectTo(this.#plan.target, {
+      buffer: readBuffer,
+      callback: (length, bytes) => {
+        if (socket === this.#socket && bytes === readBuffer) this.#receive(readBuffer, length)
+        return true
       },
     })
     this.#socket = socket
     this.#quietSinceMs = this.#context.now()
     let established = false
     let reason = 'the server closed the connection'
-    socket.on('connect', () => {
+    socket.on(connectEventOf(this.#plan.target), () => {
       established = true
       if (socket === this.#socket) this.#onConnect()
     })
@@ -131,7 +123,7 @@ export class ConnectionRun {
   /** Call it now and then: closes a connection without replies, and ends a phase in which nothing is received. */
   check(): void {
     const { now, timeoutMs } = this.#context
-    const waits = this.#ring.length > 0 || this.#socket?.connecting === true
+    const waits = this.#ring.length > 0 || (this.#socket !== undefined && !this.#connected)
     if (waits && now() - this.#quietSinceMs > timeoutMs) {
       this.#drop('timeout', `no reply for ${timeoutMs} ms`)
       return

@@ -22,7 +22,12 @@ function command(): Command {
       '--store <LIST>',
       'lsm, bitcask or lsm,bitcask: start a node of each in turn, in a temporary directory, and compare them',
     )
+    .addOption(new Option('--user <NAME>', 'user to log in as').env('CASKADE_USER'))
     .addOption(new Option('--password <TEXT>', 'password of the server').env('CASKADE_PASSWORD'))
+    .option('--tls', 'use TLS (default 127.0.0.1:9379, http :9380); each of the next three implies it')
+    .option('--tls-ca-file <FILE>', 'authorities that are trusted (default: those of Node)')
+    .option('--tls-cert-file <FILE>', 'certificate to show to the server')
+    .option('--tls-key-file <FILE>', 'its private key')
     .optionsGroup('Data:')
     .option('-r, --records <N>', 'records of the key space', '100K')
     .option('--field-count <N>', 'fields of a record (the record is one value of all of them)')

@@ -1,5 +1,4 @@
 import { writeFileSync } from 'node:fs'
-import type { Target } from './connection-run.js'
 import type { Driver } from './driver.js'
 import { failFigures, failures } from './fail-if.js'
 import { HttpDriver } from './http-driver.js'
@@ -17,6 +16,7 @@ import { RespDriver } from './resp-driver.js'
 import { shareOf } from './schedule.js'
 import { describeSettings, type Settings } from './settings.js'
 import { verifierFor, writeStateFile } from './state-file.js'
+import type { Target } from './target-socket.js'
 import { ValueWriter } from './value-codec.js'
 import type { Verifier } from './verifier.js'
 import { insertOperation, readOperation } from './workload.js'
@@ -111,8 +111,8 @@ class LoadgenRun {
   }
 
   driverFor(target: Target): Driver {
-    const { password, protocol, records } = this.#settings
-    const shared = { keys: this.#keys, values: this.#values, password, keepValues: this.#verifier !== undefined }
+    const { user, password, protocol, records } = this.#settings
+    const shared = { keys: this.#keys, values: this.#values, user, password, keepValues: this.#verifier !== undefined }
     if (protocol === 'resp') return new RespDriver(shared)
     return new HttpDriver({ ...shared, host: `${target.host}:${target.port}`, recordCount: records })
   }

@@ -1,10 +1,11 @@
-import { ConnectionRun, type PhaseContext, type Target } from './connection-run.js'
+import { ConnectionRun, type PhaseContext } from './connection-run.js'
 import type { Driver } from './driver.js'
 import { type IntervalFigures, LatencyHistograms } from './latency-histograms.js'
 import type { ConnectionPlace, OperationStream } from './operation-stream.js'
 import { Random } from './random.js'
 import { RunTally } from './run-tally.js'
 import { closedLoop, dueCount, dueMs, openLoop, type PhaseTimes } from './schedule.js'
+import type { Target } from './target-socket.js'
 import type { Verifier } from './verifier.js'
 
 const intervalMs = 1000

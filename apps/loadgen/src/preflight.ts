@@ -1,7 +1,6 @@
-import { connect } from 'node:net'
 import { CommandBuffer } from './command-buffer.js'
-import type { Target } from './connection-run.js'
 import type { Driver } from './driver.js'
+import { connectEventOf, connectTo, type Target } from './target-socket.js'
 import { readOperation } from './workload.js'
 
 /** Nothing answers, or not as expected. The message says what to do. */
@@ -13,17 +12,19 @@ export async function preflight(target: Target, protocol: string, driver: Driver
   const out = new CommandBuffer()
   let greetings = driver.greet(out)
   driver.read(out, new Float64Array(1), 1)
-  const socket = connect({ ...target, noDelay: true })
+  const socket = connectTo(target)
   const failure = await new Promise<string | undefined>((resolve) => {
     let received: Buffer = Buffer.alloc(0)
     socket.setTimeout(timeoutMs, () => resolve(`${where} did not answer a ${protocol} read within ${timeoutMs} ms`))
     socket.on('error', (error: NodeJS.ErrnoException) => {
+      if (target.tls !== undefined && error.syscall !== 'connect' && error.syscall !== 'getaddrinfo')
+        resolve(`no TLS connection to ${where} (${error.code}): check the port, --tls-ca-file and --tls-cert-file`)
       resolve(
         `nothing answers at ${where} (${error.code ?? error.message}): start a node there, or name the address of one`,
       )
     })
     socket.on('close', () => resolve(`${where} closed the connection without an answer: is this its ${protocol} port?`))
-    socket.on('connect', () => socket.write(out.bytes.subarray(0, out.length)))
+    socket.on(connectEventOf(target), () => socket.write(out.bytes.subarray(0, out.length)))
     socket.on('data', (chunk) => {
       received = Buffer.concat([received, chunk])
       let at = 0

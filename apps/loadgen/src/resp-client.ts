@@ -1,6 +1,7 @@
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { RespReader, respBulk, respNull } from './resp-reader.js'
+import { connectEventOf, connectTo, type Target } from './target-socket.js'
 
 /** A command as client libraries send it. */
 export function encodeCommand(words: readonly (string | Uint8Array)[]): Buffer {
@@ -49,10 +50,11 @@ export class RespClient {
     })
   }
 
-  static async connect(port: number, host = '127.0.0.1', timeoutMs = 60_000): Promise<RespClient> {
-    const socket = connect({ port, host, noDelay: true })
+  static async connect(port: number, host = '127.0.0.1', timeoutMs = 60_000, tls?: Target['tls']): Promise<RespClient> {
+    const target = { host, port, tls }
+    const socket = connectTo(target)
     const timer = setTimeout(() => socket.destroy(new Error(`no connection within ${timeoutMs} ms`)), timeoutMs)
-    await once(socket, 'connect').finally(() => clearTimeout(timer))
+    await once(socket, connectEventOf(target)).finally(() => clearTimeout(timer))
     return new RespClient(socket)
   }
 

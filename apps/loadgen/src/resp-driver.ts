@@ -7,6 +7,7 @@ import type { ValueWriter } from './value-codec.js'
 export interface DriverOptions {
   keys: KeyCodec
   values: ValueWriter
+  user?: string | undefined
   password: string | undefined
   /** Whether replies keep their values, to verify them. */
   keepValues: boolean
@@ -35,10 +36,11 @@ export class RespDriver implements Driver {
   }
 
   greet(out: CommandBuffer): number {
-    const { password } = this.#options
-    if (password === undefined) return 0
-    const bytes = Buffer.from(password)
-    out.appendText(`*2\r\n$4\r\nAUTH\r\n$${bytes.length}\r\n${bytes.toString('latin1')}\r\n`)
+    const { user, password } = this.#options
+    if ((user ?? password) === undefined) return 0
+    const words = ['AUTH', ...(user === undefined ? [] : [user]), password ?? ''].map((word) => Buffer.from(word))
+    out.appendText(`*${words.length}\r\n`)
+    for (const bytes of words) out.appendText(`$${bytes.length}\r\n${bytes.toString('latin1')}\r\n`)
     return 1
   }
 

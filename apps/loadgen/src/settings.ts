@@ -1,7 +1,8 @@
-import type { Target } from './connection-run.js'
+import { readFileSync } from 'node:fs'
 import { type FailCondition, parseFailIf } from './fail-if.js'
 import { type Distribution, distributions, type Hotspot } from './key-chooser.js'
 import { parseCount, parseDuration, parseFraction, parseTarget } from './quantity.js'
+import type { Target } from './target-socket.js'
 import { verifiableBytesMin } from './value-codec.js'
 import { benchName, operationNames, type Workload, workloadNamed, workloads } from './workload.js'
 
@@ -15,6 +16,7 @@ const readBatchMax = 1000
 const inFlightMax = 1_000_000
 const valueBytesMax = 8 * 1024 * 1024
 const defaultPorts: Record<Protocol, number> = { resp: 7379, http: 7380 }
+const defaultTlsPorts: Record<Protocol, number> = { resp: 9379, http: 9380 }
 
 /** The checked options of a run. */
 export interface Settings {
@@ -24,6 +26,7 @@ export interface Settings {
   targets: Target[]
   /** For each, a node with this backend is started, one after the other. Empty: use `targets`. */
   stores: StoreKind[]
+  user?: string | undefined
   password: string | undefined
   records: number
   operations: number
@@ -57,6 +60,11 @@ export interface RawOptions {
   protocol: string
   target: string[]
   store?: string
+  tls?: boolean
+  tlsCaFile?: string
+  tlsCertFile?: string
+  tlsKeyFile?: string
+  user?: string
   password?: string
   records: string
   operations?: string
@@ -94,7 +102,7 @@ export function settingsOf(raw: RawOptions): Settings {
   const phase = raw.verifyOnly ? 'verify' : choice('--phase', raw.phase, ['both', 'load', 'run'] as const)
   const workload = workloadOf(raw)
   const records = parseCount('--records', raw.records, 1, 2 ** 31)
-  const targets = (raw.target.length === 0 ? [`127.0.0.1:${defaultPorts[protocol]}`] : raw.target).map(parseTarget)
+  const targets = targetsOf(raw, protocol)
   const limits = limitsOf(raw)
   const settings: Settings = {
     workload,
@@ -102,6 +110,7 @@ export function settingsOf(raw: RawOptions): Settings {
     protocol,
     targets,
     stores: storesOf(raw),
+    user: raw.user,
     password: raw.password,
     records,
     ...limits,
@@ -134,6 +143,21 @@ export function settingsOf(raw: RawOptions): Settings {
   }
   refuseContradictions(settings)
   return settings
+}
+
+function targetsOf(raw: RawOptions, protocol: Protocol): Target[] {
+  const tls = tlsOf(raw)
+  const texts = raw.target.length > 0 ? raw.target : [`127.0.0.1:${(tls ? defaultTlsPorts : defaultPorts)[protocol]}`]
+  return texts.map((text) => ({ ...parseTarget(text), ...(tls && { tls }) }))
+}
+
+function tlsOf({ tls, tlsCaFile, tlsCertFile, tlsKeyFile, store }: RawOptions): Target['tls'] {
+  if (tls !== true && (tlsCaFile ?? tlsCertFile ?? tlsKeyFile) === undefined) return undefined
+  if (store !== undefined) throw new Error('--store starts nodes without TLS: leave out the --tls options')
+  if ((tlsCertFile === undefined) !== (tlsKeyFile === undefined))
+    throw new Error('give both --tls-cert-file and --tls-key-file, or none of them')
+  const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path))
+  return { ca: read(tlsCaFile), cert: read(tlsCertFile), key: read(tlsKeyFile) }
 }
 
 function workloadOf(raw: RawOptions): Workload {
@@ -227,7 +251,7 @@ export function describeSettings(settings: Settings, phase: 'load' | 'run' | 've
     ...(phase === 'run' ? describeRun(settings) : {}),
     records: String(settings.records),
     'value bytes': String(settings.valueBytes),
-    protocol: settings.protocol,
+    protocol: `${settings.protocol}${settings.targets[0]?.tls ? ' with TLS' : ''}`,
     target: settings.targets.map(({ host, port }) => `${host}:${port}`).join(', '),
     connections: String(settings.connections),
     pipeline: String(settings.pipeline),

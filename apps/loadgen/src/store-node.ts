@@ -4,8 +4,8 @@ import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Target } from './connection-run.js'
 import type { StoreKind } from './settings.js'
+import type { Target } from './target-socket.js'
 
 const readyMs = 30_000
 const outputCharsMax = 4000

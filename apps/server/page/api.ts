@@ -1,6 +1,8 @@
 // Requests to the node. Keys are percent-encoded here, since they can be any bytes.
 
+import type { HistoryStatus } from '@caskade/engine'
 import type { Explanation } from '../src/admin/cluster-schema.js'
+import type { PageLogin } from '../src/admin/live/update.js'
 import type { BucketAnswer } from '../src/routing/buckets/bucket-schema.js'
 import { memberOf, partsOf } from './json-parts.js'
 
@@ -20,14 +22,16 @@ export interface StoredRecord extends Sibling {
   context?: string
   /** Only if there are several. */
   siblings?: Sibling[]
+  /** In place of a value. */
+  collection?: { type: string; size: number }
 }
 
 /** Without the password that the address of the page may have, which `fetch` refuses. */
 export const urlOf = (path: string): string => location.origin + location.pathname + path
 
-async function request(method: string, path: string, body?: string): Promise<Response> {
+async function request(method: string, path: string, body?: string, signal?: AbortSignal): Promise<Response> {
   const headers = body === undefined ? undefined : { 'content-type': 'application/json' }
-  const response = await fetch(urlOf(path), { method, body, headers, cache: 'no-store' }).catch(() => {
+  const response = await fetch(urlOf(path), { method, body, headers, signal, cache: 'no-store' }).catch(() => {
     throw new Error('The node does not answer.')
   })
   if (response.ok) return response
@@ -74,8 +78,9 @@ export async function listKeys(
 export async function readRecord(key: string): Promise<StoredRecord | null> {
   const answer = await (await request('POST', 'api/v1/kv/batch', `{"keys":[${keyJson(key)}]}`)).text()
   const item = partsOf(memberOf(answer, 'items'))[0]!
-  const { found, version, context, siblings } = JSON.parse(item)
+  const { found, version, context, siblings, type, size, timestamp, expiresAt } = JSON.parse(item)
   if (!found) return null
+  if (type !== undefined) return { type: 'text', text: '', version, timestamp, expiresAt, collection: { type, size } }
   return {
     ...siblingOf(item),
     version,
@@ -151,4 +156,90 @@ export const deleteRecord = (key: string, seen: Seen) => write(key, { type: 'del
 export const explainKey = async (key: string): Promise<Explanation> =>
   (await request('GET', `api/v1/explain/${key.replaceAll('/', '%2F').replaceAll('?', '%3F')}`)).json()
 
+export const readLogin = async (): Promise<PageLogin> => (await request('GET', 'page/user')).json()
+
 export const killDemoNode = (node: number) => request('DELETE', `page/demo-nodes/${node}`)
+
+export interface Index {
+  name: string
+  prefix: string
+  paths: string[]
+  isReady: boolean
+  scanned?: number
+  problem?: { message: string }
+  skipped: { longArrays: number; twoArrays: number; longKeys: number }
+}
+
+export const listIndexes = async (): Promise<Index[]> => (await (await request('GET', 'api/v1/indexes')).json()).indexes
+
+/** The values in `query` are JSON. */
+export async function queryIndex(
+  name: string,
+  query: Record<string, string>,
+): Promise<{ records: { key: string; text: string }[]; cursor?: string }> {
+  const parameters = new URLSearchParams({ ...query, limit: '20' })
+  const answer = await (await request('GET', `api/v1/indexes/${name}/records?${parameters}`)).text()
+  const records = partsOf(memberOf(answer, 'items')).map((item) => ({
+    key: keyOf(JSON.parse(item).key),
+    text: siblingOf(item).text,
+  }))
+  return { records, cursor: JSON.parse(answer).cursor }
+}
+
+export const readHistory = async (): Promise<HistoryStatus> => (await request('GET', 'api/v1/history')).json()
+
+export const switchHistory = (isOn: boolean) =>
+  isOn ? request('PUT', 'api/v1/history', '{}') : request('DELETE', 'api/v1/history')
+
+export interface Change {
+  type: string
+  cursor: string
+  key: string | undefined
+  /** Its beginning, as JSON. */
+  value: string | undefined
+}
+
+function changeOf(line: string): Change {
+  const { type, cursor, key, collection, error } = JSON.parse(line)
+  if (error !== undefined) throw new Error(`The node answered: ${error.message}.`)
+  const value = type !== 'put' ? undefined : collection ? `(${collection})` : memberOf(line, 'value')
+  return {
+    type,
+    cursor,
+    key: key && keyOf(key),
+    value: value && value.length > 100 ? `${value.slice(0, 100)}…` : value,
+  }
+}
+
+/** Passes on changes until the signal. After `countMax` in a second it leaves the rest of that second out, to spare the node. */
+export async function followChanges(
+  prefix: string,
+  countMax: number,
+  signal: AbortSignal,
+  onChanges: (changes: Change[]) => void,
+  onStatus: (text: string) => void,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      const { body } = await request('GET', `api/v1/changes?${new URLSearchParams({ prefix })}`, undefined, signal)
+      onStatus('Waiting for changes.')
+      const reader = body!.pipeThrough(new TextDecoderStream()).getReader()
+      for (let rest = '', count = 0, second = 0; count < countMax; ) {
+        const { value } = await reader.read()
+        if (value === undefined) break
+        const lines = value.split('\n')
+        lines[0] = rest + lines[0]
+        rest = lines.pop()!
+        const changes = lines.slice(-countMax).map(changeOf)
+        onChanges(changes.filter(({ type }) => type !== 'progress'))
+        const now = Math.floor(Date.now() / 1000)
+        count = lines.length + (now === second ? count : 0)
+        second = now
+      }
+      await reader.cancel()
+    } catch (error) {
+      if (!signal.aborted) onStatus((error as Error).message)
+    }
+    await new Promise((resolve) => setTimeout(resolve, 1000))
+  }
+}

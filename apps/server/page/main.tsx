@@ -1,9 +1,13 @@
 import './base.css'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { readLogin } from './api.js'
+import { ChangesView } from './changes/changes-view.js'
 import icon from './icon.svg'
+import { IndexesView } from './indexes/indexes-view.js'
 import { KeysView } from './keys/keys-view.js'
 import { useLive } from './live.js'
+import { Login } from './login.js'
 import { LogsView } from './logs/logs-view.js'
 import { NowView } from './now/now-view.js'
 import { HealthLine } from './parts/health-line.js'
@@ -11,17 +15,22 @@ import { ThemeButton } from './parts/theme-button.js'
 import { RingView } from './ring/ring-view.js'
 import { linkTo, useRoute } from './route.js'
 import { StorageView } from './storage/storage-view.js'
+import { useAnswer } from './use-answer.js'
 
 const views = [
   { name: 'now', title: 'Now', View: NowView },
   { name: 'ring', title: 'Ring', View: RingView },
   { name: 'keys', title: 'Keys', View: KeysView },
+  { name: 'indexes', title: 'Indexes', View: IndexesView },
+  { name: 'changes', title: 'Changes', View: ChangesView },
   { name: 'storage', title: 'Storage', View: StorageView },
   { name: 'logs', title: 'Logs', View: LogsView },
 ]
 
 function Page() {
   const { live, isLost } = useLive()
+  // Rights may change while the page is open.
+  const { value: login } = useAnswer(readLogin, [Math.floor((live?.at ?? 0) / 10_000), isLost])
   const route = useRoute()
   const view = views.find(({ name }) => name === route.view) ?? views[0]!
   const warnings = live?.warnings.length ?? 0
@@ -29,7 +38,7 @@ function Page() {
     document.title = `${view.title} · Caskade`
   }, [view])
   return (
-    <>
+    <Login.Provider value={login}>
       <header class="top">
         <span class="brand">
           <img src={icon} alt="" width="26" height="26" />
@@ -43,18 +52,28 @@ function Page() {
           ))}
         </nav>
         <span class="source hint">{live !== undefined && !isLost && `Live from node ${live.self}`}</span>
+        {login?.hasOthers && (
+          <span class="hint">
+            {login.name}
+            {!login.mayWrite && ' (read-only)'} <a href={`?not=${encodeURIComponent(login.name)}`}>Change user</a>
+          </span>
+        )}
         <ThemeButton />
       </header>
       <main class="stack">
         <h1 class="unseen">{view.title}</h1>
-        <HealthLine live={live} isLost={isLost} />
+        {login?.mayLook === false ? (
+          <p class="notice bad">The user {login.name} lacks the right +info, which this page needs.</p>
+        ) : (
+          <HealthLine live={live} isLost={isLost} />
+        )}
         {live !== undefined && (
           <div class={isLost ? 'stack stale' : 'stack'}>
             <view.View live={live} />
           </div>
         )}
       </main>
-    </>
+    </Login.Provider>
   )
 }
 

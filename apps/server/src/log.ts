@@ -23,18 +23,34 @@ export interface LogLine extends Record<string, unknown> {
 export interface LogOptions {
   level: string
   file?: string | undefined
+  /** Also hides the keys and values that errors and scripts quote. */
+  hidesData?: boolean
   /** Gets each line from the level `info` on, also those that are not written. */
   onLine?: (line: LogLine) => void
 }
 
 const standardError = 2
+const hidden = '(hidden)'
+
+/**
+ * Messages put keys and pieces of values in double quotes, and so does `JSON.parse`. What is quoted may have quotes itself, so
+ * everything up to the last one goes. A command that the message recommends stays.
+ */
+const withoutQuoted = (text: string): string =>
+  text.replace(/"caskade [\w -]+"|"[\s\S]*"/g, (quoted) => (/^"caskade [\w -]+"$/.test(quoted) ? quoted : hidden))
+
+/** For `JSON.parse` of a line that a node with encrypted files logs. `key` is a key of a record, and `text` is what a script has logged. */
+export function hideData(name: string, value: unknown): unknown {
+  if (typeof value !== 'string') return value
+  return name === 'key' || name === 'text' ? hidden : withoutQuoted(value)
+}
 
 /**
  * Writes JSON lines to a file or to standard error. Writes are synchronous, so that no line is lost if the process
  * crashes. Lines that cannot be written, for example to a full disk, are dropped. Keys, values and passwords must not
  * be logged.
  */
-export function createLog({ level, file, onLine }: LogOptions): Log {
+export function createLog({ level, file, hidesData = false, onLine }: LogOptions): Log {
   const open = (path: string) => openSync(path, 'a')
   let descriptor: number | undefined
   try {
@@ -45,8 +61,9 @@ export function createLog({ level, file, onLine }: LogOptions): Log {
   // The disk became full in the middle of a line. The next line then starts with a line feed.
   let cut = false
   const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
-  const write = (line: string) => {
-    const fields = JSON.parse(line) as LogLine
+  const write = (given: string) => {
+    const fields = JSON.parse(given, hidesData ? hideData : undefined) as LogLine
+    const line = hidesData ? `${JSON.stringify(fields)}\n` : given
     onLine?.(fields)
     if (descriptor === undefined || rank(fields.level) < rank(level)) return
     const bytes = Buffer.from(cut ? `\n${line}` : line)

@@ -13,6 +13,10 @@ import { notReadyReasons, type ReadinessFacts } from './admin/metrics/readiness.
 import { damageFacts } from './admin/scrub/damage-summary.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { Backups } from './backup/backups.js'
+import { listBuckets, loadRestoredBuckets } from './backup/bucket-copy.js'
+import { ClusterCopy } from './backup/cluster-copy.js'
+import { TargetState } from './backup/target-state.js'
+import { checkClusterSecret, hasOwnClusterSecret } from './config/cluster-secret.js'
 import { ConfigError } from './config/config-error.js'
 import { httpLimits } from './config/http-limits.js'
 import { isLoopback } from './config/loopback.js'
@@ -21,15 +25,17 @@ import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
+import { openPorts } from './open-ports.js'
 import { defaultLimits } from './redis/resp-limits.js'
 import { StoreClock } from './redis/scripts/store-clock.js'
-import { listenForClusterClients } from './resp/cluster-client-port.js'
 import { RespServer } from './resp/resp-server.js'
-import { advertisedToClients } from './routing/advertised-addresses.js'
+import { advertisedToClients, type OpenedPorts } from './routing/advertised-addresses.js'
 import { openRecords } from './routing/open-records.js'
 import type { Partitions } from './routing/partitions.js'
 import { Router } from './routing/router.js'
 import { StrangerFile } from './routing/stranger-file.js'
+import { NodeCertificate } from './tls/node-certificate.js'
+import { transitWarnings } from './tls/transit-warnings.js'
 import { version } from './version.js'
 
 /** A member that starts again opens its ports after so long, also if it has not caught up. */
@@ -39,11 +45,13 @@ export interface Node {
   readonly config: NodeConfig
   readonly store: Store
   readonly log: Logger
-  /** With the real ports, also if the configured ones are 0. */
+  /** With the real ports, also if the configured ones are 0. If the plain ports are closed, those with TLS. */
   readonly resp: { host: string; port: number }
   readonly http: { host: string; port: number }
   /** On the host of `resp`. */
   readonly clusterClientPort: number
+  /** On the same hosts. Absent: it has no certificate. */
+  readonly tlsPorts: OpenedPorts | undefined
   /** Where other nodes reach this one. Absent: they cannot. */
   readonly peers: { host: string; port: number } | undefined
   /** Of its cluster. Absent: this node can have no others. */
@@ -52,6 +60,8 @@ export interface Node {
   readonly refusal: string | undefined
   /** Resolves when the cluster has removed this node. Close it then. */
   readonly removed: Promise<void>
+  /** Deletes the pages of all collections that have gone, now. The leaders also do it by themselves. */
+  collectPages(): Promise<void>
   /** Has other nodes lead its partitions, so that no request has to wait until they notice its end. The node serves on. */
   handOver(): Promise<void>
   /** Hands over, refuses new connections, waits for running requests for up to `drainMs`, then flushes and closes the store. */
@@ -64,6 +74,8 @@ export interface Node {
   halt(): Promise<void>
   /** Opens the log file again by its name. To be called after the file was renamed. */
   reopenLog(): void
+  /** Reads the files of `config.tls` again, for new connections. If they are of no use, it logs that and keeps the old ones. */
+  reloadCertificate(): void
 }
 
 /**
@@ -74,24 +86,38 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const config = resolveNodeConfig(given)
   const refusal = bindRefusal(config)
   if (refusal !== undefined) throw new ConfigError(refusal)
+  checkClusterSecret(config)
   const warnings = new RecentWarnings()
   const {
     log,
     reopen: reopenLog,
     close: closeLog,
-  } = createLog({ level: config.logLevel, file: config.logFile, onLine: (line) => warnings.add(line) })
+  } = createLog({
+    level: config.logLevel,
+    file: config.logFile,
+    hidesData: config.encryption !== undefined,
+    onLine: (line) => warnings.add(line),
+  })
   const startedAt = config.clock()
   let phase: ReadinessFacts['phase'] = 'starting'
 
   const directory = resolve(config.dataDir)
   const storeClock = new StoreClock(config.clock)
   const storeConfig = { ...config, clock: storeClock.now }
-  const startProbes = new StartProbes(config, log)
+  let certificate: NodeCertificate | undefined
+  try {
+    certificate = config.tls && new NodeCertificate(config.tls, config, log.child({ component: 'tls' }))
+  } catch (error) {
+    closeLog()
+    throw error
+  }
+  const startProbes = new StartProbes(config, log, certificate)
   const stranger = new StrangerFile(directory, log)
   const start = { stranger, waits: (reason: string) => startProbes.waits(reason) }
   const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, start).catch(
     async (error: unknown) => {
       await startProbes.close()
+      certificate?.close()
       closeLog()
       throw error
     },
@@ -113,6 +139,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const scrub = new Scrub({
     store,
     partitions,
+    notesKeys: config.encryption === undefined,
     intervalMs: 1000 * config.scrubIntervalSeconds,
     clock: config.clock,
     log,
@@ -133,6 +160,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   async function halt(): Promise<void> {
     clockWatch?.stop()
     loopDelay.stop()
+    certificate?.close()
     await startProbes.close()
     // The second call closes the connections at once.
     await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
@@ -144,28 +172,25 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   try {
     const respLog = limitRepeats(log.child({ component: 'resp' }))
     const httpLog = limitRepeats(log.child({ component: 'http' }))
+    const router = new Router({ store, partitions, partitionCount: config.partitions })
     const backups = new Backups({
       store,
+      source: partitions && new ClusterCopy(router, partitions, config.encryption),
+      encryption: config.encryption,
+      target: new TargetState(partitions),
       directory: config.backupDir,
       clock: config.clock,
-      multiMasterPrefixes: () => partitions?.buckets?.multiMaster.map(({ prefix }) => prefix) ?? [],
-      onMade({ path, removed, omittedBuckets }) {
-        log.info({ event: 'backup-made', path, removed })
-        if (omittedBuckets)
-          log.warn(
-            { event: 'backup-omits-buckets', omittedBuckets },
-            'a backup has no multi-master buckets: export them',
-          )
-      },
+      listBuckets: (options) => listBuckets(router, options),
+      onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
     })
-    const router = new Router({ store, partitions, partitionCount: config.partitions })
-    let httpPort = 0
+    let ports: Awaited<ReturnType<typeof openPorts>> | undefined
     const resp = new RespServer({
       store,
       router,
       backups,
       clock: config.clock,
       ...(config.password === undefined ? {} : { password: config.password }),
+      users: { hasOwnSecret: hasOwnClusterSecret(config), unlocksDefault: config.unlockDefaultUser, log },
       valueBytesMax: config.valueBytesMax,
       storeClock,
       limits: {
@@ -179,7 +204,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       info: () => ({
         caskade_version: version,
         data_directory: directory,
-        http_port: httpPort,
+        http_port: config.tls?.closesPlainPorts ? 0 : (ports?.http ?? 0),
+        ...(ports?.tls && { tls_port: ports.tls.resp, http_tls_port: ports.tls.http }),
         durability: config.durability,
         ...clusterFields(cluster.overview),
       }),
@@ -187,13 +213,24 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     listening.push({ server: resp })
     stranger.onChange = () => resp.refuseClients(stranger.reason)
     stranger.onChange()
-    const live = new LiveView({ config, store, partitions, cluster, resp, traffic: router.traffic, warnings, log })
+    const live = new LiveView({
+      config,
+      store,
+      partitions,
+      cluster,
+      resp,
+      traffic: router.traffic,
+      warnings,
+      backups,
+      log,
+    })
     const http = await createHttpServer({
       router,
       live,
       killDemoNode: config.killDemoNode,
       backups,
       valueBytesMax: config.valueBytesMax,
+      users: resp.users,
       password: config.password,
       loopbackHostOnly: config.password === undefined && isLoopback(config.httpHost),
       version,
@@ -206,7 +243,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       probes: {
         notReadyReasons: reasons,
         refusal: () => stranger.reason,
-        hasPassword: config.password !== undefined,
+        needsLogin: () => resp.users.needsLogin,
         async metrics() {
           metrics ??= await loadMetrics()
           return { type: metrics.type, text: await metrics.text() }
@@ -214,6 +251,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         checkup: async () => ({
           ...(await (await import('./admin/checkup.js')).checkup(config, store, cluster, resp.runId)),
           refusal: stranger.reason,
+          userRisks: resp.users.risks,
+          transit: unsafeInTransit(),
         }),
         status: () => ({
           version,
@@ -225,10 +264,13 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           directory,
           durability: config.durability,
           valueBytesMax: config.valueBytesMax,
-          resp: respAddress,
-          http: httpAddress,
+          resp: { host: config.respHost, port: ports?.resp ?? config.respPort },
+          http: { host: config.httpHost, port: ports?.http ?? config.httpPort },
+          tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
           residentMemoryBytes: process.memoryUsage.rss(),
           store: store.stats(),
+          backup: backups.target.times,
+          history: router.history.figures(config.clock()),
         }),
       },
       cluster,
@@ -253,19 +295,24 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
         cluster: () => cluster.overview,
         clockOffsetMs,
+        certificateExpiresAt: () => certificate?.expiresAt ?? 0,
         damage: () => partitions?.node.files?.damage,
+        history: () => router.history.figures(config.clock()),
         scrubbedAt: () => scrub.endedAt,
       })
 
+    const unsafeInTransit = () => {
+      const advertised = resp.addresses?.tls
+      return transitWarnings(config, certificate && advertised && { certificate: certificate.certificate, advertised })
+    }
+
     // Until then, clients get faster answers from the other nodes.
     await partitions?.catchUp(catchUpMsMax, () => startProbes.waits('it fetches the writes that it has missed'))
+    await loadRestoredBuckets(router, directory, config, log)
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
-    const respAddress = { host: config.respHost, port: (await resp.listen(config.respPort, config.respHost)).port }
-    await startProbes.close()
-    const httpAddress = { host: config.httpHost, port: (await http.listen(config.httpPort, config.httpHost)).port }
-    httpPort = httpAddress.port
-    const clusterClientPort = await listenForClusterClients(resp, config, log)
-    const ports = { resp: respAddress.port, http: httpAddress.port, clusterClient: clusterClientPort }
+    ports = await openPorts(config, { resp, http, certificate, freeHttpPorts: () => startProbes.close(), log })
+    const respAddress = { host: config.respHost, port: ports.resp }
+    const httpAddress = { host: config.httpHost, port: ports.http }
     const addresses = advertisedToClients(config, ports)
     resp.addresses = addresses
     if (partitions !== undefined) partitions.node.clientAddresses = addresses
@@ -280,7 +327,10 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     // Redis clients go to other nodes while their last commands can still be answered.
     void removedSoon.then(() => resp.close(config.drainMs))
     phase = 'running'
-    log.info({ event: 'listening', resp: respAddress, http: httpAddress, directory, durability: config.durability })
+    const { durability } = config
+    log.info({ event: 'listening', resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })
+    for (const { level, text, advice } of unsafeInTransit())
+      log[level === 'problem' ? 'error' : 'warn']({ event: 'unsafe-setup' }, `${text} ${advice}`)
 
     const hurried = new AbortController()
     let closed: Promise<void> | undefined
@@ -298,6 +348,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       await Promise.all([resp.close(config.drainMs), http.close(config.drainMs)])
       clockWatch?.stop()
       loopDelay.stop()
+      certificate?.close()
       await scrub.close()
       await closeStore()
       log.info({ event: 'stopped' })
@@ -309,13 +360,15 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       log,
       resp: respAddress,
       http: httpAddress,
-      clusterClientPort,
+      clusterClientPort: ports.clusterClient,
+      tlsPorts: ports.tls,
       peers,
       partitions,
       get refusal() {
         return stranger.reason
       },
       removed,
+      collectPages: () => router.garbage.collectEverywhere(),
       handOver: async () => handOver(),
       close() {
         closed ??= close(true)
@@ -330,6 +383,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         return closed
       },
       reopenLog,
+      reloadCertificate: () => certificate?.reload(),
       hurry() {
         hurried.abort()
         for (const { server } of listening)

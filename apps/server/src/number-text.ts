@@ -31,3 +31,7 @@ export function durationText(ms: number): string {
 
 /** The local time of day. */
 export const clockText = (ms: number): string => new Date(ms).toTimeString().slice(0, 8)
+
+/** What a history really keeps, and its limits. */
+export const historyText = (history: Record<'keptMs' | 'keepMs' | 'bytes' | 'bytesMax', number>): string =>
+  `keeps ${durationText(history.keptMs)} in ${bytesText(history.bytes)}; at most ${durationText(history.keepMs)} and ${bytesText(history.bytesMax)}`

@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { keyText, type RankedKey } from '../../src/admin/live/update.js'
 import { bytesText, countText } from '../../src/number-text.js'
 import type { Live } from '../live.js'
+import { useMay } from '../login.js'
 import { Bar, Card } from '../parts/card.js'
 import { linkTo, useRoute } from '../route.js'
 import { KeyList } from './key-list.js'
@@ -11,6 +12,7 @@ import { RecordForm } from './record-form.js'
 
 export function KeysView({ live }: { live: Live }) {
   const { key } = useRoute()
+  const mayWrite = useMay('mayWrite')
   const [isAdding, setAdding] = useState(false)
   const [done, setDone] = useState({ count: 0, key, message: '' })
   const detail = useRef<HTMLDivElement>(null)
@@ -29,9 +31,11 @@ export function KeysView({ live }: { live: Live }) {
         <Card
           title="Find keys"
           actions={
-            <button type="button" onClick={() => setAdding(true)}>
-              New key
-            </button>
+            mayWrite && (
+              <button type="button" onClick={() => setAdding(true)}>
+                New key
+              </button>
+            )
           }
         >
           <KeyList chosen={key} changes={done.count} />
@@ -45,7 +49,9 @@ export function KeysView({ live }: { live: Live }) {
               <RecordForm onSaved={(saved) => finish(`Saved ${keyText(saved)}.`, saved)} onCancel={() => finish('')} />
             </Card>
           ) : key === undefined ? (
-            <p class="card empty">Choose a key to read, change or delete it, or make a new one.</p>
+            <p class="card empty">
+              Choose a key to read{mayWrite ? ', change or delete it, or make a new one' : ' it'}.
+            </p>
           ) : (
             <RecordCard key={`${done.count} ${key}`} recordKey={key} now={live.at} onDone={finish} />
           )}

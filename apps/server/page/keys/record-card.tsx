@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
-import { durationText } from '../../src/number-text.js'
+import { countOf, durationText } from '../../src/number-text.js'
 import { deleteRecord, explainKey, readRecord, type Sibling, writeRecord } from '../api.js'
+import { useMay } from '../login.js'
 import { Card, Facts, Problem } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { Copies } from '../parts/copies.js'
@@ -22,6 +23,7 @@ interface RecordCardProps {
 const expiryText = (leftMs: number) => (leftMs > 0 ? `in ${durationText(leftMs)}` : 'it has expired')
 
 export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
+  const mayWrite = useMay('mayWrite')
   const [isEditing, setEditing] = useState(false)
   const { value: record, error } = useAnswer(() => readRecord(key), [key])
   const { value: explanation } = useAnswer(() => explainKey(key), [key, now])
@@ -41,7 +43,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
     writeRecord(key, sibling, { seen: record!, expiresAt: sibling.expiresAt }).then(() => onDone(`Saved ${name}.`))
   const actions = (
     <>
-      {record && (
+      {record && mayWrite && !record.collection && (
         <button type="button" class="primary" onClick={() => setEditing(true)}>
           {record.siblings ? 'Merge' : 'Edit'}
         </button>
@@ -49,7 +51,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       <button type="button" onClick={() => onDone('')}>
         Reload
       </button>
-      {record && (
+      {record && mayWrite && (
         <ConfirmButton
           label="Delete"
           question={`Delete ${name}?`}
@@ -65,14 +67,18 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       {record === null && <p class="empty">There is no record with this key.</p>}
       {record && (
         <>
-          {record.siblings ? (
-            <Siblings siblings={record.siblings} now={now} keep={keep} />
+          {record.collection ? (
+            <p>
+              It has {countOf(record.collection.size, 'member')}. Redis commands and <code>caskade get</code> show them.
+            </p>
+          ) : record.siblings ? (
+            <Siblings siblings={record.siblings} now={now} keep={mayWrite ? keep : undefined} />
           ) : (
             <JsonTree text={record.text} />
           )}
           <Facts
             facts={{
-              Type: typeNames[record.type],
+              Type: record.collection?.type ?? typeNames[record.type],
               Version: record.version,
               Written: record.timestamp && `${durationText(now - record.timestamp)} ago`,
               Expires: record.expiresAt === undefined ? 'never' : expiryText(record.expiresAt - now),

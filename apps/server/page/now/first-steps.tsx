@@ -15,14 +15,16 @@ export function FirstSteps({ live: { isDemo, nodes } }: { live: Live }) {
         <ExampleRequests />
       </section>
     )
-  const [{ storage, resp } = {}] = nodes
+  const [{ storage, resp, tls } = {}] = nodes
   if (nodes.length !== 1 || storage?.wasWritten !== false) return null
   return (
     <Card title="This node has no keys yet">
       <p>
         <a href={linkTo('keys')}>Write one here</a>, or with{' '}
-        <code>redis-cli -p {resp?.split(':').at(-1)} SET greeting hello</code>. To see a cluster of three nodes on this
-        machine, run <code>caskade demo</code>.
+        <code>
+          redis-cli {tls?.resp === resp && '--tls --cacert FILE '}-p {resp?.split(':').at(-1)} SET greeting hello
+        </code>
+        . To see a cluster of three nodes on this machine, run <code>caskade demo</code>.
       </p>
     </Card>
   )

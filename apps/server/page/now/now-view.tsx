@@ -10,8 +10,10 @@ import { Chart, kindColor } from './chart.js'
 import { FirstSteps } from './first-steps.js'
 import { LatencyCard } from './latency-card.js'
 
+const momentText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toLocaleString())
+
 export function NowView({ live }: { live: Live }) {
-  const { total, byKind, errorsPerSecond, nodes, history, ring } = live
+  const { total, byKind, errorsPerSecond, nodes, history, ring, backup } = live
   const alive = nodes.filter(({ state }) => state === 'alive').length
   return (
     <>
@@ -44,6 +46,12 @@ export function NowView({ live }: { live: Live }) {
           >
             <RingPicture live={live} />
           </Card>
+          {backup !== undefined && backup.restorableAt !== 0 && (
+            <Card title="Backup">
+              <p>Restorable up to {momentText(backup.restorableAt)}.</p>
+              <p>Last proven by a restore: {momentText(backup.provenAt)}.</p>
+            </Card>
+          )}
           <Card title="By kind">
             <table>
               <thead>

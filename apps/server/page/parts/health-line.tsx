@@ -1,12 +1,13 @@
 import { clockText } from '../../src/number-text.js'
 import type { Live } from '../live.js'
+import { pageOf } from '../node-ports.js'
 
 const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wait' }
 
 /** How the cluster is, in words. Screen readers announce the title and each change, but not the seconds that pass. */
 export function HealthLine({ live, isLost }: { live: Live | undefined; isLost: boolean }) {
   const level = isLost ? 'bad' : live?.health.level
-  const others = live?.nodes.filter(({ node, state, http }) => node !== live.self && state === 'alive' && http) ?? []
+  const others = live?.nodes.filter((each) => each.node !== live.self && each.state === 'alive' && pageOf(each)) ?? []
   return (
     <section class={`notice health ${level ?? ''}`} aria-label="Health">
       <strong class="name" role="status">
@@ -16,10 +17,10 @@ export function HealthLine({ live, isLost }: { live: Live | undefined; isLost: b
       {isLost ? (
         <p>
           This node does not answer. The page keeps trying.{live && ` It shows the state of ${clockText(live.at)}.`}
-          {others.slice(0, 3).map(({ node, http }) => (
-            <span key={node}>
+          {others.slice(0, 3).map((each) => (
+            <span key={each.node}>
               {' '}
-              <a href={`http://${http}/${location.hash}`}>Open node {node}.</a>
+              <a href={`${pageOf(each)}${location.hash}`}>Open node {each.node}.</a>
             </span>
           ))}
         </p>

@@ -1,6 +1,7 @@
 import { bytesText, countOf, countText } from '../../src/number-text.js'
 import { killDemoNode } from '../api.js'
 import type { Live } from '../live.js'
+import { pageOf, portsOf } from '../node-ports.js'
 import { Bar, Card, Facts } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { colorOf, NodeName } from '../parts/node-name.js'
@@ -43,8 +44,8 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
             {chosen === node && (
               <Facts
                 facts={{
-                  Redis: facts.resp,
-                  HTTP: facts.http && <a href={`http://${facts.http}/`}>{facts.http}</a>,
+                  Redis: (portsOf(facts) ?? facts).resp,
+                  HTTP: pageOf(facts) ? <a href={pageOf(facts)}>{portsOf(facts)?.http}</a> : facts.http,
                   'For other nodes': facts.peers,
                   Machine: facts.machine,
                   Memory: state === 'alive' && residentMemoryBytes && bytesText(residentMemoryBytes),

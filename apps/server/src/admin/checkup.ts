@@ -4,6 +4,8 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { memoryLimitBytes, type Store } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
+import type { UserRisk } from '../redis/users/users.js'
+import type { TransitWarning } from '../tls/transit-warnings.js'
 import type { ClusterView } from './cluster-view.js'
 import { exchange, failureOf } from './reach.js'
 
@@ -17,7 +19,11 @@ export interface Checkup {
   unreached: { node: number; reason: string }[]
   /** Why the node serves no client, and what to do. */
   refusal?: string | undefined
+  userRisks?: UserRisk[]
+  /** What is unsafe about its connections. Earlier releases do not tell. */
+  transit?: TransitWarning[]
   directory: string
+  isEncrypted?: boolean
   dataBytes: number
   freeBytes: number
   fileSystem: 'memory' | 'network' | 'other'
@@ -65,6 +71,7 @@ export async function checkup(
     runId,
     unreached: others.map(({ number }, i) => ({ node: number, reason: reasons[i]! })).filter(({ reason }) => reason),
     directory,
+    isEncrypted: config.encryption !== undefined,
     dataBytes: diskBytes,
     freeBytes: bsize * bavail,
     fileSystem: fileSystems[type.toString(16)] ?? 'other',

@@ -11,6 +11,12 @@ const addresses = {
   resp: Address('For Redis clients'),
   http: Address('For HTTP'),
   clusterClient: Address('For clients of Redis Cluster'),
+  tls: Type.Optional(
+    Type.Object(
+      { resp: Type.String(), http: Type.String(), clusterClient: Type.String() },
+      { description: 'The same with TLS. If the node has no plain ports, the other three are these too.' },
+    ),
+  ),
 }
 
 /** What a node tells of itself. Version and memory are absent if it has not answered since the asked node started. */
@@ -26,7 +32,8 @@ const ownFacts = {
   ),
   clockOffsetMs: Type.Optional(Type.Number({ description: 'How far its clock is ahead of those of most others.' })),
 }
-export type NodeFacts = Required<Static<ReturnType<typeof Type.Object<typeof ownFacts>>>>
+type ToldFacts = Static<ReturnType<typeof Type.Object<typeof ownFacts>>>
+export type NodeFacts = Required<Omit<ToldFacts, 'tls'>> & Pick<ToldFacts, 'tls'>
 
 export const ClusterAnswer = Type.Object({
   node: Type.Integer({
@@ -64,6 +71,9 @@ export const ClusterAnswer = Type.Object({
       deadSince: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
       leads: Type.Integer({ description: 'Partitions that it leads.' }),
       holds: Type.Integer({ description: 'Partitions of which it has a copy.' }),
+      partitionsBehind: Type.Optional(
+        Type.Integer({ description: 'Of these, it is catching up in so many, as after a power cut.' }),
+      ),
       machine: Type.String(),
       zone: Type.String(),
       peers: Type.String({ description: 'For other nodes, as HOST:PORT.' }),

@@ -47,6 +47,11 @@ describe('the cluster in words', () => {
         'If one more node ends, requests for some keys wait until it is back.',
     ],
     [
+      'a node is catching up',
+      { nodes: nodes([]).map((each) => ({ ...each, partitionsBehind: each.node === 3 ? 44 : 0 })) },
+      'Node 3 is catching up in 44 partitions. If one more node ends, requests for some keys wait until it is back.',
+    ],
+    [
       'two nodes are dead',
       { withoutLeader: 1024, withFewerCopies: 1024, fewestCopies: 1, nodes: nodes([2, 3]) },
       'All 1,024 partitions have no leader: requests for their keys wait. ' +

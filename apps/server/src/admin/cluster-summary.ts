@@ -1,7 +1,7 @@
 import { countText, durationText } from '../number-text.js'
 import { clockOffsetMaxMs } from './clock-watch.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
-import { damageSentences, isDamaged, lossSentences } from './scrub/damage-summary.js'
+import { lackSentences, lossSentences } from './scrub/damage-summary.js'
 
 /** `node 3`, or `nodes 1, 2 and 3`. */
 export function nodeNames(nodes: readonly number[]): string {
@@ -15,10 +15,10 @@ const copies = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
 export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[] {
   const { nodes, partitions, withoutLeader, copiesWanted, withFewerCopies, fewestCopies, copyingTo } = report
   if (nodes.length === 1 && nodes[0]!.peers === '') return ['One node has all records.']
-  const damage = nodes.flatMap(damageSentences)
+  const lacks = nodes.flatMap(lackSentences)
   const losses = nodes.flatMap(lossSentences)
   if (nodes.length === 1)
-    return [`One node has all records. Others join it with: --join ${nodes[0]!.peers}`, ...damage, ...losses]
+    return [`One node has all records. Others join it with: --join ${nodes[0]!.peers}`, ...lacks, ...losses]
   const dead = nodes.filter(({ state }) => state === 'dead').map(({ node }) => node)
   const some = (count: number) =>
     `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
@@ -39,11 +39,11 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   }
   const refusing = nodes.filter(({ state, refusesWrites }) => state === 'alive' && refusesWrites === true)
   for (const { node } of refusing) sentences.push(`The disk of node ${node} refuses writes, so its copies fall behind.`)
-  sentences.push(...damage)
+  sentences.push(...lacks)
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
   if (report.etcdProblem !== undefined)
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
-  const unfit = new Set([...refusing, ...nodes.filter(isDamaged)]).size
+  const unfit = new Set([...refusing, ...nodes.filter((node) => lackSentences(node).length > 0)]).size
   const spareNodes = Math.max(0, report.spareNodes - unfit)
   if (withoutLeader === 0 && report.pair === undefined) sentences.push(spareSentence(spareNodes, dead.length + unfit))
   return [...sentences, ...losses, ...pairSentences(report.pair), ...nodes.flatMap(clockSentence)]

@@ -10,10 +10,10 @@ import { multiMasterSummary } from './bucket-summary.js'
 import type { ClusterReport, CopyFacts, Explanation, NodeFacts, SlotsReport } from './cluster-schema.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { NodeSample } from './live/node-sampler.js'
-import { withoutDamagedCopies } from './scrub/damage-summary.js'
+import { withoutLackingCopies } from './scrub/damage-summary.js'
 
 /** What one node asks another, as JSON. */
-type Question = { about: 'node' } | { about: 'sample' } | { about: 'record'; key: string }
+type Question = { about: 'node' } | { about: 'behind' } | { about: 'sample' } | { about: 'record'; key: string }
 
 export interface ClusterViewOptions {
   store: Store
@@ -41,7 +41,7 @@ export class ClusterView {
 
   constructor(options: ClusterViewOptions) {
     this.#options = options
-    for (const about of ['node', 'sample', 'record'])
+    for (const about of ['node', 'behind', 'sample', 'record'])
       options.partitions?.topics.set(about, (question: Question) => this.#answer(question))
   }
 
@@ -93,7 +93,12 @@ export class ClusterView {
     const nodes = await Promise.all(
       members.map(async ({ number, host, zone, address, state, deadForMs, leads, holds }) => {
         const isDead = deadForMs !== undefined
-        const facts = isDead ? undefined : await this.#ask<NodeFacts>(number, self, { about: 'node' })
+        const ask = <Facts>(question: Question) => (isDead ? undefined : this.#ask<Facts>(number, self, question))
+        // A node that is starting answers only the second question.
+        const [facts, partitionsBehind] = await Promise.all([
+          ask<NodeFacts>({ about: 'node' }),
+          ask<number>({ about: 'behind' }),
+        ])
         if (facts !== undefined) this.#known.set(number, facts)
         const addresses = facts ?? topology?.members.find((each) => each.number === number)?.clientAddresses
         return {
@@ -108,13 +113,14 @@ export class ClusterView {
           zone,
           peers: address,
           ...this.#known.get(number),
+          ...(partitionsBehind !== undefined && { partitionsBehind }),
           ...(addresses !== undefined && asSeenAt(localHost, addresses)),
         }
       }),
     )
     const report = { node: self, ...figures, copyingTo: [...figures.copyingTo], nodes }
     const summary = this.#options.isStranger?.() === true ? [isStranger] : clusterSummary(report)
-    return { summary, ...report, ...withoutDamagedCopies(report) }
+    return { summary, ...report, ...withoutLackingCopies(report) }
   }
 
   slots(localHost = '127.0.0.1'): SlotsReport {
@@ -163,6 +169,7 @@ export class ClusterView {
 
   #answer(question: Question): unknown {
     if (question.about === 'node') return this.facts?.()
+    if (question.about === 'behind') return this.#options.partitions?.node.strong?.partitionsBehind ?? 0
     if (question.about === 'sample') return this.sample?.()
     return this.#copyOf(Buffer.from(question.key, 'base64'))
   }

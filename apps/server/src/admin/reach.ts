@@ -1,16 +1,17 @@
 import { once } from 'node:events'
-import { connect } from 'node:net'
 import { addressFrom } from '@caskade/cluster'
+import type { Pems } from '../config/pem-files.js'
+import { connectTo, tlsFailureOf } from '../tls/client-socket.js'
 
 export const reachMs = 3000
 const answerCharsMax = 64 * 1024
 
 /** Connects to HOST:PORT, sends the request, and returns what comes until the other side closes. '' only connects. */
-export async function exchange(address: string, request: string): Promise<string> {
-  const socket = connect(addressFrom(address)!)
+export async function exchange(address: string, request: string, tls?: Pems): Promise<string> {
+  const socket = connectTo(addressFrom(address)!, tls)
   const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${reachMs} ms`)), reachMs)
   try {
-    await once(socket, 'connect')
+    await once(socket, tls ? 'secureConnect' : 'connect')
     if (request === '') return ''
     socket.write(request)
     let answer = ''
@@ -25,4 +26,4 @@ export async function exchange(address: string, request: string): Promise<string
   }
 }
 
-export const failureOf = ({ code, message }: NodeJS.ErrnoException): string => code ?? message
+export const failureOf = (error: NodeJS.ErrnoException): string => tlsFailureOf(error) ?? error.code ?? error.message

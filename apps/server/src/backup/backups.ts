@@ -1,7 +1,10 @@
 import { lstat, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { type AbortOptions, destroyStore, LockedError, type Store } from '@caskade/engine'
+import { type AbortOptions, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
+import { destroyBackup, unfinishedMark, writeBackup } from './backup-directory.js'
+import { type BucketBlocks, bucketBlocksIn } from './bucket-file.js'
+import { TargetState } from './target-state.js'
 
 /** Begins with a letter or a digit and has no slash, so it is never a path, a hidden file or a flag. */
 const plainName = /^[a-z0-9][a-z0-9._-]{0,99}$/i
@@ -9,9 +12,6 @@ const plainName = /^[a-z0-9][a-z0-9._-]{0,99}$/i
 const dated = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/
 /** No colons: `scp` and `rsync` would take what is before one for a host. */
 const datedName = (ms: number) => new Date(ms).toISOString().replace(/[:.]/g, '-')
-
-/** The file that a checkpoint has until it is complete: see docs/engine/durability.md. */
-export const unfinishedMark = 'UNFINISHED'
 
 /** When `signal` aborts, the backup rejects with its reason, and nothing of it is left. */
 export interface BackupRequest extends AbortOptions {
@@ -26,26 +26,34 @@ export interface Backup {
   path: string
   /** Names of old backups that were removed. */
   removed: string[]
-  /** Prefixes of the multi-master buckets, if there are any. Their keys are in another store, and not in the backup. */
-  omittedBuckets?: string[]
 }
 
 export interface BackupsOptions {
   store: Store
+  /** What makes the copy. Default: the store. */
+  source?: Pick<Store, 'checkpoint'> | undefined
+  target?: TargetState
+  /** That of the store. */
+  encryption?: EncryptionOptions | undefined
   /** Default: beside the data directory, with `-backups` after its name. */
   directory?: string | undefined
   /** Milliseconds since the epoch. */
   clock: () => number
-  multiMasterPrefixes?: () => string[]
+  /** `undefined`: there are none. */
+  listBuckets?: (options: AbortOptions) => BucketBlocks | undefined
   onMade?: (backup: Backup) => void
 }
 
 /** Makes backups of a store, one at a time. Each is a checkpoint: an engine directory below `directory`. */
 export class Backups {
   readonly directory: string
+  /** Of continuous backups, which a client makes. */
+  readonly target: TargetState
   readonly #store: Store
+  readonly #source: Pick<Store, 'checkpoint'>
   readonly #clock: () => number
-  readonly #multiMasterPrefixes: () => string[]
+  readonly #encryption: EncryptionOptions | undefined
+  readonly #listBuckets: BackupsOptions['listBuckets']
   readonly #onMade: (backup: Backup) => void
   /** When the running backup began, in milliseconds since the epoch. */
   runningSince: number | undefined
@@ -60,16 +68,22 @@ export class Backups {
 
   constructor({
     store,
+    source = store,
+    target = new TargetState(),
     directory = `${store.directory}-backups`,
     clock,
-    multiMasterPrefixes = () => [],
+    encryption,
+    listBuckets,
     onMade = () => {},
   }: BackupsOptions) {
     this.directory = resolve(directory)
     this.#store = store
+    this.#source = source
+    this.target = target
     this.#clock = clock
+    this.#encryption = encryption
     this.#onMade = onMade
-    this.#multiMasterPrefixes = multiMasterPrefixes
+    this.#listBuckets = listBuckets
     this.completedAt = clock()
     this.#writesSaved = this.#writes
   }
@@ -106,8 +120,7 @@ export class Backups {
       await this.#removeOld(name, Number.POSITIVE_INFINITY).catch(() => {})
       await this.#checkpoint(path, startedAt, request)
       const removed = await this.#removeOld(name, keep).catch((error) => removalFailed(path, error))
-      const omittedBuckets = this.#multiMasterPrefixes()
-      const backup = { name, path, removed, ...(omittedBuckets.length > 0 && { omittedBuckets }) }
+      const backup = { name, path, removed }
       this.#onMade(backup)
       return backup
     } finally {
@@ -118,7 +131,9 @@ export class Backups {
   async #checkpoint(path: string, startedAt: number, options: AbortOptions): Promise<void> {
     const writes = this.#writes
     try {
-      await this.#store.checkpoint(path, options)
+      // A restored directory has a file of them until a node has loaded it.
+      const buckets = this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
+      await writeBackup(path, (to) => this.#source.checkpoint(to, options), buckets, this.#encryption)
     } catch (error) {
       this.latestFailed = true
       throw error
@@ -132,7 +147,7 @@ export class Backups {
 
   async #requireFree(name: string, path: string): Promise<void> {
     const found = await lstat(path).catch(ignoreMissing)
-    // The store makes an unfinished one anew.
+    // An unfinished one is made anew.
     if (found === undefined || (found.isDirectory() && (await readdir(path)).includes(unfinishedMark))) return
     throw new RequestError(
       'CASKADE_BACKUP_EXISTS',
@@ -154,11 +169,11 @@ export class Backups {
     for (const name of names.sort().reverse()) {
       const path = join(this.directory, name)
       const files = await readdir(path)
-      // `destroyStore` removes CURRENT first.
+      // `destroyBackup` removes CURRENT first.
       const isWhole = files.includes('CURRENT') && !files.includes(unfinishedMark)
       if (isWhole && ++whole <= keep) continue
       try {
-        await destroyStore(path)
+        await destroyBackup(path)
         if (isWhole) removed.push(name)
       } catch (error) {
         // Somebody reads it, or another process is writing it. The next backup tries again.

@@ -1,16 +1,31 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { firstContentOf, LockedError, openStore, type Store, storeExists, storeKind } from '@caskade/engine'
-import { type Backup, type BackupRequest, Backups, unfinishedMark } from '../backup/backups.js'
+import {
+  checkEncryption,
+  type EncryptionOptions,
+  firstContentOf,
+  LockedError,
+  openStore,
+  type Store,
+  storeExists,
+  storeKind,
+} from '@caskade/engine'
+import { unfinishedMark, writeBackup } from '../backup/backup-directory.js'
+import { type Backup, type BackupRequest, Backups } from '../backup/backups.js'
+import { bucketBlocksIn, bucketFileErrors } from '../backup/bucket-file.js'
+import { encryptionFrom } from '../config/encryption-config.js'
 import type { Config } from '../config/resolve-config.js'
 import { bytesText } from '../number-text.js'
-import type { Command } from './command-context.js'
+import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
-import { onStopSignal } from './stop-signals.js'
+import { stopSignal } from './stop-signals.js'
 import { escapingOutput } from './terminal-text.js'
+
+/** A node of an earlier release names the multi-master buckets, which its backups lack. */
+type Answer = Backup & { omittedBuckets?: string[] }
 
 export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
@@ -22,21 +37,42 @@ export const backup: Command = async ({ config, args, out, err }) => {
       exitCode.usage,
       'a running node makes backups in its own backup-dir: start it with another one, or give --data-dir for a directory that no node has open',
     )
-  const { name, path, removed, omittedBuckets } = await (offline
-    ? backUpDirectory(config, request)
+  const { name, path, removed, omittedBuckets }: Answer = await (offline
+    ? backUpDirectory(config, request, err)
     : backUpNode(config, request))
   for (const prefix of omittedBuckets ?? [])
     escapingOutput(err).write(
       `warning: the multi-master bucket ${prefix} is not in the backup: use caskade export --prefix ${prefix}\n`,
     )
-  if (offline && existsSync(resolve(config.text('data-dir'), 'cluster')))
-    err.write('warning: if this node has multi-master buckets, they are not in the backup: use caskade export\n')
   if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed, omittedBuckets })}\n`)
   else {
     out.write(`the backup is in ${path}\n`)
     for (const old of removed) out.write(`removed: ${old}\n`)
   }
   return exitCode.ok
+}
+
+/** The directory of a member may lack keys of its cluster. */
+async function checkMember(
+  config: Config,
+  encryption: EncryptionOptions | undefined,
+  err: CommandContext['err'],
+): Promise<void> {
+  const directory = resolve(config.text('data-dir'), 'cluster')
+  if (!existsSync(resolve(directory, 'node'))) return
+  const { missingKeys, caveats } = await (await import('../backup/stopped-member.js')).examineMember(
+    directory,
+    encryption,
+  )
+  const advice = 'For a backup of the whole cluster, leave out --data-dir and ask a running node'
+  if (missingKeys.length > 0 && !config.boolean('partial'))
+    throw new CliError(
+      exitCode.failed,
+      `no backup was made of this member of a cluster: ${missingKeys.join('; ')}. ${advice}. To copy what it has, give --partial`,
+    )
+  const all = [...missingKeys, ...caveats]
+  if (all.length > 0)
+    escapingOutput(err).write(`warning: this is a member of a cluster: ${all.join('; ')}. ${advice}\n`)
 }
 
 async function backUpNode(config: Config, request: BackupRequest): Promise<Backup> {
@@ -55,12 +91,14 @@ async function backUpNode(config: Config, request: BackupRequest): Promise<Backu
   }
 }
 
-async function backUpDirectory(config: Config, request: BackupRequest): Promise<Backup> {
+async function backUpDirectory(config: Config, request: BackupRequest, err: CommandContext['err']): Promise<Backup> {
   const directory = resolve(config.text('data-dir'))
+  const encryption = await encryptionFrom(config)
   try {
-    await using store = await openExisting(directory)
-    const backups = new Backups({ store, directory: config.optionalText('backup-dir'), clock: Date.now })
-    return await backups.make({ ...request, signal: stopSignal() })
+    await using store = await openExisting(directory, encryption)
+    await checkMember(config, encryption, err)
+    const backups = new Backups({ store, directory: config.optionalText('backup-dir'), clock: Date.now, encryption })
+    return await backups.make({ ...request, signal: stopSignal('stopped: nothing was written') })
   } catch (error) {
     if (!(error instanceof LockedError) || error.pid === undefined) throw error
     throw new CliError(
@@ -70,8 +108,18 @@ async function backUpDirectory(config: Config, request: BackupRequest): Promise<
   }
 }
 
-export const restore: Command = async ({ config, args, out }) => {
+export const restore: Command = async (context) => {
+  const { config, args, out } = context
   const from = resolve(args[0]!)
+  const isCheckpoint = existsSync(from) && !existsSync(resolve(from, 'repository.json'))
+  if (!isCheckpoint && (existsSync(from) || args[0]!.includes('://')))
+    return (await import('./target-commands.js')).restoreTarget(context)
+  for (const name of ['at', 'url'] as const)
+    if (isCheckpoint && config.resolved.get(name)?.source === 'flag')
+      throw new CliError(
+        exitCode.usage,
+        `--${name} needs the target of "caskade backup run". A backup such as ${from} has one moment, and becomes a data directory`,
+      )
   const to = resolve(config.text('data-dir'))
   // The store checks it again. This is for those who would wait for the verification first.
   const present: string[] = await readdir(to).catch(() => [])
@@ -81,32 +129,29 @@ export const restore: Command = async ({ config, args, out }) => {
       exitCode.failed,
       `${to} is not empty: it contains ${content}. Name another directory with --data-dir, or move this one away`,
     )
-  await using store = await openExisting(from)
+  const encryption = await encryptionFrom(config)
+  await using store = await openExisting(from, encryption)
   const { errors, files, bytes, records } = await store.verify()
+  const buckets = config.boolean('buckets') ? bucketBlocksIn(from, encryption) : undefined
+  if (buckets) errors.push(...(await bucketFileErrors(from, encryption)))
   if (errors.length > 0) {
     const places = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
     throw new CliError(exitCode.corruption, `${from} is damaged, so nothing was restored:${places.join('')}`)
   }
-  await store.checkpoint(to, { signal: stopSignal() })
+  const signal = stopSignal('stopped: nothing was written')
+  await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ from, directory: to, files, bytes, records })}\n`)
   else
     out.write(
-      `${from} is restored in ${to}: ${files} files, ${bytesText(bytes)}, ${records.toLocaleString('en-US')} records, all verified\n`,
+      `${from} is restored in ${to}: ${files} files, ${bytesText(bytes)}, ${records.toLocaleString('en-US')} records, all verified\n` +
+        (buckets ? 'A node loads its buckets when it first starts there.\n' : ''),
     )
   return exitCode.ok
 }
 
-async function openExisting(directory: string): Promise<Store> {
+async function openExisting(directory: string, encryption: EncryptionOptions | undefined): Promise<Store> {
   if (!storeExists(directory)) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
-  return openStore(directory, { store: storeKind(directory)!, readOnly: true })
-}
-
-/** Aborts on SIGINT and SIGTERM, so that what was begun can be removed. */
-function stopSignal(): AbortSignal {
-  const stopped = new AbortController()
-  void onStopSignal(() => process.exit(exitCode.failed)).then(() =>
-    stopped.abort(new CliError(exitCode.failed, 'stopped: nothing was written')),
-  )
-  return stopped.signal
+  checkEncryption(directory, encryption)
+  return openStore(directory, { store: storeKind(directory)!, readOnly: true, encryption })
 }

@@ -2,7 +2,7 @@ import { formatUs, KeyCodec, type PhaseSummary, PreflightError, runLoadgen, sett
 import type { Config } from '../config/resolve-config.js'
 import type { Command, Output } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
-import { nodeAccess, portOf } from './node-address.js'
+import { type NodeAccess, nodeAccess, portOf } from './node-address.js'
 import { NodeClient } from './node-client.js'
 import { Table } from './table.js'
 
@@ -28,8 +28,14 @@ interface Figures {
 }
 
 /** Writes `requests` records and reads as many, with the load generator. */
-async function measure(config: Config, protocol: Protocol, requests: number, signal: AbortSignal): Promise<Figures[]> {
-  const { url, password, respPort = config.number('resp-port') } = await nodeAccess(config)
+async function measure(
+  config: Config,
+  access: NodeAccess,
+  protocol: Protocol,
+  requests: number,
+  signal: AbortSignal,
+): Promise<Figures[]> {
+  const { url, user, password, tls, respPort } = access
   const options = {
     protocol,
     target: `${url.hostname}:${protocol === 'resp' ? respPort : portOf(url)}`,
@@ -48,7 +54,8 @@ async function measure(config: Config, protocol: Protocol, requests: number, sig
     ...Object.entries(options).flatMap(([name, value]) => [`--${name}`, `${value}`]),
   ])
   const silent = { out: () => {}, note: () => {}, paint: { bold: String, dim: String, red: String, yellow: String } }
-  const { summaries } = await runLoadgen({ ...settings, password }, silent, signal)
+  const targets = settings.targets.map((target) => ({ ...target, tls }))
+  const { summaries } = await runLoadgen({ ...settings, targets, user, password }, silent, signal)
   return summaries.map((summary) => figures(verbs[protocol][summary.phase]!, summary))
 }
 
@@ -102,7 +109,8 @@ function writeTable(out: Output, config: Config, results: readonly Figures[]): v
 }
 
 export const bench: Command = async ({ config, out }) => {
-  const client = await NodeClient.from(config)
+  const access = await nodeAccess(config)
+  const client = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
   const interrupt = new AbortController()
   const onInterrupt = () => interrupt.abort()
   process.once('SIGINT', onInterrupt)
@@ -110,15 +118,19 @@ export const bench: Command = async ({ config, out }) => {
   const results: Figures[] = []
   try {
     await client.ask({ path: '/api/v1/status' })
+    access.respPort ??= access.tls ? await client.respPort() : config.number('resp-port')
     try {
-      results.push(...(await measure(config, 'resp', requests, interrupt.signal)))
-      results.push(...(await measure(config, 'http', Math.ceil(requests / httpShare), interrupt.signal)))
+      results.push(...(await measure(config, access, 'resp', requests, interrupt.signal)))
+      results.push(...(await measure(config, access, 'http', Math.ceil(requests / httpShare), interrupt.signal)))
     } finally {
       await deleteRecords(client, requests)
     }
   } catch (error) {
     if (!(error instanceof PreflightError)) throw error
-    throw new CliError(exitCode.cannotConnect, `${error.message} (--resp-port names the Redis port)`)
+    throw new CliError(
+      exitCode.cannotConnect,
+      `${error.message} (${access.tls ? 'caskades://' : '--resp-port'} names the Redis port)`,
+    )
   } finally {
     process.off('SIGINT', onInterrupt)
     client.close()

@@ -18,10 +18,17 @@ export interface CommandDefinition {
 /** The help for the first word of commands with two. */
 export const groupHelp: Readonly<Record<string, string>> = {
   bucket: 'Give the keys of a prefix their own replication or expiry',
+  cert: 'Make an authority and certificates for TLS',
   config: 'Settings',
+  index: 'Create, list, check and drop indexes on the values of JSON records',
+  key: 'Keys for encryption',
+  history: 'Keep every write for change streams',
   node: 'Add, drain, remove and replace nodes of a cluster',
   upgrade: 'Bring a cluster to the protocol of a new release',
+  user: 'Create, list and delete users, and give them rights',
 }
+
+const targetArgument = ['<target>', 's3://BUCKET/PATH, or a directory'] as const
 
 export const commandDefinitions: readonly CommandDefinition[] = [
   {
@@ -79,10 +86,47 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./scan.js')).scan,
   },
   {
+    name: 'watch',
+    arguments: [],
+    help: 'Print the changes of records as they happen; it needs "history on"',
+    examples: ['caskade watch --prefix order: --since 10m', 'caskade watch --since snapshot -o ndjson'],
+    load: async () => (await import('./history-commands.js')).watch,
+  },
+  {
+    name: 'history on',
+    arguments: [],
+    help: 'Keep every write for a while, or change for how long',
+    examples: ['caskade history on', 'caskade history on --keep-for 7d --keep-bytes 20GiB'],
+    load: async () => (await import('./history-commands.js')).on,
+  },
+  {
+    name: 'history off',
+    arguments: [],
+    help: 'Remove the history, and keep no more',
+    examples: ['caskade history off'],
+    load: async () => (await import('./history-commands.js')).off,
+  },
+  {
+    name: 'history status',
+    arguments: [],
+    help: 'Show the span that the history really keeps',
+    examples: ['caskade history status', 'caskade history status -o json'],
+    load: async () => (await import('./history-commands.js')).status,
+  },
+  {
     name: 'import',
-    arguments: [['<file>', 'NDJSON, a JSON array, CSV or an export of DynamoDB, also with gzip; - is standard input']],
-    help: 'Store the records of a file; after an interruption, the same command continues',
-    examples: ['caskade import packages.ndjson.gz', 'caskade import users.csv --key id --key-prefix user: --dry-run'],
+    arguments: [
+      [
+        '[file]',
+        'NDJSON, a JSON array, CSV, an export of DynamoDB or a dump.rdb of Redis, also with gzip; - is standard input',
+      ],
+    ],
+    help: 'Store the records of a file or of a running Redis; after an interruption, the same command continues',
+    examples: [
+      'caskade import packages.ndjson.gz',
+      'caskade import users.csv --key id --key-prefix user: --dry-run',
+      'caskade import --from redis://10.0.0.9 --follow',
+    ],
     load: async () => (await import('./files/import.js')).importFile,
   },
   {
@@ -90,12 +134,84 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     arguments: [
       [
         '[file]',
-        'NDJSON, or CSV if the name ends in .csv; compressed if it ends in .gz; default, and -: standard output',
+        'NDJSON; CSV if the name ends in .csv, a file of Redis if in .rdb; compressed if it ends in .gz; default, and -: standard output',
       ],
     ],
     help: 'Write the records to a file, in key order',
     examples: ['caskade export backup.ndjson.gz', 'caskade export --prefix user: users.csv'],
     load: async () => (await import('./files/export.js')).exportFile,
+  },
+  {
+    name: 'compare',
+    arguments: [['<source>', 'redis://[USER[:PASSWORD]@]HOST[:PORT]; with TLS rediss://']],
+    help: 'Compare keys, types, values and expiry with a running Redis, and name the differences',
+    examples: ['caskade compare redis://10.0.0.9'],
+    load: async () => (await import('./move-in/compare.js')).compare,
+  },
+  {
+    name: 'query',
+    arguments: [
+      ['<index>', 'the name of the index'],
+      ['[values...]', 'at its first paths: JSON, or else a string'],
+    ],
+    help: 'Find records by their values, with an index',
+    examples: ['caskade query by-customer c42', 'caskade query by-customer c42 --gte 2027-01-01 --reverse --limit 10'],
+    load: async () => (await import('./index-commands.js')).query,
+  },
+  {
+    name: 'index put',
+    arguments: [
+      ['<name>', 'the name of the index'],
+      ['<paths...>', 'one to four, such as customer.id'],
+    ],
+    help: 'Create an index, and wait until the existing records are in it',
+    examples: ['caskade index put by-customer customer.id createdAt --prefix order:'],
+    load: async () => (await import('./index-commands.js')).put,
+  },
+  {
+    name: 'index list',
+    arguments: [],
+    help: 'List the indexes, and how far they are built',
+    examples: ['caskade index list'],
+    load: async () => (await import('./index-commands.js')).list,
+  },
+  {
+    name: 'index check',
+    arguments: [['<name>', 'the name of the index']],
+    help: 'Compare an index with all records; writes may go on meanwhile',
+    examples: ['caskade index check by-customer'],
+    load: async () => (await import('./index-commands.js')).check,
+  },
+  {
+    name: 'index del',
+    arguments: [['<name>', 'the name of the index']],
+    help: 'Drop an index; the records stay',
+    examples: ['caskade index del by-customer'],
+    load: async () => (await import('./index-commands.js')).del,
+  },
+  {
+    name: 'user put',
+    arguments: [
+      ['<name>', 'the name of the user'],
+      ['<rules...>', "its rights as rules of Redis's ACL, in one pair of quotes"],
+    ],
+    help: 'Create a user, or replace its rights',
+    examples: ["caskade user put shop '~order:* +@read +@write -@dangerous'", 'caskade user put default off'],
+    load: async () => (await import('./user-commands.js')).put,
+  },
+  {
+    name: 'user list',
+    arguments: [],
+    help: 'List the users and their rights',
+    examples: ['caskade user list'],
+    load: async () => (await import('./user-commands.js')).list,
+  },
+  {
+    name: 'user del',
+    arguments: [['<name>', 'the name of the user']],
+    help: 'Delete a user, and close its connections',
+    examples: ['caskade user del shop'],
+    load: async () => (await import('./user-commands.js')).del,
   },
   {
     name: 'bucket list',
@@ -184,11 +300,83 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./backup-commands.js')).backup,
   },
   {
+    name: 'backup run',
+    arguments: [targetArgument],
+    help: 'Back up a node or cluster all the time, so that any moment can be restored',
+    examples: [
+      'caskade backup run s3://backups/caskade --key-file write.key --keep-days 7',
+      'caskade backup run /mnt/backups/caskade --no-encryption --once',
+    ],
+    load: async () => (await import('./target-commands.js')).run,
+  },
+  {
+    name: 'backup list',
+    arguments: [targetArgument],
+    help: 'Show which moments can be restored',
+    examples: ['caskade backup list s3://backups/caskade'],
+    load: async () => (await import('./target-commands.js')).list,
+  },
+  {
+    name: 'backup verify',
+    arguments: [targetArgument],
+    help: 'Read every object of a target; with --restore, also restore its newest moment',
+    examples: ['caskade backup verify s3://backups/caskade --key-file restore.key --restore'],
+    load: async () => (await import('./target-commands.js')).verify,
+  },
+  {
+    name: 'backup prune',
+    arguments: [targetArgument],
+    help: 'Remove the objects that only old moments need',
+    examples: ['caskade backup prune s3://backups/caskade --keep-days 7'],
+    load: async () => (await import('./target-commands.js')).prune,
+  },
+  {
     name: 'restore',
-    arguments: [['<backup>', 'the directory of the backup']],
-    help: 'Verify a backup and make it the data directory --data-dir, which must be empty or new',
-    examples: ['caskade restore ./data-backups/before-upgrade --data-dir ./data'],
+    arguments: [['<backup>', 'the directory of a backup, or the target of "caskade backup run"']],
+    help: 'Verify a backup and make it the data directory --data-dir, which must be empty or new; or load a target into the empty cluster at --url',
+    examples: [
+      'caskade restore ./data-backups/before-upgrade --data-dir ./data',
+      'caskade restore s3://backups/caskade --key-file restore.key --at 2027-01-31T14:02:07.250Z --url 10.0.0.1',
+    ],
     load: async () => (await import('./backup-commands.js')).restore,
+  },
+  {
+    name: 'key new',
+    arguments: [['[directory]', 'where the files of --backup are written; default: here']],
+    help: 'Print a new key for the files of a node; with --backup, make write.key and restore.key for continuous backups',
+    examples: ['caskade key new', 'caskade key new --backup'],
+    load: async () => (await import('./key-commands.js')).newKey,
+  },
+  {
+    name: 'key status',
+    arguments: [['[directory]', 'a data directory, or one with backups; default: --data-dir']],
+    help: 'Show which keys the files of a directory are encrypted with',
+    examples: ['caskade key status ./data', 'caskade key status ./data --encryption-key-file files.key'],
+    load: async () => (await import('./key-commands.js')).status,
+  },
+  {
+    name: 'key rewrite',
+    arguments: [['[directory]', 'a data directory that no node has open, or one with backups; default: --data-dir']],
+    help: 'Encrypt all files of a directory with the newest key; after an interruption, the same command continues',
+    examples: ['caskade key rewrite ./data --encryption-key-file files.key'],
+    load: async () => (await import('./key-commands.js')).rewrite,
+  },
+  {
+    name: 'cert init',
+    arguments: [],
+    help: 'Make a certificate authority and a cluster secret',
+    examples: ['caskade cert init', 'caskade cert init --cert-dir /etc/caskade/tls'],
+    load: async () => (await import('./cert-commands.js')).init,
+  },
+  {
+    name: 'cert issue',
+    arguments: [
+      ['<name>', 'of the files NAME.crt and NAME.key; earlier ones are replaced'],
+      ['[hosts...]', 'names and IP addresses at which clients reach the node; none: the certificate is for a client'],
+    ],
+    help: 'Make a key and a certificate for a node or a client',
+    examples: ['caskade cert issue node-1 db1.example.com 10.0.0.1', 'caskade cert issue shop --valid-days 90'],
+    load: async () => (await import('./cert-commands.js')).issue,
   },
   {
     name: 'node give-up',

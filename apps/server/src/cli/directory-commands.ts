@@ -1,8 +1,13 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import {
+  checkEncryption,
+  damagedCollections,
+  type EncryptionOptions,
+  fileKeys,
   firstContentOf,
   inspectFile,
+  isOfCollection,
   openStore,
   repairStore,
   type Store,
@@ -13,6 +18,8 @@ import {
   valueTag,
   versionMin,
 } from '@caskade/engine'
+import { bucketFileErrors } from '../backup/bucket-file.js'
+import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText } from '../number-text.js'
 import { type Command, write } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
@@ -29,38 +36,60 @@ export const check: Command = async (context) => {
   const found = await stat(directory).catch(() => undefined)
   if (found?.isDirectory() !== true) throw new CliError(exitCode.failed, `there is no directory ${directory}`)
   const mmap = config.text('mmap') === 'off' ? 'off' : 'auto'
-  const report = await verify(directory, mmap)
+  const encryption = await encryptionFrom(config)
+  const { collections, ...report } = await verify(directory, mmap, encryption)
+  report.errors.push(...(await bucketFileErrors(directory, encryption)))
   const isMember = storeExists(stateDirectoryOf(directory))
   if (isMember) {
-    const ofState = await verify(stateDirectoryOf(directory), mmap)
+    const ofState = await verify(stateDirectoryOf(directory), mmap, encryption)
     report.files += ofState.files
     report.bytes += ofState.bytes
     report.errors.push(...ofState.errors)
   }
   const { errors } = report
-  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ directory, ...report })}\n`)
+  // A member may have only a part of a partition, which is being moved.
+  const damaged = errors.length + (isMember ? 0 : collections.length)
+  if (config.text('output') !== 'table')
+    out.write(`${JSON.stringify({ directory, ...report, ...(collections.length > 0 && { collections }) })}\n`)
   else {
+    for (const { key, message } of collections) out.write(`key ${JSON.stringify(key)}: ${message}\n`)
+    if (isMember && collections.length > 0)
+      out.write('This is no damage if the node was stopped while a partition with these keys was moving.\n')
     for (const { file, offset, message } of errors) out.write(`${file} at offset ${offset}: ${message}\n`)
     for (const { message } of report.unusable) out.write(`${message}\n`)
     const read = `${report.files} files, ${bytesText(report.bytes)}, ${count(report.records)} records`
-    const places = errors.length === 1 ? '1 place' : `${errors.length} places`
-    out.write(
-      errors.length === 0 ? `${directory} is sound: ${read}\n` : `${directory} is damaged in ${places}: ${read}\n`,
-    )
+    const places = damaged === 1 ? '1 place' : `${damaged} places`
+    out.write(damaged === 0 ? `${directory} is sound: ${read}\n` : `${directory} is damaged in ${places}: ${read}\n`)
     if (isMember && errors.length > 0)
       out.write('This node is a member of a cluster. To heal it, start it and run "caskade check --cluster".\n')
   }
-  return errors.length === 0 ? exitCode.ok : exitCode.corruption
+  return damaged === 0 ? exitCode.ok : exitCode.corruption
 }
 
-async function verify(directory: string, mmap: 'auto' | 'off'): Promise<VerifyReport> {
-  await using store = await openStore(directory, { store: storeKind(directory) ?? 'lsm', readOnly: true, mmap })
-  return await store.verify()
+async function verify(
+  directory: string,
+  mmap: 'auto' | 'off',
+  encryption: EncryptionOptions | undefined,
+): Promise<VerifyReport & { collections: { key: string; message: string }[] }> {
+  checkEncryption(directory, encryption)
+  await using store = await openStore(directory, {
+    store: storeKind(directory) ?? 'lsm',
+    readOnly: true,
+    mmap,
+    encryption,
+  })
+  const report = await store.verify()
+  const mayHaveSome = store.isFormatRaised === true && report.errors.length + report.unusable.length === 0
+  const damaged = mayHaveSome ? [...damagedCollections(store)] : []
+  return { ...report, collections: damaged.map(({ key, message }) => ({ key: Buffer.from(key).toString(), message })) }
 }
 
 export const repair: Command = async ({ config, args, out }) => {
   const directory = resolve(args[0] ?? config.text('data-dir'))
-  const report = await repairStore(directory, { mmap: config.text('mmap') === 'off' ? 'off' : 'auto' })
+  const report = await repairStore(directory, {
+    mmap: config.text('mmap') === 'off' ? 'off' : 'auto',
+    encryption: await encryptionFrom(config),
+  })
   if (config.text('output') !== 'table') {
     out.write(`${JSON.stringify({ directory, ...report })}\n`)
     return exitCode.ok
@@ -78,9 +107,9 @@ export const repair: Command = async ({ config, args, out }) => {
   return exitCode.ok
 }
 
-export const dump: Command = async ({ args, out }) => {
+export const dump: Command = async ({ config, args, out }) => {
   let damaged = false
-  for (const line of inspectFile(args[0]!)) {
+  for (const line of inspectFile(args[0]!, { encryption: await encryptionFrom(config) })) {
     damaged ||= line.includes('DAMAGED: ')
     await write(out, `${line}\n`)
   }
@@ -94,11 +123,24 @@ export const convert: Command = async ({ config, args, out }) => {
   const content = firstContentOf(await readdir(to).catch(() => []))
   if (content !== undefined) throw new CliError(exitCode.failed, `${to} is not empty: it contains ${content}`)
   const store = config.text('store') as StoreKind
-  await using source = await openStore(from, { store: kind, readOnly: true })
+  const keys = await encryptionFrom(config)
+  // A variable or the config file may have the setting for "backup run".
+  const isPlainCopy = !config.boolean('encryption') && config.resolved.get('encryption')?.source === 'flag'
+  const encryption = isPlainCopy ? undefined : keys
+  if (store === 'bitcask' && encryption !== undefined)
+    throw new CliError(exitCode.usage, 'a bitcask store cannot be encrypted: for a plain copy, give --no-encryption')
+  const isEncrypted = fileKeys(from).some(({ keyId }) => keyId !== undefined)
+  await using source = await openStore(from, {
+    store: kind,
+    readOnly: true,
+    encryption: isEncrypted ? keys : undefined,
+  })
   // A new store would begin with the versions that the records have had in the old one.
-  await (await openStore(to, { store, uniqueVersions: true })).close()
-  await using target = await openStore(to, { store, uniqueVersions: true })
+  await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
+  await using target = await openStore(to, { store, uniqueVersions: true, encryption })
+  const users = source.bareCatalog!.value?.users ?? []
   const records = await copyRecords(source, target)
+  if (users.length > 0) await target.bareCatalog!.change((catalog) => ({ ...catalog, users }))
   await target.sync()
   out.write(`${count(records)} records from ${from} (${kind}) are in ${to} (${store})\n`)
   return exitCode.ok
@@ -119,7 +161,8 @@ async function copyRecords(source: Store, target: Store): Promise<number> {
     bytes = 0
   }
   for await (const { key, value, expiresAt, tag, writtenAt, version } of source.scan()) {
-    if (tag === valueTag.hidden) continue
+    if (tag === valueTag.hidden || tag === valueTag.derived) continue
+    if (isOfCollection(tag) && target.isFormatRaised === false) await target.raiseFormat()
     const written = version < versionMin ? { writtenAt } : { version }
     batch.push({ type: 'put', key, value, expiresAt, tag, ...written })
     bytes += key.length + value.length

@@ -1,22 +1,20 @@
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import { nodeNames } from '../admin/cluster-summary.js'
-import { passwordFrom } from '../config/load-config.js'
 import { countOf } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { findingsOf, topics } from './doctor/findings.js'
 import { visit } from './doctor/visit.js'
 import { exitCode } from './exit-code.js'
+import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
 export const doctor: Command = async ({ config, out }) => {
-  const client = await NodeClient.from(config)
+  const access = await nodeAccess(config)
+  const client = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
   const { body } = await client.ask({ path: '/api/v1/cluster' }).finally(() => client.close())
   const report: ClusterReport = JSON.parse(body.toString())
-  const password = await passwordFrom(config)
   const living = report.nodes.filter(({ state }) => state !== 'dead')
-  const visits = await Promise.all(
-    living.map((member) => visit(member, password, member.node === report.node ? client.url : undefined)),
-  )
+  const visits = await Promise.all(living.map((member) => visit(member, access, member.node === report.node)))
   const byTopic = findingsOf(report, visits)
   const findings = topics.flatMap((topic) => byTopic[topic].map((finding) => ({ topic, ...finding })))
   const problems = findings.filter(({ level }) => level === 'problem').length

@@ -12,6 +12,9 @@ const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percen
  * less: otherwise its memory would rise for a quarter of an hour and look like a leak. See docs/design.md.
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
+  // Else V8 puts some objects of each request into the old generation, because the same line of code has made long-lived ones
+  // before. They keep the whole request alive, and each young collection takes ten times as long.
+  setFlagsFromString('--no-allocation-site-pretenuring')
   const quiet = setTimeout(() => set(quietPercent), afterMs).unref()
   // Only a full collection reports that a registered object is gone.
   const onCollection = () => {

@@ -15,8 +15,19 @@ export const listeners = [
   ['http-port', 'http-host'],
   ['peer-port', 'peer-host'],
   ['cluster-client-port', 'resp-host'],
+  ['resp-tls-port', 'resp-host'],
+  ['http-tls-port', 'http-host'],
+  ['cluster-client-tls-port', 'resp-host'],
 ] as const
-const advertised = ['advertise', 'advertise-resp', 'advertise-http', 'advertise-cluster-client'] as const
+const advertised = [
+  'advertise',
+  'advertise-resp',
+  'advertise-http',
+  'advertise-cluster-client',
+  'advertise-resp-tls',
+  'advertise-http-tls',
+  'advertise-cluster-client-tls',
+] as const
 
 /** The first node has the directory itself, so that of a single node can become the first of several. */
 const directoryOf = (first: string, index: number) => (index === 0 ? first : join(first, 'nodes', `${index + 1}`))
@@ -84,7 +95,13 @@ function settingsOf(config: Config, index: number): ChildSettings {
   const directory = resolve(config.text('data-dir'))
   settings['data-dir'] = directoryOf(directory, index)
   settings['backup-dir'] = directoryOf(config.optionalText('backup-dir') ?? `${directory}-backups`, index)
-  for (const [name] of listeners) if (config.has(name)) settings[name] = portOfChild(config.number(name), index)
+  for (const [name] of listeners) {
+    const isOpen = name.endsWith('-tls-port')
+      ? config.has('tls-cert-file')
+      : name === 'peer-port' || config.boolean('plain-ports')
+    if (isOpen && config.has(name)) settings[name] = portOfChild(config.number(name), index)
+    else delete settings[name]
+  }
   for (const name of advertised) {
     const address = addressFrom(config.optionalText(name) ?? '')
     if (address !== undefined) settings[name] = addressText({ ...address, port: portOfChild(address.port, index) })

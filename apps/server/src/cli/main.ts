@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander'
 import { ConfigError } from '../config/config-error.js'
 import { settings } from '../config/settings.js'
-import { groupHelp } from './commands.js'
+import { commandDefinitions, groupHelp } from './commands.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { createProgram, exitCodeOf, type ProgramStreams } from './program.js'
 import { escapingOutput } from './terminal-text.js'
@@ -53,8 +53,15 @@ export function withCommand(args: readonly string[]): readonly string[] {
   const [first] = nextWord()
   if (first === undefined) return ['server', ...args]
   if (first === 'help' || first === 'version') return [first, ...rest]
-  const words = Object.hasOwn(groupHelp, first) ? [first, ...nextWord()] : [first]
+  const words = Object.hasOwn(groupHelp, first) || first === 'backup' ? [first, ...nextWord()] : [first]
   return [...words, ...flags, ...rest]
+}
+
+/** `caskade backup list` makes a backup named "list". Such a word is a command only if a target follows, or --help. */
+function definitionsFor(args: readonly string[]): typeof commandDefinitions {
+  const words = args.filter((word, i) => !word.startsWith('-') && !flagsWithValue.has(args[i - 1] ?? ''))
+  const isName = words[0] === 'backup' && words.length === 2 && !args.includes('--help') && !args.includes('-h')
+  return isName ? commandDefinitions.filter(({ name }) => !name.startsWith('backup ')) : commandDefinitions
 }
 
 /** Runs one command line and returns the exit code. */
@@ -64,9 +71,14 @@ export async function main(
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<ExitCode> {
   let code: ExitCode = exitCode.ok
-  const program = createProgram(streams, environment, (finished) => {
-    code = finished
-  })
+  const program = createProgram(
+    streams,
+    environment,
+    (finished) => {
+      code = finished
+    },
+    definitionsFor(args),
+  )
   try {
     await program.parseAsync(args, { from: 'user' })
     return code

@@ -1,13 +1,19 @@
 // Where the node of a command is. The commands speak HTTP, but caskade:// names Redis ports, as it does for programs.
-import { connect } from 'node:net'
 import { passwordFrom } from '../config/load-config.js'
+import { type Pems, readPems } from '../config/pem-files.js'
 import type { Config } from '../config/resolve-config.js'
+import { settingNamed } from '../config/settings.js'
+import { connectTo, tlsFailureOf } from '../tls/client-socket.js'
 import { CliError, ConnectionError, exitCode } from './exit-code.js'
 import { reachable } from './start-summary.js'
 
 export interface NodeAccess {
   url: URL
+  /** Absent: `default`. */
+  user?: string | undefined
   password: string | undefined
+  /** Present exactly if `url` begins with https. */
+  tls?: Pems | undefined
   /** If the address has named it. */
   respPort?: number
 }
@@ -17,37 +23,64 @@ const wrongUrl = (text: string) =>
   new CliError(
     exitCode.usage,
     'url must be an address such as http://127.0.0.1:7380, 127.0.0.1:7380 or caskade://127.0.0.1:7379, ' +
-      `not ${text.replace(/[^/]*@/g, '…@') || 'empty'}`,
+      `or begin with https:// or caskades://; not ${text.replace(/[^/]*@/g, '…@') || 'empty'}`,
   )
 
 /** `address`: HOST or HOST:PORT. */
-function httpUrl(address: string, defaultPort: number, given: string): URL {
+function httpUrl(address: string, defaultPort: number, given: string, tls: Pems | undefined): URL {
   const host = /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(address) ? `[${address}]` : address.replace(/^:/, '127.0.0.1:')
   if (!URL.canParse(`http://${host}`)) throw wrongUrl(given)
-  const url = new URL(`http://${host}`)
+  const url = urlAt(host, tls)
   if (!/:\d+(?:\/|$)/.test(host)) url.port = String(defaultPort)
   return url
 }
 
-export const portOf = ({ port }: URL): number => Number(port || 80)
+/** `address`: HOST:PORT of an HTTP port. */
+export const urlAt = (address: string, tls: Pems | undefined): URL => new URL(`http${tls ? 's' : ''}://${address}`)
+
+export const portOf = ({ port, protocol }: URL): number => Number(port || (protocol === 'https:' ? 443 : 80))
 export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1')
 
+const tlsSettings = ['tls-ca-file', 'tls-cert-file', 'tls-key-file'] as const
+
+/** A scheme decides. Without one, TLS is used if a setting names a file for it. */
+function tlsFor(scheme: string, config: Config): Pems | undefined {
+  const isTls =
+    scheme === '' ? tlsSettings.some((name) => config.has(name)) : /^(?:https|caskades|rediss)$/i.test(scheme)
+  const [caFile, certFile, keyFile] = tlsSettings.map((name) => config.optionalText(name))
+  if (isTls) return readPems({ caFile, certFile, keyFile })
+  const flag = tlsSettings.find((name) => config.resolved.get(name)?.source === 'flag')
+  if (flag === undefined) return undefined
+  throw new CliError(exitCode.usage, `${scheme}:// would not use --${flag}: begin the URL with https:// or caskades://`)
+}
+
+export const httpPortSetting = (tls: Pems | undefined) => (tls ? 'http-tls-port' : 'http-port')
+
 export async function nodeAccess(config: Config): Promise<NodeAccess> {
-  const httpPort = config.number('http-port')
   const given = (config.optionalText('url') ?? reachable(config.text('http-host'))).trim()
-  const [, scheme = '', user, hosts = ''] = /^(?:([\w+]+):\/\/)?(?:(.*)@)?(.*)$/s.exec(given)!
+  const [, scheme = '', login = '', hosts = ''] = /^(?:([\w+]+):\/\/)?(?:(.*)@)?(.*)$/s.exec(given)!
   let password = await passwordFrom(config)
+  let user = config.optionalText('user')
+  const isUserGiven = user !== undefined
   try {
-    password ??= decodeURIComponent(user?.replace(/^[^:]*:?/, '') ?? '') || undefined
+    password ??= decodeURIComponent(login.replace(/^[^:]*:?/, '')) || undefined
+    user ??= decodeURIComponent(login.replace(/:.*/s, '')) || undefined
   } catch {
-    throw new CliError(exitCode.usage, 'a password in a URL is percent-encoded: write % as %25')
+    throw new CliError(exitCode.usage, 'a name or password in a URL is percent-encoded: write % as %25')
   }
-  if (/^(?:http)?$/i.test(scheme)) return { url: httpUrl(hosts, scheme === '' ? httpPort : 80, given), password }
-  if (!/^(?:caskade|redis)$/i.test(scheme) || !/^[^/?]*(?:\/0?)?$/.test(hosts)) throw wrongUrl(given)
+  const tls = tlsFor(scheme, config)
+  const httpPort = scheme === '' ? config.number(httpPortSetting(tls)) : tls ? 443 : 80
+  if (user === 'default') user = undefined
+  if (/^(?:https?)?$/i.test(scheme)) {
+    const access = { url: httpUrl(hosts, httpPort, given, tls), user, password, tls }
+    return user === undefined || isUserGiven ? access : withKnownUser(access, config)
+  }
+  if (!/^(?:caskade|redis)s?$/i.test(scheme) || !/^[^/?]*(?:\/0?)?$/.test(hosts)) throw wrongUrl(given)
+  const respPort = settingNamed.get(tls ? 'resp-tls-port' : 'resp-port')!.default as number
   let failure: unknown
-  for (const seed of hosts.split(',').map((host) => httpUrl(host, 7379, given)))
+  for (const seed of hosts.split(',').map((host) => httpUrl(host, respPort, given, tls)))
     try {
-      return await accessThrough(seed, password, config)
+      return await accessThrough({ url: seed, user, password, tls }, config)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       failure ??= error
@@ -55,12 +88,49 @@ export async function nodeAccess(config: Config): Promise<NodeAccess> {
   throw failure
 }
 
+/** A name in a URL that no user has means `default`. HTTP takes it so, but the Redis port would refuse it. */
+async function withKnownUser(access: NodeAccess, config: Config): Promise<NodeAccess> {
+  const { NodeClient } = await import('./node-client.js')
+  const client = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
+  const { status, body } = await client
+    .ask({ path: '/page/user', accept: [401, 404, 503] })
+    .finally(() => client.close())
+  const isDefault = status === 404 || (status === 200 && JSON.parse(body.toString()).name === 'default')
+  return isDefault ? { ...access, user: undefined } : access
+}
+
+type Login = Pick<NodeAccess, 'user' | 'password'>
+
+/** `undefined`: none is needed. */
+export function authCommand({ user, password }: Login): string[] | undefined {
+  if (user !== undefined) return ['AUTH', user, password ?? '']
+  return password === undefined ? undefined : ['AUTH', password]
+}
+
+const commandText = (words: readonly string[]) =>
+  `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`
+
+/** The same as it is sent. */
+export function authText(login: Login): string {
+  const words = authCommand(login)
+  return words === undefined ? '' : commandText(words)
+}
+
 /** Asks the Redis port for the HTTP port. */
-async function accessThrough(seed: URL, password: string | undefined, config: Config): Promise<NodeAccess> {
-  const info = await askInfo(seed, password, config.number('timeout-ms'))
-  if (info.startsWith('HTTP/')) return { url: seed, password }
+async function accessThrough(access: NodeAccess, config: Config): Promise<NodeAccess> {
+  const { url: seed, password, tls } = access
+  const info = await askInfo(access, config.number('timeout-ms'))
+  if (info.startsWith('HTTP/')) return access
   const respPort = portOf(seed)
   const place = `${seed.hostname}:${respPort}`
+  // A name in the URL may be that of no user, and then means `default`.
+  if (info.startsWith('-WRONGPASS') && access.user !== undefined && !config.has('user'))
+    return accessThrough({ ...access, user: undefined }, config)
+  if (/^-NOPERM/m.test(info))
+    throw new CliError(
+      exitCode.failed,
+      `this user lacks +info, which finds the HTTP port of ${place}: name that port with http://`,
+    )
   if (/^-(?:NOAUTH|WRONGPASS)/m.test(info))
     throw new CliError(
       exitCode.failed,
@@ -74,37 +144,42 @@ async function accessThrough(seed: URL, password: string | undefined, config: Co
       exitCode.failed,
       `${place} does not answer as a Caskade node: ${info.split('\r')[0]!.slice(0, 100)}`,
     )
-  const isGiven = config.resolved.get('http-port')?.source !== 'default'
+  const setting = httpPortSetting(tls)
+  const [respField, httpField] = tls ? ['tls_port', 'http_tls_port'] : ['tcp_port', 'http_port']
+  const isGiven = config.resolved.get(setting)?.source !== 'default'
   // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
-  const told = Number(field('tcp_port')) === respPort ? Number(field('http_port')) : undefined
+  const told = Number(field(respField)) === respPort ? Number(field(httpField)) : undefined
   if (!told && !isGiven)
-    throw new CliError(exitCode.usage, `the HTTP port of the node at ${place} is not known: name it with --http-port`)
-  return { url: new URL(`http://${seed.hostname}:${told || config.number('http-port')}`), password, respPort }
+    throw new CliError(exitCode.usage, `the HTTP port of the node at ${place} is not known: name it with --${setting}`)
+  return { ...access, url: urlAt(`${seed.hostname}:${told || config.number(setting)}`, tls), respPort }
 }
 
 /** All that the port sends until it closes the connection. */
-function askInfo(seed: URL, password: string | undefined, timeoutMs: number): Promise<string> {
-  const commands = [...(password === undefined ? [] : [['AUTH', password]]), ['INFO'], ['QUIT']]
-  const bulk = (word: string) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`
+function askInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
     let answer = ''
-    const socket = connect({ host: hostOf(seed), port: portOf(seed), timeout: timeoutMs })
-    socket.write(commands.map((words) => `*${words.length}\r\n${words.map(bulk).join('')}`).join(''))
+    const socket = connectTo({ host: hostOf(seed), port: portOf(seed) }, tls).setTimeout(timeoutMs)
+    socket.write(authText(login) + commandText(['INFO']) + commandText(['QUIT']))
     socket.on('data', (chunk) => {
       answer += chunk.toString('latin1')
       if (answer.length > 1 << 20) socket.destroy()
     })
     socket.on('timeout', () => socket.destroy(new Error(`no answer within ${timeoutMs} ms (--timeout-ms)`)))
-    socket.on('error', (error) => {
-      if (answer === '') reject(connectionError(`caskade://${seed.hostname}:${portOf(seed)}`, error))
-    })
-    socket.on('close', () => resolve(answer))
+    const fail = (error: Error) =>
+      reject(connectionError(`caskade${tls ? 's' : ''}://${seed.hostname}:${portOf(seed)}`, error))
+    socket.on('error', (error) => answer === '' && fail(error))
+    socket.on('close', () =>
+      answer === '' ? fail(Object.assign(new Error(), { code: 'ECONNRESET' })) : resolve(answer),
+    )
   })
 }
 
 /** `mayBeResp`: an address for HTTP that has not answered yet. */
 export function connectionError(origin: string, error: NodeJS.ErrnoException, mayBeResp = false): ConnectionError {
   const hint = mayBeResp ? `. If this is a Redis port, write ${origin.replace(/^http/, 'caskade')}` : ''
+  const tlsFailure = tlsFailureOf(error)
+  if (tlsFailure !== undefined) return new ConnectionError(`no TLS connection to ${origin}: ${tlsFailure}`)
+  const orElse = /^\w+s:/.test(origin) ? 'refuse the certificate of this client' : 'want TLS at this port'
   switch (error.code) {
     case 'ECONNREFUSED':
       return new ConnectionError(
@@ -112,7 +187,9 @@ export function connectionError(origin: string, error: NodeJS.ErrnoException, ma
       )
     case 'ECONNRESET':
     case 'EPIPE':
-      return new ConnectionError(`${origin} closed the connection without an answer: the node may have stopped${hint}`)
+      return new ConnectionError(
+        `${origin} closed the connection without an answer: the node may have stopped, or ${orElse}${hint}`,
+      )
     case 'HPE_INVALID_CONSTANT':
       return new ConnectionError(`${origin} does not speak HTTP${hint}`)
     default:

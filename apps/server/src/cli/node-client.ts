@@ -1,8 +1,9 @@
 import { Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'node:http'
+import { Agent as TlsAgent } from 'node:https'
 import { createInterface } from 'node:readline'
 import type { Config } from '../config/resolve-config.js'
 import { CliError, exitCode } from './exit-code.js'
-import { connectionError, hostOf, nodeAccess, portOf } from './node-address.js'
+import { connectionError, hostOf, type NodeAccess, nodeAccess, portOf } from './node-address.js'
 
 export interface Answer {
   status: number
@@ -23,22 +24,26 @@ export interface Ask {
   onLine?: (line: string) => void
 }
 
+const basic = (user: string, password: string) => `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
+
 /** The HTTP API of one node. Its errors are messages for the user. */
 export class NodeClient {
   readonly url: URL
   readonly #agent: Agent
   readonly #timeoutMs: number
   readonly #authorization: string | undefined
+  /** For a node that refuses the login, because it has not joined the cluster of this user yet. */
+  readonly #asNewNode: string | undefined
   #hasAnswered = false
 
-  constructor(options: { url: URL; timeoutMs: number; password: string | undefined; connections?: number }) {
+  constructor(options: NodeAccess & { timeoutMs: number; connections?: number; newNodePassword?: string | undefined }) {
     this.url = options.url
     this.#timeoutMs = options.timeoutMs
-    this.#agent = new Agent({ keepAlive: true, maxSockets: options.connections ?? 8 })
-    this.#authorization =
-      options.password === undefined
-        ? undefined
-        : `Basic ${Buffer.from(`default:${options.password}`).toString('base64')}`
+    const pool = { keepAlive: true, maxSockets: options.connections ?? 8 }
+    this.#agent = this.url.protocol === 'https:' ? new TlsAgent({ ...pool, ...options.tls }) : new Agent(pool)
+    const { user, password, newNodePassword } = options
+    this.#authorization = (user ?? password) === undefined ? undefined : basic(user ?? 'default', password ?? '')
+    this.#asNewNode = newNodePassword === undefined ? undefined : basic('default', newNodePassword)
   }
 
   static async from(config: Config, connections?: number): Promise<NodeClient> {
@@ -46,11 +51,13 @@ export class NodeClient {
   }
 
   /** Throws a `ConnectionError` if no answer came, and a `CliError` with the node's message for statuses from 400. */
-  async ask({ method = 'GET', path, headers, body, accept = [], signal, onLine }: Ask): Promise<Answer> {
+  async ask(asked: Ask): Promise<Answer> {
+    const { method = 'GET', path, headers, body, accept = [], signal, onLine } = asked
     const answer = await new Promise<Answer>((resolve, reject) => {
       const sent = request(
         {
           agent: this.#agent,
+          protocol: this.url.protocol,
           host: hostOf(this.url),
           port: portOf(this.url),
           method,
@@ -82,6 +89,8 @@ export class NodeClient {
       sent.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasAnswered)))
       sent.end(body)
     })
+    if (answer.status === 401 && this.#asNewNode !== undefined && headers?.authorization === undefined)
+      return this.ask({ ...asked, headers: { ...headers, authorization: this.#asNewNode } })
     if (answer.status >= 400 && !accept.includes(answer.status))
       throw new CliError(exitCode.failed, this.refusal(answer))
     return answer
@@ -97,6 +106,19 @@ export class NodeClient {
     return JSON.parse((await this.ask({ path, ...(body && post) })).body.toString())
   }
 
+  /** The node's Redis port: that with TLS, if this client uses TLS. */
+  async respPort(): Promise<number> {
+    const { resp, tls } = await this.json<{ resp: { port: number }; tls?: { ports: { resp: number } } }>(
+      '/api/v1/status',
+    )
+    if (this.url.protocol !== 'https:') return resp.port
+    if (tls !== undefined) return tls.ports.resp
+    throw new CliError(
+      exitCode.failed,
+      `the node behind ${this.url.origin} has no Redis port with TLS: name one with caskades://`,
+    )
+  }
+
   /** Does the operations of these lines of NDJSON. In a cluster, each partition does all of its own or none. */
   writeLines(body: Buffer | string, accept: readonly number[] = [], query = ''): Promise<Answer> {
     const path = `/api/v1/kv/batch/write?atomic=false${query && `&${query}`}`
@@ -110,7 +132,8 @@ export class NodeClient {
 
   /** The message for an answer with a status from 400. */
   refusal({ status, body }: Answer): string {
-    if (status === 401) return `${this.url.origin} needs a password: give it with --password-file FILE`
+    if (status === 401)
+      return `${this.url.origin} needs a password: give it with --password-file FILE, and its user with --user NAME`
     try {
       const { error } = JSON.parse(body.toString()) as { error: { code: string; message: string } }
       return `${error.message} (${error.code})`

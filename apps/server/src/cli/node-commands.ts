@@ -1,11 +1,14 @@
 import { addressFrom, addressText } from '@caskade/cluster'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import type { MemberChange, Plan } from '../admin/members/member-schema.js'
-import { passwordFrom } from '../config/load-config.js'
+import { readPasswordFile } from '../config/load-config.js'
+import type { Pems } from '../config/pem-files.js'
 import { settingNamed } from '../config/settings.js'
 import { countText } from '../number-text.js'
+import { portsFor } from '../routing/client-ports.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
+import { httpPortSetting, nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 import { Table } from './table.js'
 import { waitForMoves } from './wait-for-moves.js'
@@ -41,10 +44,13 @@ async function run(context: CommandContext, wish: Wish) {
   const { config, out } = context
   const [dryRun, wait] = [config.boolean('dry-run'), config.boolean('wait')]
   const say = (text: string) => config.text('output') === 'table' && out.write(text)
-  const options = { timeoutMs: config.number('timeout-ms'), password: await passwordFrom(config) }
-  const cluster = await NodeClient.from(config)
+  const options = { ...(await nodeAccess(config)), timeoutMs: config.number('timeout-ms') }
+  const file = config.optionalText('new-node-password-file')
+  const newNodePassword = file === undefined ? undefined : await readPasswordFile(file)
+  const cluster = new NodeClient(options)
   const clients = [cluster]
-  const connect: Connect = (address) => clients[clients.push(new NodeClient({ ...options, url: urlOf(address) })) - 1]!
+  const connect: Connect = (address) =>
+    clients[clients.push(new NodeClient({ ...options, newNodePassword, url: urlOf(address, options.tls) })) - 1]!
   try {
     const { nodes } = await cluster.json<ClusterReport>('/api/v1/cluster')
     const { change, newcomers } = await resolve(wish, nodes, connect)
@@ -62,7 +68,7 @@ async function run(context: CommandContext, wish: Wish) {
       // The last node that has joined knows of all changes so far.
       const informed = newcomers.at(-1) ?? cluster
       await informed.json('/api/v1/cluster/changes', ofMembers)
-      const others = living.flatMap(({ http }) => http ?? []).map(connect)
+      const others = living.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
       say(
         wait
           ? await waitForMoves([informed, ...others], context)
@@ -97,11 +103,15 @@ async function resolve({ addresses = [], ...wish }: Wish, nodes: ClusterReport['
   return { change, newcomers }
 }
 
-function urlOf(text: string): URL {
-  const address = addressFrom(text) ?? addressFrom(`${text}:${settingNamed.get('http-port')!.default}`)
-  const url = address === undefined ? text : `http://${addressText(address)}`
-  if (url.startsWith('http://') && URL.canParse(url)) return new URL(url)
-  throw new CliError(exitCode.usage, `a new node is named by HOST or HOST:PORT with its HTTP port, not by ${text}`)
+function urlOf(text: string, tls: Pems | undefined): URL {
+  const address = addressFrom(text) ?? addressFrom(`${text}:${settingNamed.get(httpPortSetting(tls))!.default}`)
+  const scheme = tls ? 'https://' : 'http://'
+  const url = address === undefined ? text : `${scheme}${addressText(address)}`
+  if (url.startsWith(scheme) && URL.canParse(url)) return new URL(url)
+  throw new CliError(
+    exitCode.usage,
+    `a new node is named by HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, not by ${text}`,
+  )
 }
 
 function planText({ nodes, summary }: Plan): string {

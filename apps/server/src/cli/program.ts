@@ -47,6 +47,7 @@ export function createProgram(
   streams: ProgramStreams,
   environment: Readonly<Record<string, string | undefined>>,
   finish: (code: ExitCode) => void,
+  definitions = commandDefinitions,
 ): Command {
   const program = new Command('caskade')
     .description('A key-value store that speaks Redis and HTTP. Without a command, it runs a node')
@@ -59,7 +60,7 @@ export function createProgram(
     .showHelpAfterError('("caskade help" lists all commands)')
   program.enablePositionalOptions()
 
-  for (const definition of commandDefinitions) {
+  for (const definition of definitions) {
     const words = definition.name.split(' ')
     let parent = program
     for (const word of words.slice(0, -1))

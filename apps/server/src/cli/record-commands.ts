@@ -50,11 +50,20 @@ export const get: Command = async ({ config, args, out }) => {
   const client = await NodeClient.from(config)
   const forPeople = config.text('output') === 'table'
   try {
-    const { status, body } = await client.ask({
-      path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
-      headers: { ...contextHeaders(config), accept: forPeople ? 'application/octet-stream' : 'application/json' },
-      accept: [404],
-    })
+    const ask = (accept: string) =>
+      client.ask({
+        path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
+        headers: { ...contextHeaders(config), accept },
+        accept: [404, 406],
+      })
+    const { status, body } = await ask(forPeople ? 'application/octet-stream' : 'application/json')
+    if (status === 406) {
+      const { type } = JSON.parse((await ask('application/json')).body.toString())
+      if (type === undefined) throw new CliError(exitCode.failed, `${args[0]} has just been replaced: try again`)
+      const { printCollection } = await import('./files/collection-export.js')
+      await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
+      return exitCode.ok
+    }
     if (status === 404) throw new CliError(exitCode.failed, `there is no record under ${args[0]}`)
     if (status === 300 && forPeople) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
     if (!forPeople) await write(out, Buffer.concat([body, Buffer.from('\n')]))

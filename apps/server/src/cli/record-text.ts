@@ -7,6 +7,9 @@ export interface RecordText {
   /** The value, if it is a string. */
   text: string | undefined
   encoding: string | undefined
+  /** Of a collection, which has no value. */
+  type?: string
+  size?: number
   version: number
   expiresAt: number | undefined
 }
@@ -30,6 +33,8 @@ export function recordText(bytes: Buffer, slice: JsonSlice): RecordText {
       record.value = raw
       record.text = found.kind === 'other' ? undefined : textOf(bytes, found)
     } else if (name === 'encoding') record.encoding = textOf(bytes, found)
+    else if (name === 'type') record.type = textOf(bytes, found)
+    else if (name === 'size') record.size = Number(raw)
     else if (name === 'version') record.version = Number(raw)
     else if (name === 'expiresAt') record.expiresAt = Number(raw)
   })

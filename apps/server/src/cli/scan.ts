@@ -1,16 +1,20 @@
 import { countOf } from '../number-text.js'
 import { type Command, type CommandContext, write } from './command-context.js'
-import { exitCode } from './exit-code.js'
+import { type ExitCode, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 import { pageText, recordText } from './record-text.js'
 import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
+/** The path of the page with so many records after a cursor. */
+type PagePath = (limit: number, cursor: string | undefined) => string
+
 /** Calls `page` with each page, up to `limit` records. */
 async function eachPage(
   { config }: CommandContext,
   client: NodeClient,
+  pagePath: PagePath,
   accept: string,
   page: (body: Buffer, cursor: string | undefined) => Promise<{ records: number; cursor: string | undefined }>,
 ): Promise<number> {
@@ -18,12 +22,7 @@ async function eachPage(
   let total = 0
   let cursor: string | undefined
   while (total < limit) {
-    const path = listPath(
-      config.optionalText('prefix'),
-      Math.min(pageRecords, limit - total),
-      cursor,
-      !config.boolean('keys-only'),
-    )
+    const path = pagePath(Math.min(pageRecords, limit - total), cursor)
     const { body, headers } = await client.ask({ path, headers: { accept } })
     const done = await page(body, headers['caskade-cursor'] as string | undefined)
     total += done.records
@@ -36,14 +35,23 @@ async function eachPage(
 const seconds = (milliseconds: number) =>
   milliseconds > 8.64e15 ? String(milliseconds) : new Date(milliseconds).toISOString().replace(/\.\d+Z/, 'Z')
 
-export const scan: Command = async (context) => {
+export const scan: Command = (context) => {
+  const { config } = context
+  const keysOnly = config.boolean('keys-only')
+  return printRecords(
+    context,
+    (limit, cursor) => listPath(config.optionalText('prefix'), limit, cursor, !keysOnly),
+    keysOnly,
+  )
+}
+
+export async function printRecords(context: CommandContext, pagePath: PagePath, keysOnly: boolean): Promise<ExitCode> {
   const { config, out, err } = context
   const client = await NodeClient.from(config)
-  const keysOnly = config.boolean('keys-only')
   try {
     const form = config.text('output')
     if (form === 'ndjson') {
-      await eachPage(context, client, 'application/x-ndjson', async (body, cursor) => {
+      await eachPage(context, client, pagePath, 'application/x-ndjson', async (body, cursor) => {
         await write(out, body)
         return { records: linesOf(body).length, cursor }
       })
@@ -52,7 +60,7 @@ export const scan: Command = async (context) => {
     if (form === 'json') {
       let first = true
       await write(out, '[')
-      await eachPage(context, client, 'application/json', async (body) => {
+      await eachPage(context, client, pagePath, 'application/json', async (body) => {
         const { items, cursor } = pageText(body)
         for (const { start, end } of items) {
           await write(out, first ? '\n' : ',\n')
@@ -74,7 +82,7 @@ export const scan: Command = async (context) => {
       out.isTTY === true ? out.columns || 80 : Number.POSITIVE_INFINITY,
     )
     let header = true
-    const total = await eachPage(context, client, 'application/json', async (body) => {
+    const total = await eachPage(context, client, pagePath, 'application/json', async (body) => {
       const { items, cursor } = pageText(body)
       const rows = items.map((slice) => {
         const record = recordText(body, slice)
@@ -83,6 +91,8 @@ export const scan: Command = async (context) => {
           String(record.version),
           record.expiresAt === undefined ? 'never' : seconds(record.expiresAt),
         ]
+        if (!keysOnly && record.type !== undefined)
+          return [...cells, `(${record.type} with ${countOf(record.size!, 'member')})`]
         return keysOnly
           ? cells
           : [
@@ -92,7 +102,7 @@ export const scan: Command = async (context) => {
       })
       table.fit(rows)
       if (header && rows.length > 0) await write(out, table.header())
-      header = false
+      header &&= rows.length === 0
       await write(out, table.rows(rows))
       return { records: items.length, cursor }
     })

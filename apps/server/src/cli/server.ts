@@ -32,20 +32,22 @@ export const server: Command = async (context) => {
 async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext): Promise<ExitCode> {
   // Signals can arrive before there is a node.
   let node: Node | undefined
-  let logRenamed = false
-  process.on('SIGHUP', () => {
-    if (node === undefined) logRenamed = true
-    else node.reopenLog()
-  })
+  let isReloadDue = false
+  const reload = () => {
+    isReloadDue = node === undefined
+    node?.reopenLog()
+    node?.reloadCertificate()
+  }
+  process.on('SIGHUP', reload)
   const signalled = onStopSignal((earlier) => {
     if (earlier === 1) node?.hurry()
     else process.exit(exitCode.failed)
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
+  adaptHeapGrowth()
   node = await startUnlessStopped({ ...nodeConfig, killDemoNode: parent?.killDemoNode }, stopped, out)
   if (node === undefined) return exitCode.ok
-  adaptHeapGrowth()
-  if (logRenamed) node.reopenLog()
+  if (isReloadDue) reload()
   out.write(
     startSummary({
       version,
@@ -55,6 +57,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
       stats: node.store.stats(),
       resp: node.resp,
       http: node.http,
+      tls: node.tlsPorts && { ...nodeConfig.tls!, ports: node.tlsPorts },
       peers: node.peers,
       passwordSet: nodeConfig.password !== undefined,
       insecure: nodeConfig.insecure,

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { cpuUsPerOp, machinesFor, needsOfMachine } from './size-policy.js'
+import { cpuUsPerOp, machinesFor, needsOfMachine, rewritesOf, simulated, simulatedRecordBytes } from './size-policy.js'
 
 const small = { keys: 1000, opsPerSecond: 10, recordBytes: 100, pipeline: 16 }
 const machine = { cores: 2, memoryBytes: 64e9 }
 
 test('the number of machines is three, or what the processors or the memory need and one more', () => {
   expect(machinesFor(small, machine)).toBe(3)
-  // 34 cores that are always busy, so 49 at 70 %.
-  expect(machinesFor({ ...small, opsPerSecond: 1e6 }, machine)).toBe(26)
+  const busyCores = cpuUsPerOp(16, 0)
+  expect(machinesFor({ ...small, opsPerSecond: 1e6 }, machine)).toBe(1 + Math.ceil(busyCores / 0.7 / 2))
   // 360 GB.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(7)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
@@ -19,5 +19,19 @@ test('no machine has more than one copy of the records', () => {
 })
 
 test('a pipeline between two measured ones counts as the shorter', () => {
-  expect([15, 63, 1000].map(cpuUsPerOp)).toEqual([1, 16, 64].map(cpuUsPerOp))
+  const us = (pipeline: number) => cpuUsPerOp(pipeline, 0)
+  expect([15, 63, 1000].map(us)).toEqual([1, 16, 64].map(us))
+})
+
+test('larger nodes compact more, so the same load needs more cores', () => {
+  const coresFor = (keys: number) => needsOfMachine({ ...small, keys, opsPerSecond: 2e6 }, 10).cores
+  expect(coresFor(1e10)).toBeGreaterThan(coresFor(1e6))
+})
+
+test('rewrites are those of the simulation at its sizes, and lie between them elsewhere', () => {
+  const rewrites = (records: number) => rewritesOf(records * simulatedRecordBytes)
+  for (const [records, wanted] of simulated) expect(rewrites(records)).toBeCloseTo(wanted)
+  expect(rewrites(0)).toBe(simulated[0]![1])
+  expect(rewrites(Math.sqrt(1e8 * 2e8))).toBeCloseTo((rewrites(1e8) + rewrites(2e8)) / 2)
+  expect(rewrites(1e9)).toBeGreaterThan(rewrites(5e8))
 })

@@ -1,11 +1,32 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
 
-/** Of all nodes together, with 70 % reads, clients at the leaders, and millions of keys on each node. Longest pipeline first. */
-const measured = [
-  { pipeline: 64, cpuUs: 33 },
-  { pipeline: 16, cpuUs: 34 },
-  { pipeline: 1, cpuUs: 60 },
+/** Processor time, from the benchmarks. */
+const measured = {
+  /** Of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. Longest pipeline first. */
+  operation: [
+    { pipeline: 64, us: 14 },
+    { pipeline: 16, us: 15 },
+    { pipeline: 1, us: 40 },
+  ],
+  /** Of a flush or a compaction for each record that it writes. */
+  recordUs: 3.2,
+}
+
+/** How often compactions rewrite a write, by the number of records on a node: simulated over the engine's policy. */
+export const simulated: readonly (readonly [records: number, rewrites: number])[] = [
+  [1e6, 0.6],
+  [2e6, 1.1],
+  [5e6, 2.7],
+  [1e7, 4],
+  [2e7, 5.9],
+  [5e7, 5.3],
+  [1e8, 6.7],
+  [2e8, 8.9],
+  [5e8, 11.4],
 ]
+/** Of those records. */
+export const simulatedRecordBytes = 120
+
 const busyShare = 0.7
 const writeShare = 0.3
 const copies = 3
@@ -35,18 +56,45 @@ export interface Needs {
   readonly networkBytesPerSecond: number
 }
 
-export const cpuUsPerOp = (pipeline: number): number => measured.find((each) => each.pipeline <= pipeline)!.cpuUs
+/** Levels grow by a factor, so rewrites follow the logarithm of the size: between the simulated sizes, and beyond them. */
+export function rewritesOf(nodeDataBytes: number): number {
+  const records = Math.max(simulated[0]![0], nodeDataBytes / simulatedRecordBytes)
+  const next = simulated.findIndex(([size]) => size > records)
+  const [[from, low], [to, high]] =
+    next === -1 ? [simulated.at(-2)!, simulated.at(-1)!] : [simulated[next - 1]!, simulated[next]!]
+  return low + ((high - low) * Math.log(records / from)) / Math.log(to / from)
+}
+
+/** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
+export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
+  const { us } = measured.operation.find((each) => each.pipeline <= pipeline)!
+  return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
+}
+
+export const memoryOfNode = (nodeDataBytes: number): number => nodeDataBytes + nodeMemoryBytes
+
+const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number =>
+  Math.ceil((keys * (recordBytes + storedBytes) * copies) / Math.max(copies, machines - 1))
+
+/** The same if each of so many machines has so many nodes. */
+export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
+  cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores)
 
 /** What each of so many machines needs, so that the others can take over for one of them. */
-export function needsOfMachine({ keys, opsPerSecond, recordBytes, pipeline }: Workload, machines: number): Needs {
+export function needsOfMachine(workload: Workload, machines: number): Needs {
+  const { opsPerSecond, recordBytes } = workload
   const working = machines - 1
-  const cores = Math.max(1, Math.ceil((opsPerSecond * cpuUsPerOp(pipeline)) / 1e6 / busyShare / working))
-  const dataBytes = Math.ceil((keys * (recordBytes + storedBytes) * copies) / Math.max(copies, working))
+  // More nodes are smaller, and mostly compact less.
+  const isEnough = (count: number) =>
+    (opsPerSecond * cpuUsPerOpAt(workload, machines, count)) / 1e6 / busyShare <= count * working
+  let cores = 1
+  while (cores <= nodesMax && !isEnough(cores)) cores++
+  const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
   const transfers = 1 + writeShare * (copies - 1) * 2
   return {
     cores,
-    memoryBytes: dataBytes + cores * nodeMemoryBytes,
+    memoryBytes: Math.round(cores * memoryOfNode(dataBytes / cores)),
     diskBytes: dataBytes * diskFactor + cores * nodeDiskBytes,
     networkBytesPerSecond: Math.ceil((opsPerSecond * transfers * (recordBytes + sentBytes)) / working),
   }

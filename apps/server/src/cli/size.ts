@@ -1,7 +1,7 @@
 import { bytesText, countOf, countText } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
-import { cpuUsPerOp, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
+import { cpuUsPerOpAt, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
 
 export const size: Command = async ({ config, out }) => {
   if (!config.has('keys') || !config.has('ops'))
@@ -20,7 +20,7 @@ export const size: Command = async ({ config, out }) => {
       exitCode.failed,
       `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this`,
     )
-  const cpuUs = cpuUsPerOp(workload.pipeline)
+  const cpuUs = cpuUsPerOpAt(workload, machines, each.cores)
   const lines = [
     `${countText(machines)} machines, of which one may fail. Each needs:`,
     '',
@@ -29,7 +29,7 @@ export const size: Command = async ({ config, out }) => {
     `disk       ${bytesText(each.diskBytes)}`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,
     '',
-    `This is an estimate: ${cpuUs} µs for an operation follow from benchmarks with 70 % reads and 100-byte values.`,
+    `This is an estimate: ${cpuUs} µs for an operation, with its compactions, follow from benchmarks with 70 % reads and 100-byte values.`,
   ]
   const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each })
   out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { StoreStats } from '@caskade/engine'
+import type { TlsConfig } from '../config/tls-config.js'
 import { bytesText } from '../number-text.js'
 
 export interface SummaryFacts {
@@ -10,6 +11,7 @@ export interface SummaryFacts {
   stats: StoreStats
   resp: { host: string; port: number }
   http: { host: string; port: number }
+  tls?: (TlsConfig & { ports: { resp: number; http: number } }) | undefined
   /** For other nodes, if they can join. */
   peers: { host: string; port: number } | undefined
   passwordSet: boolean
@@ -32,10 +34,23 @@ const shown = (host: string) => (host.includes(':') ? `[${host}]` : host)
 /** A client cannot connect to the address that stands for all addresses of the machine. */
 export const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
 
+/** What each program needs for the TLS ports. */
+function tlsFlags({ caFile = 'CA_FILE', clients }: TlsConfig) {
+  const own = (cert: string, key: string) => (clients === 'required' ? ` ${cert} FILE ${key} FILE` : '')
+  return {
+    redis: ` --tls --cacert ${caFile}${own('--cert', '--key')}`,
+    curl: ` --cacert ${caFile}${own('--cert', '--key')}`,
+    caskade: ` --tls-ca-file ${caFile}${own('--tls-cert-file', '--tls-key-file')}`,
+  }
+}
+
 /** What `caskade server` prints when it is ready. */
 export function startSummary(facts: SummaryFacts): string {
-  const { resp, http, peers, stats } = facts
-  const base = `http://${shown(reachable(http.host))}:${http.port}`
+  const { resp, http, tls, peers, stats } = facts
+  const isOnlyTls = tls?.closesPlainPorts === true
+  const scheme = isOnlyTls ? 'https' : 'http'
+  const base = `${scheme}://${shown(reachable(http.host))}:${http.port}`
+  const files = isOnlyTls ? tlsFlags(tls) : { redis: '', curl: '', caskade: '' }
   const respHost = reachable(resp.host) === '127.0.0.1' ? '' : ` -h ${reachable(resp.host)}`
   const password = facts.passwordSet
     ? { redis: ' --askpass', curl: ' -H "Authorization: Bearer $PASSWORD"', caskade: ' --password-file FILE' }
@@ -49,8 +64,11 @@ export function startSummary(facts: SummaryFacts): string {
   const lines = [
     `Caskade ${facts.version} is ready (process ${facts.pid}).`,
     '',
-    `  Redis   ${shown(resp.host)}:${resp.port}`,
-    `  HTTP    http://${shown(http.host)}:${http.port}   API: ${base}/openapi.json`,
+    `  Redis   ${shown(resp.host)}:${resp.port}${isOnlyTls ? '   with TLS' : ''}`,
+    `  HTTP    ${scheme}://${shown(http.host)}:${http.port}   API: ${base}/openapi.json`,
+    ...(tls === undefined || isOnlyTls
+      ? []
+      : [`  TLS     Redis ${shown(resp.host)}:${tls.ports.resp}, https://${shown(http.host)}:${tls.ports.http}`]),
     ...(peers === undefined ? [] : [`  nodes   ${shown(peers.host)}:${peers.port}   others join with --join`]),
     `  data    ${facts.directory}   ${keys}, durability ${facts.durability}`,
     ...(facts.insecure && !facts.passwordSet
@@ -59,9 +77,9 @@ export function startSummary(facts: SummaryFacts): string {
     '',
     'Try it:',
     '',
-    `  redis-cli${respHost} -p ${resp.port}${password.redis} SET greeting hello`,
-    `  curl${password.curl} ${base}/api/v1/kv/greeting`,
-    `  ${facts.command} get greeting${url}${password.caskade}`,
+    `  redis-cli${respHost} -p ${resp.port}${files.redis}${password.redis} SET greeting hello`,
+    `  curl${files.curl}${password.curl} ${base}/api/v1/kv/greeting`,
+    `  ${facts.command} get greeting${url}${files.caskade}${password.caskade}`,
     '',
     `Or open ${base} in a browser${facts.passwordSet ? ', with any user name and the password' : ''}.`,
     '',

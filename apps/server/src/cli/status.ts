@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import { bytesText, countText } from '../number-text.js'
+import type { TargetTimes } from '../backup/target-state.js'
+import { bytesText, countText, historyText } from '../number-text.js'
+import type { HistoryFigures } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
 import { ConnectionError, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
@@ -18,7 +20,11 @@ interface Status {
   durability: string
   resp: { host: string; port: number }
   http: { host: string; port: number }
+  tls?: { ports: { resp: number; http: number }; certificateExpiresAt: number }
   residentMemoryBytes: number
+  /** Earlier releases have none. */
+  backup?: TargetTimes
+  history?: HistoryFigures
   store: {
     sequence: number
     writes?: number
@@ -35,6 +41,13 @@ function uptime(seconds: number): string {
   return days === 0 ? clock : `${days} d ${clock}`
 }
 
+const timeText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toISOString())
+const backupText = ({ restorableAt, provenAt }: TargetTimes) =>
+  `restorable up to ${timeText(restorableAt)}, last proven ${timeText(provenAt)}`
+
+const tlsText = ({ ports, certificateExpiresAt }: NonNullable<Status['tls']>) =>
+  `Redis port ${ports.resp}, HTTP port ${ports.http}, certificate valid until ${timeText(certificateExpiresAt)}`
+
 function nodeText(found: Status): string {
   const table = new Table([{ title: '' }, { title: '' }], Number.POSITIVE_INFINITY)
   return table.rows([
@@ -44,12 +57,15 @@ function nodeText(found: Status): string {
     ['up', uptime(found.uptimeSeconds)],
     ['Redis', `${found.resp.host}:${found.resp.port}`],
     ['HTTP', `${found.http.host}:${found.http.port}`],
+    ...(found.tls === undefined ? [] : [['TLS', tlsText(found.tls)]]),
     ['data', found.directory],
     ['durability', found.durability],
     ['keys', `about ${countText(found.store.keysEstimate)}`],
     ['writes', countText(found.store.writes ?? found.store.sequence)],
     ['disk', bytesText(found.store.diskBytes)],
+    ...(found.history === undefined ? [] : [['history', historyText(found.history)]]),
     ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],
+    ...(found.backup?.restorableAt ? [['backup', backupText(found.backup)]] : []),
   ])
 }
 

@@ -1,3 +1,5 @@
+import { CliError, exitCode } from './exit-code.js'
+
 /** Resolves on the first SIGTERM or SIGINT. Calls `again` on each later one, with how many came before it. */
 export function onStopSignal(again: (earlier: number) => void): Promise<void> {
   return new Promise((resolve) => {
@@ -9,6 +11,15 @@ export function onStopSignal(again: (earlier: number) => void): Promise<void> {
     }
     process.on('SIGTERM', listener).on('SIGINT', listener)
   })
+}
+
+/** Aborts on SIGINT and SIGTERM with this message, so that what was begun can be ended. A second signal ends the process. */
+export function stopSignal(message: string): AbortSignal {
+  const stopped = new AbortController()
+  void onStopSignal(() => process.exit(exitCode.failed)).then(() =>
+    stopped.abort(new CliError(exitCode.failed, message)),
+  )
+  return stopped.signal
 }
 
 /**

@@ -30,6 +30,7 @@ export const verify: Command = async (context) => {
   try {
     if (nodes > 1) await verification.addStrongBucket()
     if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster()
+    await verification.addChangeStream()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)
     await verification.stop()
@@ -54,12 +55,14 @@ async function untilComplete(cluster: WatchedCluster, { err }: CommandContext): 
 
 async function reachAll(cluster: WatchedCluster): Promise<void> {
   for (const { number, resp } of cluster.nodes()) {
-    const client = await RespClient.connect(resp.port, resp.host, answerMsMax(cluster)).catch(({ message }: Error) => {
-      throw new CliError(
-        exitCode.cannotConnect,
-        `cannot reach the Redis port of node ${number}, ${addressText(resp)}: ${message}`,
-      )
-    })
+    const client = await RespClient.connect(resp.port, resp.host, answerMsMax(cluster), cluster.tls).catch(
+      ({ message }: Error) => {
+        throw new CliError(
+          exitCode.cannotConnect,
+          `cannot reach the Redis port of node ${number}, ${addressText(resp)}: ${message}`,
+        )
+      },
+    )
     client.close()
   }
 }

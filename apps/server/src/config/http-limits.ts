@@ -9,6 +9,8 @@ export interface HttpLimits {
   connectionsMax: number
   /** Limit for request bodies of all connections in memory, and again for answers; at least twice the longest body. */
   bytesInFlightMax: number
+  /** False: Fastify answers all requests. Tests compare both ways. */
+  hasDirectRoute?: boolean
 }
 
 export const httpLimits: HttpLimits = {

@@ -22,7 +22,7 @@ export async function loadConfig(
 }
 
 /** The first line of the file, without blanks at its ends: `echo secret > file` writes one in cmd.exe. */
-async function readPasswordFile(path: string): Promise<string> {
+export async function readPasswordFile(path: string): Promise<string> {
   const password = (await readTextFile(path, 'password file')).split('\n')[0]!.trim()
   if (password === '') throw new ConfigError(`${path} has no password on its first line`)
   return password
@@ -31,7 +31,7 @@ async function readPasswordFile(path: string): Promise<string> {
 /** From the setting itself, or from the one with `-file` after its name. */
 export async function passwordFrom(
   config: Config,
-  name: (typeof passwordNames)[number] = 'password',
+  name: (typeof passwordNames)[number] | 'from-password' = 'password',
 ): Promise<string | undefined> {
   const given = config.optionalText(name)
   const path = config.optionalText(`${name}-file`)
@@ -70,7 +70,9 @@ export async function passwordWarnings(
  */
 export async function openPasswordFiles(config: Config): Promise<string[]> {
   if (process.platform === 'win32') return []
-  const paths = passwordNames.map((name) => config.optionalText(`${name}-file`))
+  const paths = [...passwordNames, ...(['cluster-secret', 'tls-key', 'encryption-key'] as const)].map((name) =>
+    config.optionalText(`${name}-file`),
+  )
   const open: string[] = []
   for (const path of paths) if (path !== undefined && ((await stat(path)).mode & 0o006) !== 0) open.push(path)
   return open

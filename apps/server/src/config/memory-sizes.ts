@@ -1,4 +1,5 @@
-import { memoryLimitBytes, memtableBytesMaxFor, sizeForMemory } from '@caskade/engine'
+import { encryptedCacheBytes, memoryLimitBytes, memtableBytesMaxFor, sizeForMemory } from '@caskade/engine'
+import { hasEncryption } from './encryption-config.js'
 import type { Config } from './resolve-config.js'
 
 /** The settings whose defaults follow the memory. */
@@ -16,6 +17,7 @@ export function sizeFrom(config: Config, name: (typeof sizedSettings)[number]): 
   if (isGiven(name)) return config.number(name)
   const memory = memoryFrom(config)
   if (name === 'mapped-bytes') return mappedBytesFor(memory)
+  if (name === 'cache-bytes' && hasEncryption(config)) return sizeForMemory(encryptedCacheBytes, memory)
   if (name !== 'memtable-bytes-max') return sizeForMemory(config.number(name), memory)
   return isGiven('memtable-bytes') ? config.number('memtable-bytes') : memtableBytesMaxFor(memory)
 }

@@ -1,7 +1,17 @@
 import { hostname } from 'node:os'
 import { type Address, addressFrom, type EtcdOptions, type RunningNodeOptions } from '@caskade/cluster'
-import { type Durability, memoryLimitBytes, memtableBytesMaxFor, type StoreKind, sizeForMemory } from '@caskade/engine'
+import {
+  type Durability,
+  type EncryptionOptions,
+  encryptedCacheBytes,
+  memoryLimitBytes,
+  memtableBytesMaxFor,
+  type StoreKind,
+  sizeForMemory,
+} from '@caskade/engine'
+import { type ClusterSecret, clusterSecretFrom, hasOwnClusterSecret } from './cluster-secret.js'
 import { ConfigError } from './config-error.js'
+import { encryptionFrom } from './encryption-config.js'
 import { etcdFrom } from './etcd-config.js'
 import { invalidClasses, readEventClasses } from './event-classes.js'
 import type { HttpLimits } from './http-limits.js'
@@ -10,6 +20,7 @@ import { isLoopback } from './loopback.js'
 import { mappedBytesFor, memoryFrom, sizeFrom } from './memory-sizes.js'
 import type { Config } from './resolve-config.js'
 import { type SettingName, settingNamed } from './settings.js'
+import { admitsOnlyCertificates, type TlsConfig, tlsConfigFrom } from './tls-config.js'
 
 export interface NodeConfig {
   dataDir: string
@@ -25,6 +36,8 @@ export interface NodeConfig {
   mappedBytes: number
   cacheBytes: number
   mmap: 'auto' | 'off'
+  /** The keys of the node's files. Absent: these are plain. */
+  encryption?: EncryptionOptions | undefined
   valueBytesMax: number
   respHost: string
   /** 0 for any free port. */
@@ -33,6 +46,8 @@ export interface NodeConfig {
   clusterClientPort?: number | undefined
   httpHost: string
   httpPort: number
+  /** Absent: there are no TLS ports. */
+  tls?: TlsConfig | undefined
   peerHost: string
   /** `undefined`: no other node can join this one. */
   peerPort: number | undefined
@@ -44,6 +59,9 @@ export interface NodeConfig {
   advertiseClusterClient?: string | undefined
   /** The same of the nodes of its cluster. New nodes that all have the same list, which names each of them, found one. */
   join: readonly string[]
+  /** Absent: the nodes prove `password` to each other, and use no TLS. */
+  clusterSecret?: ClusterSecret | undefined
+  unlockDefaultUser?: boolean
   /** Keeps the topology of the cluster. Absent: the nodes do. */
   etcd?: EtcdOptions | undefined
   /** Names of the machine and of its place: copies of a record are kept apart. */
@@ -74,8 +92,10 @@ export interface NodeConfig {
   httpLimits: Partial<HttpLimits>
   /** Only in `createTestCluster`. */
   testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder'>
-  /** Of the cluster. All its nodes need the same number, so only tests change it. */
+  /** Of the cluster: a power of two. All its nodes need the same number, for good. */
   partitions: number
+  /** Keeps nodes of earlier releases out: they take 1024 partitions for granted. */
+  needsHighestProtocol?: boolean
   /** Milliseconds since the epoch. */
   clock: () => number
 }
@@ -96,7 +116,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     memtableBytes: sizeForMemory(number('memtable-bytes'), memory),
     memtableBytesMax: given.memtableBytes ?? memtableBytesMaxFor(memory),
     mappedBytes: mappedBytesFor(memory),
-    cacheBytes: sizeForMemory(number('cache-bytes'), memory),
+    cacheBytes: sizeForMemory(given.encryption === undefined ? number('cache-bytes') : encryptedCacheBytes, memory),
     mmap: 'auto',
     valueBytesMax: number('value-bytes-max'),
     respHost: text('resp-host'),
@@ -117,13 +137,14 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
     password: undefined,
+    unlockDefaultUser: false,
     insecure: false,
     keyspaceEvents: '',
     drainMs: number('drain-ms'),
     logLevel: 'silent',
     logFile: undefined,
     httpLimits: {},
-    partitions: 1024,
+    partitions: number('partitions'),
     clock: Date.now,
     ...given,
   }
@@ -143,12 +164,14 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     mappedBytes: sizeFrom(config, 'mapped-bytes'),
     cacheBytes: sizeFrom(config, 'cache-bytes'),
     mmap: config.text('mmap') as NodeConfig['mmap'],
+    encryption: await encryptionFrom(config),
     valueBytesMax: config.number('value-bytes-max'),
     respHost: config.text('resp-host'),
     respPort: config.number('resp-port'),
     clusterClientPort: config.optionalNumber('cluster-client-port'),
     httpHost: config.text('http-host'),
     httpPort: config.number('http-port'),
+    tls: tlsConfigFrom(config, (setting) => advertisedFrom(config, setting)),
     peerHost: config.text('peer-host'),
     peerPort: config.number('peer-port'),
     advertise: advertisedFrom(config, 'advertise'),
@@ -156,6 +179,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     advertiseHttp: advertisedFrom(config, 'advertise-http'),
     advertiseClusterClient: advertisedFrom(config, 'advertise-cluster-client'),
     join: joinFrom(config),
+    clusterSecret: await clusterSecretFrom(config),
     etcd: await etcdFrom(config),
     machine: config.optionalText('machine') ?? hostname(),
     zone: config.optionalText('zone') ?? '',
@@ -167,12 +191,13 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
     password: await passwordFrom(config),
+    unlockDefaultUser: config.boolean('unlock-default-user'),
     insecure: config.boolean('insecure'),
     keyspaceEvents: keyspaceEventsFrom(config),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),
-    ...(process.env.CASKADE_TEST_PARTITIONS && { partitions: Number(process.env.CASKADE_TEST_PARTITIONS) }),
+    ...partitionsFrom(config),
   })
 }
 
@@ -191,6 +216,7 @@ export function peerAddress(text: string, setting: string, port = number('peer-p
 /**
  * Why the node must not listen on its configured addresses, or `undefined`. Without a password everyone who can reach a
  * port can read and delete all data, so addresses that other machines can reach need a password or `--insecure`.
+ * Certificates of clients, and a cluster secret, stand in for the password at their ports.
  */
 export function bindRefusal(config: {
   respHost: string
@@ -198,14 +224,16 @@ export function bindRefusal(config: {
   peerHost: string
   password: string | undefined
   insecure: boolean
+  tls?: TlsConfig | undefined
+  clusterSecret?: ClusterSecret | undefined
 }): string | undefined {
   if (config.password !== undefined || config.insecure) return undefined
-  for (const [flag, host] of [
-    ['--resp-host', config.respHost],
-    ['--http-host', config.httpHost],
-    ['--peer-host', config.peerHost],
+  for (const [flag, host, isGuarded] of [
+    ['--resp-host', config.respHost, admitsOnlyCertificates(config.tls)],
+    ['--http-host', config.httpHost, admitsOnlyCertificates(config.tls)],
+    ['--peer-host', config.peerHost, hasOwnClusterSecret(config)],
   ] as const)
-    if (!isLoopback(host))
+    if (!isLoopback(host) && !isGuarded)
       return (
         `${flag} ${host} can be reached from other machines, and there is no password: give one with ` +
         '--password-file FILE, listen on 127.0.0.1, or use --insecure if you trust ' +
@@ -221,6 +249,14 @@ export const isAnyHost = (host: string): boolean => host === '0.0.0.0' || host =
 export const joinList = (text: string): string[] => text.split(/[\s,]+/).filter((each) => each !== '')
 
 const isConnectable = ({ host, port }: Address) => !isAnyHost(host) && port !== 0 && /^[\w.:%-]{1,240}$/.test(host)
+
+function partitionsFrom(config: Config): Partial<NodeConfig> {
+  const partitions = config.number('partitions')
+  if (!Number.isInteger(Math.log2(partitions)))
+    throw new ConfigError(`--partitions is a power of two, not ${partitions}`)
+  if (partitions !== number('partitions')) return { partitions, needsHighestProtocol: true }
+  return { partitions: Number(process.env.CASKADE_TEST_PARTITIONS || partitions) }
+}
 
 function joinFrom(config: Config): string[] {
   const text = config.optionalText('join')

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 
@@ -24,15 +25,30 @@ export function passwordChecker(password: string): (header: string | undefined) 
   }
 }
 
+/** Of an `Authorization` header with `Basic`. The password is UTF-8, also if the client has sent latin1. */
+export function basicLogin(header: string | undefined): { name: string; password: Buffer } | undefined {
+  const pair = Buffer.from(/^basic[ \t]+(.*)/is.exec(header ?? '')?.[1] ?? '', 'base64')
+  const colon = pair.indexOf(':')
+  if (colon === -1) return undefined
+  const given = pair.subarray(colon + 1)
+  return {
+    name: pair.toString('latin1', 0, colon),
+    password: isUtf8(given) ? given : Buffer.from(given.toString('latin1')),
+  }
+}
+
 /**
  * The host that a request names, without the port. An absolute URL has precedence over the `Host` header (RFC 9112,
  * section 3.2). `undefined` if there are several `Host` headers, or none with HTTP/1.1.
  */
 export function requestedHost(request: IncomingMessage, target: string): string | undefined {
+  const { rawHeaders } = request
   let hosts = 0
-  for (let i = 0; i < request.rawHeaders.length; i += 2) if (/^host$/i.test(request.rawHeaders[i]!)) hosts++
+  for (let i = 0; i < rawHeaders.length; i += 2)
+    if (rawHeaders[i]!.length === 4 && /^host$/i.test(rawHeaders[i]!)) hosts++
   if (hosts > 1 || (hosts === 0 && request.httpVersion === '1.1')) return undefined
-  const host = /^https?:\/\/([^/?]*)/i.exec(target)?.[1] ?? request.headers.host ?? ''
+  const inTarget = target[0] === '/' ? undefined : /^https?:\/\/([^/?]*)/i.exec(target)?.[1]
+  const host = inTarget ?? request.headers.host ?? ''
   return host.replace(/:\d*$/, '')
 }
 

@@ -1,12 +1,44 @@
+import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RequestError } from '../keyspace/request-error.js'
 import type { ByteBudget, Holding } from './byte-budget.js'
+import { checkCharset } from './request-headers.js'
+import { jsonBytesMaxOf } from './write-decoder.js'
+
+export const bodyTypes = ['application/json', 'application/x-ndjson', 'application/octet-stream'] as const
+export type BodyType = (typeof bodyTypes)[number]
+
+/** Reads the bodies of all routes, within the limits of their types. */
+export class BodyReader {
+  readonly #valueBytesMax: number
+  readonly #budget: ByteBudget
+
+  constructor(valueBytesMax: number, budget: ByteBudget) {
+    this.#valueBytesMax = valueBytesMax
+    this.#budget = budget
+  }
+
+  async read(request: IncomingMessage, response: ServerResponse, type: BodyType): Promise<Buffer> {
+    const isText = type !== 'application/octet-stream'
+    const bytesMax = isText ? jsonBytesMaxOf(this.#valueBytesMax) : this.#valueBytesMax
+    const body = await readBody(request, response, bytesMax, this.#budget)
+    if (isText) checkCharset(request.headers['content-type']!, body)
+    // For the routes: in lower case, and without parameters.
+    request.headers['content-type'] = type
+    if (isText && !isUtf8(body))
+      throw new RequestError(
+        'CASKADE_INVALID_JSON',
+        'the body is not UTF-8: send bytes as base64, or in a body of application/octet-stream',
+      )
+    return body
+  }
+}
 
 /**
  * Reads a whole body of at most `bytesMax`. The declared length is checked before "100 Continue" is sent. Bytes count
  * in the budget from their arrival until the response is closed.
  */
-export function readBody(
+function readBody(
   request: IncomingMessage,
   response: ServerResponse,
   bytesMax: number,
@@ -58,6 +90,6 @@ export function readBody(
     request.on('end', onEnd)
     request.on('close', onClose)
     request.on('error', stop)
-    response.once('close', () => budget.give(holding))
+    response.on('close', () => budget.give(holding))
   })
 }

@@ -1,31 +1,22 @@
-import { isUtf8 } from 'node:buffer'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { revealKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { noSuchBucket } from '../routing/buckets/bucket-changes.js'
 import { BucketAnswer, BucketSettings } from '../routing/buckets/bucket-schema.js'
-import { describeBucket } from '../routing/buckets/bucket-settings.js'
+import { checkPrefix, describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Type } from '../schema-type.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
 import { answers, NoQuery } from './kv-schema.js'
 
-const prefixBytesMax = 255
 const path = '/api/v1/buckets/:prefix'
 const ofOne = {
   params: Type.Object({ prefix: Type.String({ description: 'What the keys begin with, percent-encoded.' }) }),
   querystring: NoQuery,
 }
 
-function prefixOf(segment: string): string {
-  const bytes = revealKey(segment)
-  if (bytes.length > 0 && bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
-  throw new RequestError(
-    'CASKADE_BAD_REQUEST',
-    `the prefix of a bucket is text of 1 to ${prefixBytesMax} bytes that does not begin with a zero byte`,
-  )
-}
+const prefixOf = (segment: string): string => checkPrefix(revealKey(segment))
 
 /** `/api/v1/buckets`. `partitions` is absent if the node can have no others. */
 export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {

@@ -26,7 +26,9 @@ const CheckpointAnswer = Type.Object({
   path: Type.String({ description: 'On the machine of the node.' }),
   removed: Type.Array(Type.String(), { description: 'Names of old backups that were removed.' }),
   omittedBuckets: Type.Optional(
-    Type.Array(Type.String(), { description: 'Prefixes of multi-master buckets. Their keys are not in the backup.' }),
+    Type.Array(Type.String(), {
+      description: 'Only from earlier releases, whose backups lack the multi-master buckets: their prefixes.',
+    }),
   ),
 })
 
@@ -40,7 +42,7 @@ export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
           summary: 'Make a backup in the backup directory of the node',
           description:
             'Answers when the backup is complete and durable. It has every write that was acknowledged ' +
-            'before the request. If the client closes the connection, the backup is given up and nothing ' +
+            'before the request, also to other nodes of the cluster. If the client closes the connection, the backup is given up and nothing ' +
             'of it is left.',
           querystring: NoQuery,
           body: jsonBody(CheckpointBody),

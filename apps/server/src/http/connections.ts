@@ -73,7 +73,7 @@ export class Connections {
     const before = connection.isBusy ? connection.latest : undefined
     connection.latest = response
     connection.isBusy = true
-    response.once('close', () => {
+    response.on('close', () => {
       connection.bytesRead = socket.bytesRead
       if (connection.latest !== response) return
       connection.isBusy = false

@@ -1,9 +1,9 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
+import { freePort } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { clientOf } from '../testing/api-client.js'
-import { freePort } from '../testing/redis-process.js'
 import { places } from '../testing/test-node.js'
 
 describe('the same as DynamoDB', () => {

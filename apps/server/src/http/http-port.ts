@@ -1,8 +1,11 @@
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
+import { promisify } from 'node:util'
 import { HttpCounters } from '../admin/metrics/http-counters.js'
 import { type HttpLimits, httpLimits } from '../config/http-limits.js'
+import type { NodeCertificate } from '../tls/node-certificate.js'
 import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
 
@@ -16,15 +19,18 @@ export interface HttpPortOptions {
   onClose: () => void
 }
 
-/** The HTTP port of a node: its connections and their limits. */
+/** The HTTP ports of a node, with and without TLS: their connections and their limits. */
 export class HttpPort {
   readonly counters = new HttpCounters()
   /** Request bodies and answers in memory. */
   readonly bodies: ByteBudget
   readonly answers: ByteBudget
   readonly open: Connections
+  /** Of answers that never end by themselves. `close` aborts them. */
+  readonly endless = new Set<AbortController>()
   readonly #options: HttpPortOptions
-  readonly #server: Server
+  readonly #limits: HttpLimits
+  readonly #servers: Server[] = []
   #route: RequestListener = (request, response) => void this.prepare().then(() => this.#route(request, response))
   #prepared: Promise<void> | undefined
   #closed: Promise<unknown> | undefined
@@ -36,28 +42,29 @@ export class HttpPort {
     this.bodies = new ByteBudget(bytesInFlightMax)
     this.answers = new ByteBudget(bytesInFlightMax)
     this.open = new Connections(this.answers, this.counters)
-    this.#server = this.#createServer(limits)
+    this.#limits = limits
   }
 
-  #createServer(limits: HttpLimits): Server {
+  #createServer(tls: NodeCertificate | undefined): Server {
+    const limits = this.#limits
     const onRequest: RequestListener = (request, response) =>
       this.open.queue(request, response, () => this.#route(request, response))
-    const server = createServer(
-      {
-        headersTimeout: limits.headersTimeoutMs,
-        requestTimeout: limits.requestTimeoutMs,
-        keepAliveTimeout: limits.idleTimeoutMs,
-        connectionsCheckingInterval: limits.checkIntervalMs,
-        maxHeaderSize: headerBytesMax,
-        insecureHTTPParser: false,
-        // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also malformed.
-        requireHostHeader: false,
-      },
-      onRequest,
-    )
+    const options = {
+      headersTimeout: limits.headersTimeoutMs,
+      requestTimeout: limits.requestTimeoutMs,
+      keepAliveTimeout: limits.idleTimeoutMs,
+      connectionsCheckingInterval: limits.checkIntervalMs,
+      maxHeaderSize: headerBytesMax,
+      insecureHTTPParser: false,
+      // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also malformed.
+      requireHostHeader: false,
+    }
+    const server: Server =
+      tls?.serve((secure) => createHttpsServer({ ...secure, ...options }, onRequest)) ??
+      createServer(options, onRequest)
     // Without these listeners Node sends "100 Continue" before the request is checked.
     server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
-    server.on('connection', (socket) => this.open.add(socket))
+    server.on(tls ? 'secureConnection' : 'connection', (socket: Socket) => socket.destroyed || this.open.add(socket))
     server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) => this.open.fail(socket as Socket, code ?? ''))
     server.on('drop', () => this.counters.connectionsDropped++)
     // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
@@ -79,14 +86,14 @@ export class HttpPort {
     return this.#closed !== undefined
   }
 
-  connections(): Promise<number> {
-    return new Promise((resolve, reject) => {
-      this.#server.getConnections((error, count) => (error === null ? resolve(count) : reject(error)))
-    })
+  async connections(): Promise<number> {
+    const counts = await Promise.all(this.#servers.map((server) => promisify(server.getConnections).call(server)))
+    return counts.reduce((sum, count) => sum + count, 0)
   }
 
-  async listen(port: number, host: string): Promise<AddressInfo> {
-    const server = this.#server.listen(port, host)
+  async listen(port: number, host: string, tls?: NodeCertificate): Promise<AddressInfo> {
+    const server = this.#createServer(tls).listen(port, host)
+    this.#servers.push(server)
     await once(server, 'listening')
     // Accepting a connection can fail later (EMFILE). Open connections are not affected.
     server.on('error', this.#options.onError)
@@ -98,11 +105,14 @@ export class HttpPort {
    * closes all at once.
    */
   async close(drainMs: number): Promise<void> {
-    const server = this.#server
+    const cutAll = () => {
+      for (const server of this.#servers) server.closeAllConnections()
+    }
     this.#options.onClose()
-    if (this.isClosing && drainMs === 0) server.closeAllConnections()
-    const cut = setTimeout(() => server.closeAllConnections(), drainMs)
-    this.#closed ??= new Promise((resolve) => server.close(resolve))
+    for (const answer of this.endless) answer.abort()
+    if (this.isClosing && drainMs === 0) cutAll()
+    const cut = setTimeout(cutAll, drainMs)
+    this.#closed ??= Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))))
     await this.#closed
     clearTimeout(cut)
   }

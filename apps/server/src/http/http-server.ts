@@ -1,6 +1,4 @@
-import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage, RequestListener } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
@@ -10,49 +8,49 @@ import type { Scrub } from '../admin/scrub/scrub.js'
 import type { Backups } from '../backup/backups.js'
 import type { HttpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
-import { entityTag } from '../keyspace/condition.js'
 import { hideKeyInPath } from '../keyspace/percent-bytes.js'
-import { RequestError, type RequestErrorCode } from '../keyspace/request-error.js'
-import { kind } from '../routing/operation-kinds.js'
+import { RequestError } from '../keyspace/request-error.js'
+import type { Users } from '../redis/users/users.js'
 import type { Router } from '../routing/router.js'
-import type { Traffic } from '../routing/traffic.js'
-import { isFromOtherSite, isOpen, passwordChecker, requestedHost } from './authorization.js'
+import { AnswerRules, type OnFailure } from './answer-rules.js'
+import { isOpen } from './authorization.js'
 import { batchRoutes } from './batch-routes.js'
-import { readBody } from './body-reader.js'
+import { BodyReader, bodyTypes } from './body-reader.js'
 import { bucketRoutes } from './bucket-routes.js'
+import type { Caller } from './caller.js'
 import { checkpointRoute } from './checkpoint-route.js'
 import { clusterRoutes } from './cluster-routes.js'
 import { headerBytesMax } from './connections.js'
+import { DirectRoute } from './direct-route.js'
 import { giveUpRoute } from './give-up-route.js'
+import { historyRoutes } from './history-routes.js'
 import { errorAnswer, errorBody } from './http-error.js'
 import { HttpPort } from './http-port.js'
+import { indexRoutes } from './index-routes.js'
 import { jsonType } from './kv-context.js'
 import { listRoute } from './list-route.js'
+import { Logins } from './logins.js'
 import { memberRoutes } from './member-routes.js'
-import { checkServes, type NodeProbes, nodeRoutes } from './node-routes.js'
-import { type PageOptions, pageRoutes } from './page-routes.js'
+import { nodeRoutes } from './node-routes.js'
+import { isLeaving, type PageOptions, pageRoutes } from './page-routes.js'
 import { schemaController } from './query-validator.js'
 import { recordRoutes } from './record-routes.js'
-import { checkCharset, checkWriteHeaders } from './request-headers.js'
+import { type CheckOptions, RequestChecks } from './request-checks.js'
+import { rightOf } from './route-rights.js'
 import { scrubRoutes } from './scrub-routes.js'
 import { upgradeRoutes } from './upgrade-routes.js'
+import { userRoutes } from './user-routes.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
 
-/** Slows down guessing of passwords. */
-const wrongPasswordDelayMs = 100
-/** Smaller answers are not counted in the budget. */
-const countedAnswerBytes = 64 * 1024
-
-export interface HttpServerOptions extends PageOptions {
+export interface HttpServerOptions extends PageOptions, CheckOptions {
   router: Router
+  users: Users
+  /** Of the user `default`. */
+  password: string | undefined
   /** Longest value that the node takes, in bytes. */
   valueBytesMax: number
   backups: Backups
-  password: string | undefined
-  /** Refuses requests for other names than `localhost` and loopback addresses, as protection against DNS rebinding. */
-  loopbackHostOnly: boolean
   version: string
-  probes: NodeProbes
   cluster: ClusterView
   members: Members
   scrub: Pick<Scrub, 'request' | 'report'>
@@ -60,20 +58,10 @@ export interface HttpServerOptions extends PageOptions {
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
   isLazy?: boolean
-  /** Called for errors that the client did not cause. */
-  onFailure: (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
+  onFailure: OnFailure
 }
 
 const routeOf = (request: FastifyRequest) => request.routeOptions.url ?? '(none)'
-
-/** Only requests for records count. That a record is absent, or a condition fails, is no error. */
-function noteOperation(traffic: Traffic, request: FastifyRequest, { statusCode, elapsedTime }: FastifyReply): void {
-  const route = routeOf(request)
-  if (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions') return
-  const isRead = request.method === 'GET' || request.method === 'HEAD' || route === '/api/v1/kv/batch'
-  traffic.waits.add(isRead ? kind.httpRead : kind.httpWrite, elapsedTime * 1000)
-  if (statusCode >= 400 && statusCode !== 404 && statusCode !== 412) traffic.httpErrors++
-}
 
 export async function createHttpServer(options: HttpServerOptions): Promise<HttpPort> {
   const jsonBytesMax = jsonBytesMaxOf(options.valueBytesMax)
@@ -93,9 +81,10 @@ async function createRouter(
   port: HttpPort,
   jsonBytesMax: number,
 ): Promise<RequestListener> {
-  const { counters, bodies, open: connections } = port
-  const { traffic, partitions } = options.router
-  const checkPassword = options.password === undefined ? undefined : passwordChecker(options.password)
+  const checks = new RequestChecks(options, port)
+  const logins = new Logins(options.users, options.password)
+  const bodies = new BodyReader(options.valueBytesMax, port.bodies)
+  const answers = new AnswerRules(port, options.router.traffic, options.onFailure)
 
   const app = fastify({
     bodyLimit: jsonBytesMax,
@@ -114,25 +103,12 @@ async function createRouter(
   }).withTypeProvider<TypeBoxTypeProvider>()
 
   app.decorateRequest('response', null)
+  app.decorateRequest('caller', null)
   app.removeAllContentTypeParsers()
-  for (const [type, bytesMax] of [
-    ['application/json', jsonBytesMax],
-    ['application/x-ndjson', jsonBytesMax],
-    ['application/octet-stream', options.valueBytesMax],
-  ] as const)
-    app.addContentTypeParser(type, async (request: FastifyRequest, payload: IncomingMessage) => {
-      const body = await readBody(payload, request.getDecorator('response'), bytesMax, bodies)
-      const isText = type !== 'application/octet-stream'
-      if (isText) checkCharset(request.headers['content-type']!, body)
-      // For the routes: in lower case, and without parameters.
-      payload.headers['content-type'] = type
-      if (isText && !isUtf8(body))
-        throw new RequestError(
-          'CASKADE_INVALID_JSON',
-          'the body is not UTF-8: send bytes as base64, or in a body of application/octet-stream',
-        )
-      return body
-    })
+  for (const type of bodyTypes)
+    app.addContentTypeParser(type, (request: FastifyRequest, payload: IncomingMessage) =>
+      bodies.read(payload, request.getDecorator('response'), type),
+    )
 
   const routes: { pattern: string; methods: string[] }[] = []
   app.addHook('onRoute', ({ url, method }) => {
@@ -141,7 +117,7 @@ async function createRouter(
   function refuseRoute(request: FastifyRequest, reply: FastifyReply): never {
     const path = request.url.replace(/\?.*/s, '')
     const matches = routes.filter(({ pattern }) =>
-      /:(key|prefix)$/.test(pattern) ? path.startsWith(pattern.slice(0, pattern.indexOf(':'))) : path === pattern,
+      /:(key|prefix|user)$/.test(pattern) ? path.startsWith(pattern.slice(0, pattern.indexOf(':'))) : path === pattern,
     )
     if (matches.length === 0)
       throw new RequestError('CASKADE_NO_ROUTE', 'there is no such path: /openapi.json lists all paths')
@@ -150,77 +126,65 @@ async function createRouter(
     throw new RequestError('CASKADE_METHOD_NOT_ALLOWED', `this path takes ${allowed}, not ${request.method}`)
   }
 
+  async function callerOf(request: FastifyRequest): Promise<Caller | null> {
+    const { raw, headers, routeOptions } = request
+    checks.checkAccess(raw, request.originalUrl, routeOf(request))
+    if (isOpen(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
+    const caller = logins.atOnce(raw) ?? (await logins.logIn(raw))
+    if (routeOf(request) === '/' && isLeaving(request.url, caller.user.name))
+      throw new RequestError('CASKADE_UNAUTHORIZED', 'log in as another user')
+    return caller
+  }
+
   app.addHook('onRequest', async (request, reply) => {
-    if (port.isClosing)
-      throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
-    const local = isLoopback(request.socket.remoteAddress ?? '')
-    const host = requestedHost(request.raw, request.originalUrl)
-    if (host === undefined) {
-      reply.header('connection', 'close')
-      throw new RequestError('CASKADE_BAD_REQUEST', 'an HTTP/1.1 request has one Host header')
-    }
-    if (options.loopbackHostOnly && !isLoopback(host))
-      throw new RequestError(
-        'CASKADE_FORBIDDEN_HOST',
-        'without a password this node accepts only localhost and loopback addresses as its host name',
-      )
-    // Links to the admin page work.
-    if (isFromOtherSite(request.raw) && routeOf(request) !== '/')
-      throw new RequestError('CASKADE_FORBIDDEN_ORIGIN', 'pages of other sites may not send requests to this node')
-    const { authorization, expect } = request.headers
-    if (
-      checkPassword !== undefined &&
-      !isOpen(request.routeOptions.config, local, authorization) &&
-      !checkPassword(authorization)
-    ) {
-      if (authorization !== undefined) await sleep(wrongPasswordDelayMs)
+    try {
+      request.caller = await callerOf(request)
+    } catch (error) {
+      const { code } = error as RequestError
+      if (code === 'CASKADE_BAD_REQUEST') reply.header('connection', 'close')
       // Browsers read only the first scheme of a header.
-      reply.header('www-authenticate', ['Bearer realm="caskade"', 'Basic realm="caskade", charset="UTF-8"'])
-      throw new RequestError(
-        'CASKADE_UNAUTHORIZED',
-        'this node requires a password: "Authorization: Bearer <password>", or Basic with any user name',
-      )
+      if (code === 'CASKADE_UNAUTHORIZED')
+        reply.header('www-authenticate', ['Bearer realm="caskade"', 'Basic realm="caskade", charset="UTF-8"'])
+      throw error
     }
     if (request.is404) refuseRoute(request, reply)
-    checkServes(options.probes, routeOf(request))
-    if (expect !== undefined && expect.toLowerCase() !== '100-continue')
-      throw new RequestError(
-        'CASKADE_EXPECTATION_FAILED',
-        `"Expect" can be 100-continue, not ${JSON.stringify(expect)}`,
-      )
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      checkWriteHeaders(request.headers, routeOf(request) === '/api/v1/kv/:key')
+    checks.checkUse(request.raw, routeOf(request))
     request.setDecorator('response', reply.raw)
   })
 
+  // After the body, which may take long to come.
+  app.addHook('preHandler', (request, reply, done) => {
+    const { caller, method } = request
+    const { command, uses, isAudited, isEndless } = rightOf(method, routeOf(request))
+    if (caller === null || command === undefined) return done()
+    const used = uses?.(request, options.router) ?? []
+    caller.check(command, used)
+    if (isAudited === true) caller.audit(`${method} ${routeOf(request)}`)
+    if (isEndless === true) caller.cutWithout(command, used, reply.raw)
+    done()
+  })
+
   app.addHook('onSend', async (request, reply, payload) => {
-    // After a refused body, whose rest will not be read, and while the node stops.
-    if (port.isClosing || !request.raw.complete) reply.header('connection', 'close')
-    if (Buffer.isBuffer(payload) && payload.length >= countedAnswerBytes)
-      connections.countAnswer(reply.raw, payload.length)
+    answers.beforeSend(request.raw, reply.raw, reply, payload)
     return payload
   })
 
-  app.addHook('onResponse', async (request, reply) => {
-    counters.add(request.method, routeOf(request), reply.statusCode, reply.elapsedTime / 1000)
-    if (traffic.isWatched) noteOperation(traffic, request, reply)
-  })
+  app.addHook('onResponse', async (request, reply) =>
+    answers.sent(request.method, routeOf(request), reply.statusCode, reply.elapsedTime),
+  )
 
-  app.setErrorHandler((error, request, reply) => {
-    const answer = errorAnswer(error)
-    if (answer.status >= 500 && answer.code !== 'CASKADE_OVERLOADED' && answer.code !== 'CASKADE_CLOSED')
-      options.onFailure(error, answer.code, { method: request.method, route: routeOf(request) })
-    if (answer.code === 'CASKADE_OVERLOADED' || answer.code === 'CASKADE_UNAVAILABLE') reply.header('retry-after', '1')
-    if (answer.status === 415 && 'content-encoding' in request.headers) reply.header('accept-encoding', 'identity')
-    if (answer.version !== undefined && answer.version !== 0) reply.header('etag', entityTag(answer.version))
-    return reply.code(answer.status).type(jsonType).send(errorBody(answer))
-  })
+  app.setErrorHandler((error, request, reply) =>
+    reply.send(answers.failed(error, request.raw, routeOf(request), reply)),
+  )
 
   const documented = [
     recordRoutes(options),
     batchRoutes(options),
     listRoute(options),
-    bucketRoutes(partitions),
+    indexRoutes(options.router.indexes),
+    historyRoutes(options, port),
+    userRoutes(options.users),
+    bucketRoutes(options.router.partitions),
     checkpointRoute(options.backups),
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),
@@ -231,14 +195,20 @@ async function createRouter(
   ]
   for (const plugin of documented) await app.register(plugin)
   await app.register(pageRoutes(options))
-  let document: string | undefined
+  let document: { needsLogin: boolean; text: string } | undefined
   app.get('/openapi.json', async (_request, reply) => {
     // Loaded when somebody asks for it, so that the node starts faster.
     const { openApi } = await import('./open-api.js')
-    document ??= await openApi(documented, options.version, checkPassword !== undefined)
-    return reply.type(jsonType).send(document)
+    const needsLogin = options.users.needsLogin || options.users.hasOthers
+    if (document?.needsLogin !== needsLogin)
+      document = { needsLogin, text: await openApi(documented, options.version, needsLogin) }
+    return reply.type(jsonType).send(document.text)
   })
   await app.ready()
 
-  return app.routing
+  if (options.limits?.hasDirectRoute === false) return app.routing
+  const direct = new DirectRoute(options, checks, logins, bodies, answers)
+  return (request, response) => {
+    if (!direct.takes(request, response)) app.routing(request, response)
+  }
 }

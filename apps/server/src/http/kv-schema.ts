@@ -138,8 +138,15 @@ const multiMasterMembers = {
 }
 const recordMembers = {
   key: Key,
-  value: Value,
+  value: Type.Optional(Value),
   encoding: Type.Optional(Encoding),
+  type: Type.Optional(
+    Type.String({ description: 'Only of a collection, in place of the value: hash, list, set, zset or stream.' }),
+  ),
+  size: Type.Optional(Type.Integer({ description: 'How many members a collection has.' })),
+  members: Type.Optional(
+    Type.Array(Type.Unknown(), { description: 'Of a collection that is read by itself, if they have up to 1 MiB.' }),
+  ),
   version: Version,
   timestamp: Type.Optional(
     Type.Integer({
@@ -161,7 +168,7 @@ const Items = Type.Array(
 )
 export const BatchAnswer = Type.Object({ items: Items })
 export const ListAnswer = Type.Object({
-  items: Type.Array(Type.Object({ ...recordMembers, value: Type.Optional(Value) }), {
+  items: Type.Array(Type.Object(recordMembers), {
     description: 'In bytewise order of the keys, except within a multi-master bucket.',
   }),
   cursor: Type.Optional(Type.String({ description: 'Pass it to get the next page. Absent on the last page.' })),

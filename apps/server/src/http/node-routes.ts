@@ -11,7 +11,7 @@ export interface NodeProbes {
   notReadyReasons(): string[]
   /** Why the node must serve no client. */
   refusal(): string | undefined
-  readonly hasPassword: boolean
+  needsLogin(): boolean
   metrics(): Promise<{ type: string; text: string }>
   status(): object
   checkup(): Promise<object>
@@ -47,7 +47,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
         const reasons = probes.notReadyReasons()
         // A wrong password has been refused.
         const isTrusted =
-          !probes.hasPassword || headers.authorization !== undefined || isLoopback(socket.remoteAddress ?? '')
+          !probes.needsLogin() || headers.authorization !== undefined || isLoopback(socket.remoteAddress ?? '')
         return reply
           .code(reasons.length === 0 ? 200 : 503)
           .type(jsonType)

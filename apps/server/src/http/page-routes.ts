@@ -1,10 +1,14 @@
 import { readFile } from 'node:fs/promises'
 import type { FastifyPluginAsync } from 'fastify'
 import { type LiveView, viewersMax } from '../admin/live/live-view.js'
+import type { PageLogin } from '../admin/live/update.js'
 import { RequestError } from '../keyspace/request-error.js'
+import type { Users } from '../redis/users/users.js'
+import { readsAllKeys } from '../redis/users/uses.js'
 
 export interface PageOptions {
   live: LiveView
+  users: Users
   killDemoNode: ((node: number) => void) | undefined
 }
 
@@ -27,8 +31,12 @@ const headers = {
   'cache-control': 'no-store',
 }
 
+/** A browser asks for another login only if its present one is refused. So the page links to `/?not=NAME`. */
+export const isLeaving = (url: string, name: string): boolean =>
+  new URLSearchParams(url.slice(url.indexOf('?') + 1)).get('not') === name
+
 /** The admin page at `/`, and what it needs below `/page/`. These paths are no part of the API. */
-export function pageRoutes({ live, killDemoNode }: PageOptions): FastifyPluginAsync {
+export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyPluginAsync {
   return async (app) => {
     for (const [path, name, type] of files)
       app.get(path, async (request, reply) => {
@@ -41,7 +49,20 @@ export function pageRoutes({ live, killDemoNode }: PageOptions): FastifyPluginAs
         return reply.headers(headers).type(`${type}; charset=utf-8`).send(bytes)
       })
 
-    app.get('/page/events', { exposeHeadRoute: false }, async (_request, reply) => {
+    app.get('/page/user', async ({ caller }, reply) => {
+      const login: PageLogin = {
+        name: caller!.user.name,
+        hasOthers: users.hasOthers,
+        mayLook: caller!.may('info'),
+        mayWrite:
+          caller!.may('set') &&
+          caller!.user.stored.selectors.some(({ keys }) => keys.some((rule) => !rule.startsWith('%R~'))),
+        maySwitchHistory: caller!.may('caskade.history|on') || caller!.may('caskade.history|off'),
+      }
+      return reply.headers(headers).type('application/json').send(JSON.stringify(login))
+    })
+
+    app.get('/page/events', { exposeHeadRoute: false }, async ({ caller }, reply) => {
       if (live.isFull)
         throw new RequestError(
           'CASKADE_OVERLOADED',
@@ -49,7 +70,8 @@ export function pageRoutes({ live, killDemoNode }: PageOptions): FastifyPluginAs
         )
       reply.hijack()
       // Without the last header, nginx holds events back.
-      live.add(reply.raw.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }))
+      reply.raw.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+      live.add(reply.raw, () => caller!.may('caskade.scan', readsAllKeys()))
     })
 
     if (killDemoNode !== undefined)

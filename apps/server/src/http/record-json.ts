@@ -1,11 +1,12 @@
-import { isUtf8 } from 'node:buffer'
-import { type Entry, valueTag } from '@caskade/engine'
+import { Buffer, isUtf8 } from 'node:buffer'
+import { collectionTypeOf, decodeHead, type Entry, valueTag } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
 import { answerBytesMax } from '../routing/answer-limits.js'
 import type { BucketEntry } from '../routing/buckets/multi-master.js'
 import { contextText } from '../routing/context-text.js'
 
-const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+const bufferOf = (bytes: Uint8Array) =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
 /** A key as JSON: a string if it is UTF-8, else `{"base64": "…"}`. */
 export function keyJson(key: Uint8Array): string {
@@ -52,10 +53,35 @@ const timesJson = ({ writtenAt, expiresAt }: Entry) =>
 /** Appends a record as JSON to the pieces of an answer. */
 export function pushRecordJson(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
   pieces.push(Buffer.from(`{"key":${keyJson(entry.key)}`))
-  if (withValue) pushValueJson(pieces, ',', entry)
+  const type = collectionTypeOf(entry.tag)
+  if (type !== undefined) {
+    // A listing without values has not read the head.
+    const size = withValue ? `,"size":${decodeHead(entry.value).trees[0]!.count}` : ''
+    pieces.push(Buffer.from(`,"type":"${type}"${size}`))
+  } else if (withValue) pushValueJson(pieces, ',', entry)
   pieces.push(Buffer.from(`,"version":${entry.version}${timesJson(entry)}`))
   // A context is only for those who have seen the values.
   pushEndJson(pieces, withValue ? entry : {})
+}
+
+/** An answer that is text goes out in one piece with its headers. */
+const textBytesMax = 4096
+
+/** The same as `pushRecordJson`, as a whole answer. `key`: that of the entry, whose copy would first have to become a Buffer. */
+export function recordJson(entry: BucketEntry, key: Buffer): string | Buffer {
+  const { value, tag, version, context, siblings } = entry
+  // Of a collection it has the description, whose members become those of the answer.
+  if (collectionTypeOf(tag) !== undefined)
+    return `{"key":${keyJson(key)},${bufferOf(value).toString().slice(1, -1)},"version":${version}${timesJson(entry)}}`
+  const isPlain = context === undefined && siblings === undefined && tag < valueTag.binary
+  if (isPlain && value.length <= textBytesMax && isUtf8(value)) {
+    const text = bufferOf(value).toString()
+    const json = tag === valueTag.json ? text : JSON.stringify(text)
+    return `{"key":${keyJson(key)},"value":${json},"version":${version}${timesJson(entry)}}`
+  }
+  const pieces: Buffer[] = []
+  pushRecordJson(pieces, entry, true)
+  return Buffer.concat(pieces)
 }
 
 const closingBrace = Buffer.from('}')
@@ -100,7 +126,7 @@ const lineFeed = 0x0a
 const carriageReturn = 0x0d
 
 /** Valid JSON has line breaks only between tokens, where spaces are equivalent. */
-function onOneLine(json: Buffer): Buffer {
+export function onOneLine(json: Buffer): Buffer {
   if (!json.includes(lineFeed) && !json.includes(carriageReturn)) return json
   return json.map((byte) => (byte === lineFeed || byte === carriageReturn ? 0x20 : byte)) as Buffer
 }
@@ -112,6 +138,13 @@ function onOneLine(json: Buffer): Buffer {
 export function pushRecordLine(pieces: Buffer[], entry: BucketEntry, withValue: boolean): void {
   if (!withValue) {
     pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}}\n`))
+    return
+  }
+  const type = collectionTypeOf(entry.tag)
+  if (type !== undefined) {
+    // Its members are not in this record. An export gets them with Redis commands.
+    const expires = entry.expiresAt === 0 ? '' : `, "expiresAt": ${entry.expiresAt}`
+    pieces.push(Buffer.from(`{"key": ${keyJson(entry.key)}, "type": "${type}"${expires}}\n`))
     return
   }
   pushLineValue(pieces, `{"key": ${keyJson(entry.key)}, `, entry, entry.siblings ? ', "siblings": [' : '}\n')

@@ -1,14 +1,6 @@
-import { valueTag } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import type { FastifyRequest } from 'fastify'
-import { checkConditions, entityTag, headerConditions } from '../keyspace/condition.js'
-import { JsonScanner } from '../keyspace/json-scanner.js'
-import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { revealKey } from '../keyspace/percent-bytes.js'
-import { RequestError } from '../keyspace/request-error.js'
-import type { Written } from '../routing/multi-master-route.js'
-import { preferredType } from './accept.js'
-import { askerOf, bytesType, jsonType, type KvContext } from './kv-context.js'
+import { bytesType, type KvContext } from './kv-context.js'
 import {
   answers,
   ConditionHeaders,
@@ -21,24 +13,8 @@ import {
   RecordAnswer,
   WrittenAnswer,
 } from './kv-schema.js'
-import { pastExpiryWarning } from './past-expiry.js'
-import { pushEndJson, pushRecordJson } from './record-json.js'
-import { checkKey, checkValueLength, readOperation, ttlMsOf } from './write-decoder.js'
-
-function keyOf(segment: string): Buffer {
-  const key = revealKey(segment)
-  checkKey(key)
-  return key
-}
-
-function writtenJson(written: Written, warning?: string): string | Buffer {
-  const more = warning === undefined ? '' : `,"warning":${JSON.stringify(warning)}`
-  const start = `{"success":true,"version":${written.version}${more}`
-  if (written.context === undefined) return `${start}}`
-  const pieces = [Buffer.from(written.timestamp === undefined ? start : `${start},"timestamp":${written.timestamp}`)]
-  pushEndJson(pieces, written)
-  return Buffer.concat(pieces)
-}
+import { deleteRecord, getRecord, putRecord } from './record-answers.js'
+import { recordRoute } from './request-checks.js'
 
 const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
 
@@ -51,37 +27,10 @@ const timeHeaders = Object.fromEntries(
 )
 
 /** `GET`, `PUT` and `DELETE` of `/api/v1/kv/{key}`. */
-export function recordRoutes({ router, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
-  function readPut(request: FastifyRequest, key: Buffer, ttlSeconds: number | undefined): Operation {
-    const body = request.body as Buffer | undefined
-    const conditions = headerConditions(request.headers)
-    const ttlMs = ttlSeconds === undefined ? 0 : ttlMsOf(ttlSeconds)
-    if (body === undefined)
-      throw new RequestError(
-        'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-        `PUT takes a body of application/json such as {"value": "hello"}, or of ${bytesType}`,
-      )
-    const media = request.headers['content-type'] ?? ''
-    if (media.startsWith(bytesType)) {
-      checkValueLength(body.length, valueBytesMax)
-      return { type: 'put', key, value: body, tag: valueTag.binary, expiresAt: 0, ttlMs, conditions }
-    }
-    if (!media.startsWith('application/json'))
-      throw new RequestError(
-        'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-        `PUT takes application/json or ${bytesType}, not ${media}`,
-      )
-    const scanner = new JsonScanner(body)
-    const write = readOperation(scanner, valueBytesMax, ['put'], key)
-    scanner.finish()
-    if (ttlMs !== 0 && write.expiresAt + write.ttlMs !== 0)
-      throw new RequestError('CASKADE_BAD_REQUEST', 'give an expiry in the body or in the query, not in both')
-    return { ...write, ttlMs: ttlMs || write.ttlMs, conditions: [...conditions, ...write.conditions] }
-  }
-
+export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(
-      '/api/v1/kv/:key',
+      recordRoute,
       {
         schema: {
           summary: 'Read one record',
@@ -102,41 +51,12 @@ export function recordRoutes({ router, valueBytesMax }: KvContext): FastifyPlugi
           }),
         },
       },
-      async (request, reply) => {
-        const key = keyOf(request.params.key)
-        const type = preferredType(request.headers.accept, ['application/json', bytesType])
-        const entry = await router.read(key, request.query, askerOf(reply))
-        if (entry === undefined) throw new RequestError('CASKADE_NOT_FOUND', 'there is no record with this key')
-        const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers
-        checkConditions(headerConditions({ ...(ifMatch !== undefined && { 'if-match': ifMatch }) }), entry.version)
-        const isOfBytes = type === bytesType && entry.siblings === undefined
-        reply.header('etag', entityTag(entry.version, isOfBytes)).header('vary', 'accept')
-        if (ifNoneMatch !== undefined) {
-          try {
-            checkConditions(headerConditions({ 'if-none-match': ifNoneMatch }), entry.version)
-          } catch (error) {
-            if (error instanceof RequestError && error.code === 'CASKADE_CONDITION_FAILED')
-              return reply.code(304).send()
-            throw error
-          }
-        }
-        if (entry.siblings !== undefined) reply.code(300).header('cache-control', 'no-store')
-        else if (isOfBytes) {
-          if (entry.expiresAt !== 0) reply.header('caskade-expires-at', entry.expiresAt)
-          if (entry.writtenAt !== 0) reply.header('caskade-timestamp', entry.writtenAt)
-          return reply
-            .type(bytesType)
-            .header('x-content-type-options', 'nosniff')
-            .send(Buffer.from(entry.value.buffer, entry.value.byteOffset, entry.value.length))
-        }
-        const pieces: Buffer[] = []
-        pushRecordJson(pieces, entry, true)
-        return reply.type(jsonType).send(Buffer.concat(pieces))
-      },
+      async ({ params, query }, reply) =>
+        reply.send((await getRecord(context, revealKey(params.key), query, reply)) as never),
     )
 
     app.put(
-      '/api/v1/kv/:key',
+      recordRoute,
       {
         schema: {
           summary: 'Write one record',
@@ -149,19 +69,14 @@ export function recordRoutes({ router, valueBytesMax }: KvContext): FastifyPlugi
           response: answers({ ...WrittenAnswer, headers: { ETag } }, [400, 409, 412, 413, 415, 503, 507]),
         },
       },
-      async (request, reply) => {
-        const key = keyOf(request.params.key)
-        const write = readPut(request, key, request.query.ttlSeconds)
-        const written = await router.write(write, request.query, askerOf(reply))
-        return reply
-          .type(jsonType)
-          .header('etag', entityTag(written.version))
-          .send(writtenJson(written, pastExpiryWarning([write])))
-      },
+      async ({ params, query, body }, reply) =>
+        reply.send(
+          (await putRecord(context, revealKey(params.key), query, body as Buffer | undefined, reply)) as never,
+        ),
     )
 
     app.delete(
-      '/api/v1/kv/:key',
+      recordRoute,
       {
         schema: {
           summary: 'Delete one record',
@@ -172,12 +87,8 @@ export function recordRoutes({ router, valueBytesMax }: KvContext): FastifyPlugi
           response: answers(DeletedAnswer, [400, 412, 503, 507]),
         },
       },
-      async (request, reply) => {
-        const key = keyOf(request.params.key)
-        const conditions = headerConditions(request.headers)
-        const written = await router.write(withoutValue('delete', key, conditions), request.query, askerOf(reply))
-        return reply.type(jsonType).send(written.context === undefined ? '{"success":true}' : writtenJson(written))
-      },
+      async ({ params, query }, reply) =>
+        reply.send((await deleteRecord(context, revealKey(params.key), query, reply)) as never),
     )
   }
 }

@@ -1,7 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
 import { isLoopback } from '../config/loopback.js'
 import type { NodeConfig } from '../config/node-config.js'
+import { wantedPorts } from '../config/tls-config.js'
 import type { Logger } from '../log.js'
+import type { NodeCertificate } from '../tls/node-certificate.js'
 import { readiness } from './probe-answers.js'
 
 /** A start that is shorter needs no probes. Until then, an open port means that the node serves. */
@@ -14,11 +17,13 @@ export class StartProbes {
   readonly #log: Logger
   readonly #opening: NodeJS.Timeout
   readonly #warning: NodeJS.Timeout
-  #server: Server | undefined
+  readonly #certificate: NodeCertificate | undefined
+  readonly #servers: Server[] = []
   #reason = 'it opens its data directory'
 
-  constructor(config: NodeConfig, log: Logger) {
+  constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate) {
     this.#config = config
+    this.#certificate = certificate
     this.#log = log
     this.#opening = setTimeout(() => this.#listen(), quietMs)
     this.#warning = setInterval(() => log.warn({ event: 'still-starting' }, this.#reason), warnMs)
@@ -31,12 +36,18 @@ export class StartProbes {
   }
 
   #listen(): void {
-    const { httpHost, httpPort, maxClients } = this.#config
-    if (httpPort === 0 || this.#server !== undefined) return
-    this.#server = createServer((request, response) => this.#answer(request, response))
-    this.#server.maxConnections = maxClients
+    if (this.#servers.length > 0) return
+    const { plain, tls } = wantedPorts(this.#config)
+    if (plain?.httpPort) this.#listenAt(plain.httpPort, createServer())
+    if (tls?.httpPort) this.#listenAt(tls.httpPort, this.#certificate!.serve(createHttpsServer))
+  }
+
+  #listenAt(port: number, server: Server): void {
+    this.#servers.push(server)
+    server.maxConnections = this.#config.maxClients
+    server.on('request', (request, response) => this.#answer(request, response))
     // The node reports a port that it cannot have when it opens it.
-    this.#server.on('error', () => {}).listen(httpPort, httpHost)
+    server.on('error', () => {}).listen(port, this.#config.httpHost)
   }
 
   #answer({ url = '', socket }: IncomingMessage, response: ServerResponse): void {
@@ -55,14 +66,14 @@ export class StartProbes {
     response.end(JSON.stringify(body))
   }
 
-  /** Frees the port. */
+  /** Frees the ports. */
   async close(): Promise<void> {
     clearTimeout(this.#opening)
     clearInterval(this.#warning)
-    const server = this.#server
-    if (server === undefined) return
-    const closed = new Promise((resolve) => server.close(resolve))
-    server.closeAllConnections()
-    await closed
+    for (const server of this.#servers.splice(0)) {
+      const closed = new Promise((resolve) => server.close(resolve))
+      server.closeAllConnections()
+      await closed
+    }
   }
 }

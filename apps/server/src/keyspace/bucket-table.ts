@@ -64,6 +64,9 @@ export function comparePrefix(key: Uint8Array, start: number, end: number, prefi
   return 0
 }
 
+/** Whether some key has both. */
+export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
+
 export const nameOf = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`
 
 export const needsStrong = (what: string, bucket: KeyBucket): string =>

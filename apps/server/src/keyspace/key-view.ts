@@ -1,5 +1,5 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
-import type { BorrowedRecord, Entry, WriteOptions } from '@caskade/engine'
+import type { BorrowedRecord, Entry, RecordLoader, WriteOptions } from '@caskade/engine'
 import { type BucketTable, changingError } from './bucket-table.js'
 import { isHidden, keyName, storedKey } from './keys.js'
 
@@ -7,7 +7,9 @@ export interface KeyUse {
   /** As stored, latin1. */
   readonly key: string
   /** `miss`: a read has found no record. `create`: a put of a key that is known to have had none. */
-  readonly kind: 'miss' | 'create' | 'put' | 'delete'
+  readonly kind: 'miss' | 'create' | 'put' | 'delete' | 'event'
+  /** One that a command has named, with its class. */
+  readonly event?: readonly [letter: string, name: string]
   /** That the body has given the record. 0: none. */
   readonly expiresAt: number
 }
@@ -115,6 +117,11 @@ class KeyView implements PartitionStore {
     return this.store.atomic(apply)
   }
 
+  /** It takes keys as the store has them. */
+  get loader(): RecordLoader | undefined {
+    return this.store.loader
+  }
+
   // Only at a leader.
 
   get nowMs(): number {
@@ -175,6 +182,22 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
   const view = new KeyView(store)
   view.buckets = buckets
   return view
+}
+
+/** For the pages of collections: their keys have no database and no bucket, and nobody hears of them. */
+export function hiddenIn(store: CommandStore): CommandStore {
+  if (!(store instanceof KeyView)) return store
+  return store.counter === undefined ? store.store : counting(store.store, store.counter)
+}
+
+export function noteEvent(store: CommandStore, letter: string, name: string, key: Uint8Array): void {
+  if (!(store instanceof KeyView)) return
+  store.notes?.uses.push({
+    key: keyName(storedKey(store.database, key)),
+    kind: 'event',
+    event: [letter, name],
+    expiresAt: 0,
+  })
 }
 
 export function counting(store: CommandStore, counter: WriteCounter): CommandStore {

@@ -4,10 +4,12 @@ import {
   databaseOfKey,
   databasePrefixes,
   type Entry,
+  isHiddenKey,
   keyBytesMax,
   prefixSuccessor,
   type ScanOptions,
   type Store,
+  scanSteps,
   valueTag,
 } from '@caskade/engine'
 
@@ -55,8 +57,8 @@ export function storedKey(database: number, source: Uint8Array, start = 0, end: 
   return key
 }
 
-/** Whether a record with this tag belongs to transactions or tokens. */
-export const isHidden = (tag: number): boolean => tag === valueTag.hidden
+/** Whether a record with this tag belongs to transactions, tokens, the history or an index, or is a page of a collection. */
+export const isHidden = (tag: number): boolean => tag >= valueTag.page
 
 export interface KeyRange {
   readonly gte: Uint8Array
@@ -78,16 +80,22 @@ export const isInDatabase = (database: number, { key, tag }: Pick<Entry, 'key' |
   !isHidden(tag) && databaseOfKey(key) === database
 
 /** The same. Without a database, for a listing of all. */
-export const isListed = (database: number | undefined, entry: Pick<Entry, 'key' | 'tag'>): boolean =>
-  database === undefined ? !isHidden(entry.tag) : isInDatabase(database, entry)
+export const isListed = (
+  database: number | undefined,
+  entry: Pick<Entry, 'key' | 'tag'>,
+  withPages = false,
+): boolean =>
+  database === undefined
+    ? !isHidden(entry.tag) || (withPages && entry.tag === valueTag.page)
+    : isInDatabase(database, entry)
 
 /** A key of the store as the clients of its database know it. */
 export const plainKey = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 ? key : key.subarray(databasePrefixes[database]!.length)
 
-/** Where a listing in key order goes on after this key. That of database 0 jumps over the other databases. */
+/** Where a listing in key order goes on after this key. That of database 0 jumps over the other databases, and hidden keys. */
 export const continuation = (database: number, key: Uint8Array): Uint8Array =>
-  database === 0 && databaseOfKey(key) > 0 ? afterDatabases : key
+  database === 0 && (databaseOfKey(key) > 0 || isHiddenKey(key)) ? afterDatabases : key
 
 const noBytes = new Uint8Array()
 const pause = { value: noBytes, tag: valueTag.hidden, sequence: 0, version: 0, expiresAt: 0, writtenAt: 0 }
@@ -101,17 +109,10 @@ export const isPause = ({ tag, sequence }: Entry): boolean => sequence === 0 && 
  */
 export function* withPauses(store: Store, options: ScanOptions): Generator<Entry, undefined> {
   const scan = store.scan(options)
-  const entries = scan[Symbol.iterator]()
-  try {
-    for (let key = options.after ?? noBytes; ; ) {
-      while (scan.prepareStep?.() === false) yield { ...pause, key: scan.passedKey?.() ?? key }
-      const { done, value: entry } = entries.next()
-      if (done) return
-      key = entry.key
-      yield entry
-    }
-  } finally {
-    entries.return?.()
+  let key = options.after ?? noBytes
+  for (const entry of scanSteps(scan)) {
+    key = entry?.key ?? key
+    yield entry ?? { ...pause, key: scan.passedKey?.() ?? key }
   }
 }
 

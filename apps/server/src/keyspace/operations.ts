@@ -1,7 +1,8 @@
 import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
-import { CaskadeError, type Entry, type Store, versionOf } from '@caskade/engine'
+import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
+import { loadKeys, loadOperations } from './key-loading.js'
 import type { KeyList } from './keys.js'
 import {
   commandKind,
@@ -39,11 +40,13 @@ export interface Operation extends RecordOperation {
   readonly siblings?: readonly Operation[]
 }
 
+const noValue = Buffer.alloc(0)
+
 export const withoutValue = <Type extends 'delete' | 'get' | 'check', Key extends Uint8Array>(
   type: Type,
   key: Key,
   conditions: readonly Condition[] = [],
-) => ({ type, key, value: Buffer.alloc(0), tag: 0, expiresAt: 0, ttlMs: 0, conditions })
+) => ({ type, key, value: noValue, tag: 0, expiresAt: 0, ttlMs: 0, conditions })
 
 export const isWrite = ({ type }: RecordOperation): boolean => type === 'put' || type === 'delete'
 
@@ -71,6 +74,7 @@ export function readRecords(
   keys: readonly Uint8Array[],
   bytesMax = Number.POSITIVE_INFINITY,
 ): (Entry | undefined)[] {
+  if (bytesMax === Number.POSITIVE_INFINITY) return keys.map((key) => store.getEntry(key))
   const found: (Entry | undefined)[] = []
   let bytes = 0
   for (const key of keys) {
@@ -243,6 +247,8 @@ export const unobserved: Observe = (store, run) => run(store)
 /** Runs what a node has encoded, at the leader. */
 export function runRecordCommand(store: PartitionStore, command: Uint8Array, observe = unobserved): Uint8Array {
   try {
+    // Then the command is postponed, and needs no reply.
+    if (store.loader !== undefined && loadEncoded(store.loader, command) !== undefined) return new Uint8Array()
     return observe(store, (view) => runEncoded(view, command, store.nowMs))
   } catch (error) {
     if (error instanceof CaskadeError || error instanceof RequestError) return encodeFailure(error)
@@ -251,7 +257,12 @@ export function runRecordCommand(store: PartitionStore, command: Uint8Array, obs
   }
 }
 
-/** The same, but throws errors of the store. */
+const loadEncoded = (loader: RecordLoader, command: Uint8Array) =>
+  command[0] === commandKind.reads
+    ? loadKeys(loader, decodeReads(command).keys)
+    : loadOperations(loader, new OperationList(decodeOperations(command)))
+
+/** As `runRecordCommand`, but throws errors of the store. */
 export function runEncoded(store: CommandStore, command: Uint8Array, now: number): Uint8Array {
   if (command[0] === commandKind.reads) {
     const { keys, bytesMax } = decodeReads(command)

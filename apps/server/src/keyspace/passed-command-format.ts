@@ -1,7 +1,24 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
-import { ByteReader, ByteWriter, sharedVersionOf, WriteCursor, WriteListBuilder } from '@caskade/cluster'
-import { CaskadeError, copyBytes, type Entry, writtenAtOf } from '@caskade/engine'
+import {
+  ByteReader,
+  ByteWriter,
+  type EncodedCommand,
+  sharedVersionOf,
+  WriteCursor,
+  WriteListBuilder,
+} from '@caskade/cluster'
+import {
+  CaskadeError,
+  type Entry,
+  type IndexWork,
+  type IndexWorkDone,
+  OwnedMemory,
+  ownedTogetherMax,
+  SliceCopier,
+  viewOf,
+  writtenAtOf,
+} from '@caskade/engine'
 import type { CommandArguments } from './command-arguments.js'
 import type { Condition } from './condition.js'
 import type { FailedCondition, Outcome, RecordOperation, WatchedKey } from './operations.js'
@@ -18,42 +35,77 @@ export const commandKind = {
   reads: 4,
   operations: 5,
   fence: 16,
+  indexWork: 17,
+  garbageStep: 18,
+  members: 19,
+  inLane: 20,
 } as const
+
+/** Added to the database of a script: its last argument is the name of its user. */
+export const hasUserFlag = 0x80
 
 const headerBytes = 6
 const lengthBytes = 4
 
 /** A Redis command whose reply is to be in this version of the protocol. `indexes`: only these arguments. */
-export const encodeRedisCommand = (
+export function encodeRedisCommand(
   protocol: 2 | 3,
   database: number,
   args: CommandArguments,
   indexes?: readonly number[],
-): Buffer => encodeArguments(protocol, database, args, indexes)
+): Buffer {
+  const { bytes, start, end } = encodeArguments(protocol, database, args, indexes)
+  return (bytes === commandMemory.bytes ? commandMemory.take(start, end - start) : bytes) as Buffer
+}
 
-function encodeArguments(kind: number, database: number, args: CommandArguments, indexes?: readonly number[]): Buffer {
+const encoded = { bytes: new Uint8Array() as Uint8Array, start: 0, end: 0 }
+const commandMemory = new OwnedMemory(32 << 10)
+const copier = new SliceCopier()
+
+/** As `encodeRedisCommand`, without a view of the bytes. Returns the same object each time. */
+export function encodeArguments(
+  kind: 2 | 3,
+  database: number,
+  args: CommandArguments,
+  indexes?: readonly number[],
+): EncodedCommand {
   const count = indexes?.length ?? args.count
   let size = headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) size += args.length(indexes?.[i] ?? i)
-  const bytes = Buffer.allocUnsafe(size)
-  bytes[0] = kind
-  bytes[1] = database
-  writeU32(bytes, 2, count)
-  let at = headerBytes + lengthBytes * count
+  const isShort = size <= ownedTogetherMax
+  const start = isShort ? commandMemory.reserve(size) : 0
+  const bytes = isShort ? commandMemory.bytes : Buffer.allocUnsafeSlow(size)
+  const view = isShort ? commandMemory.view : viewOf(bytes)
+  bytes[start] = kind
+  bytes[start + 1] = database
+  view.setUint32(start + 2, count, true)
+  let at = start + headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) {
     const index = indexes?.[i] ?? i
-    writeU32(bytes, headerBytes + lengthBytes * i, args.length(index))
-    at = copyBytes(args.bytes, args.start(index), args.end(index), bytes, at)
+    view.setUint32(start + headerBytes + lengthBytes * i, args.length(index), true)
+    copier.copy(args.bytes, args.start(index), args.end(index), bytes, view, at)
+    at += args.length(index)
   }
-  return bytes
+  encoded.bytes = bytes
+  encoded.start = start
+  encoded.end = at
+  return encoded
 }
 
+let memory: ArrayBufferLike | undefined
+let whole = Buffer.alloc(0) as Buffer
+
 /** Makes `args` the arguments of the command, without a copy. Returns its database. */
-export function readRedisCommand(bytes: Buffer, args: CommandArguments): number {
-  args.bytes = bytes
+export function readRedisCommand(bytes: Uint8Array, args: CommandArguments): number {
+  // The commands of a message lie in the same memory, so they need only one Buffer, and can be prefetched together.
+  if (bytes.buffer !== memory) {
+    memory = bytes.buffer
+    whole = Buffer.from(memory)
+  }
+  args.bytes = whole
   args.count = 0
   const count = readU32(bytes, 2)
-  let start = headerBytes + lengthBytes * count
+  let start = bytes.byteOffset + headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) {
     const end = start + readU32(bytes, headerBytes + lengthBytes * i)
     args.add(start, end)
@@ -62,14 +114,7 @@ export function readRedisCommand(bytes: Buffer, args: CommandArguments): number 
   return bytes[1]!
 }
 
-function writeU32(bytes: Buffer, at: number, value: number): void {
-  bytes[at] = value
-  bytes[at + 1] = value >>> 8
-  bytes[at + 2] = value >>> 16
-  bytes[at + 3] = value >>> 24
-}
-
-const readU32 = (bytes: Buffer, at: number): number =>
+const readU32 = (bytes: Uint8Array, at: number): number =>
   (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 
 // WATCH and EXEC
@@ -144,6 +189,27 @@ export function decodeReplies(reply: Uint8Array): Uint8Array[] | undefined {
   return replies
 }
 
+// Commands in a lane
+
+export interface LaneToken {
+  readonly lane: Uint8Array
+  readonly serial: number
+}
+
+/** Without a command, it asks what has become of the one with this token. */
+export function encodeLaneCommand({ lane, serial }: LaneToken, command: Uint8Array): Uint8Array {
+  const head = new ByteWriter(64)
+  head.u8(commandKind.inLane)
+  head.shortBytes(lane)
+  head.varint(serial)
+  return Buffer.concat([head.buffer.subarray(0, head.length), command])
+}
+
+export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly command: Uint8Array } {
+  const reader = readerOf(bytes)
+  return { lane: reader.shortBytes(), serial: reader.varint(), command: reader.bytes(reader.remaining) }
+}
+
 // Changes of buckets
 
 /** The reply is one byte: 1 if the leader has the topology of this epoch or a later one, else 0. */
@@ -155,6 +221,49 @@ export function encodeFence(epoch: number): Uint8Array {
 }
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
+
+// Work on an index
+
+function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
+  for (const key of keys) writer.shortBytes(key)
+  return writer.copy()
+}
+
+function readKeys(reader: ByteReader): Uint8Array[] {
+  const keys: Uint8Array[] = []
+  while (reader.remaining > 0) keys.push(reader.shortBytes())
+  return keys
+}
+
+/** It takes as many of the keys as fit into 1 MiB. The index is known by its number. */
+export function encodeIndexWork({ action, index, keys }: IndexWork): Uint8Array {
+  const writer = new ByteWriter()
+  writer.u8(commandKind.indexWork)
+  writer.u8(indexActions.indexOf(action))
+  writer.varint(index?.number ?? 0)
+  let count = 0
+  for (let bytes = 0; count < keys.length && bytes < 1 << 20; count++) bytes += keys[count]!.length
+  return writeKeys(writer, keys.slice(0, count))
+}
+
+const indexActions = ['add', 'find-missing', 'find-extra', 'remove'] as const
+
+export function decodeIndexWork(command: Uint8Array): Omit<IndexWork, 'index'> & { number: number } {
+  const reader = readerOf(command)
+  return { action: indexActions[reader.u8()]!, number: reader.varint(), keys: readKeys(reader) }
+}
+
+export function encodeIndexWorkDone({ count, found }: IndexWorkDone): Uint8Array {
+  const writer = new ByteWriter()
+  writer.u8(replyKind.done)
+  writer.varint(count)
+  return writeKeys(writer, found)
+}
+
+export function decodeIndexWorkDone(reply: Uint8Array): IndexWorkDone {
+  const reader = doneReader(reply)
+  return { count: reader.varint(), found: readKeys(reader) }
+}
 
 // Reads of records, and operations
 

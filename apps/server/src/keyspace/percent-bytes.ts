@@ -30,7 +30,7 @@ export function percentDecode(text: string, plusIsSpace = false): Buffer {
       i += 2
     } else bytes[length++] = plusIsSpace && code === 0x2b ? 0x20 : code
   }
-  return bytes.subarray(0, length)
+  return length === text.length ? bytes : bytes.subarray(0, length)
 }
 
 /** For one component of a path or query. */
@@ -43,8 +43,8 @@ export function percentEncode(bytes: Uint8Array): string {
   return text
 }
 
-/** The paths that have a key or a prefix behind them. */
-const keyPrefix = /^\/api\/v1\/(?:kv|explain|buckets)\//
+/** The paths that have a key, a prefix or a user's name behind them. */
+const keyPrefix = /^\/api\/v1\/(?:kv|explain|buckets|users)\//
 /** A path without a route. */
 const noPath = '/-'
 

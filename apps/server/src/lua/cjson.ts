@@ -41,6 +41,8 @@ export function cjsonLibrary(current: () => JsonSettings): Library {
       return options.length
     }
   return {
+    _NAME: 'cjson',
+    _VERSION: '2.1.0',
     encode(lua) {
       if (lua.top !== 1) lua.badArgument(1, 'expected 1 argument')
       return encode(lua, current())

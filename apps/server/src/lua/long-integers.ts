@@ -15,21 +15,52 @@ export function useLongIntegers(lua: Lua): void {
     original()
     return base === 10 || lua.isAbsent(-1) ? 1 : lua.push(unsignedOf(lua.text(1)!, base))
   })
+  takeInts(lua, 'select', 1)
+  takeInts(lua, 'unpack', 2, 3)
+  lua.pushField('table', luaType.table)
+  lua.wrap('insert', (original) => {
+    // With two arguments, the second is the value.
+    if (lua.top === 3) cutToInt(lua, 2)
+    return original()
+  })
+  takeInts(lua, 'remove', 2)
+  takeInts(lua, 'concat', 3, 4)
+  lua.pop()
   lua.pushField('string', luaType.table)
   lua.wrap('format', (original) => {
     formatIntegers(lua)
     return original()
   })
-  for (const name of ['sub', 'byte'])
-    lua.wrap(name, (original) => {
-      for (let index = 2; index <= 3; index++) {
-        const position = lua.number(index)
-        if (position > int32Max && position < 2 ** 63) lua.replace(index, int32Max)
-      }
-      return original()
-    })
+  takePositions(lua, 'sub', 2, 3)
+  takePositions(lua, 'byte', 2, 3)
+  takePositions(lua, 'find', 3)
+  takePositions(lua, 'match', 3)
+  takeInts(lua, 'gsub', 4)
+  takeInts(lua, 'rep', 2)
   lua.pop()
 }
+
+const changingArguments =
+  (change: (lua: Lua, index: number) => void) =>
+  (lua: Lua, name: string, ...indexes: number[]): void =>
+    lua.wrap(name, (original) => {
+      for (const index of indexes) change(lua, index)
+      return original()
+    })
+
+/** C reads the argument as a `long`, and keeps its lower 32 bits. */
+function cutToInt(lua: Lua, index: number): void {
+  const value = lua.number(index)
+  if (!(Math.abs(value) <= int32Max)) lua.replace(index, Number(BigInt.asIntN(32, toInt64(value))))
+}
+
+const takeInts = changingArguments(cutToInt)
+
+/** In a string. All those behind its end mean the same. */
+const takePositions = changingArguments((lua, index) => {
+  const position = lua.number(index)
+  if (position > int32Max && position < 2 ** 63) lua.replace(index, int32Max)
+})
 
 /** `strtoul` of a text that is a valid number. */
 function unsignedOf(text: string, base: number): number {

@@ -39,6 +39,7 @@ export const backupCommands: readonly CommandSpec[] = [
     differs:
       'makes a [backup](../operations/backup.md) named after the date in `backup-dir`, and removes no earlier ' +
       'one: `caskade backup --keep N` does. It is not needed for durability',
+    isAudited: true,
     run: bgsave,
   },
   {
@@ -49,6 +50,7 @@ export const backupCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of files.',
     summary: 'Make a backup in the directory for backups, and wait for it',
     differs: 'makes the same backup as `BGSAVE`, and does not block other clients',
+    isAudited: true,
     runSliced: save,
   },
   {

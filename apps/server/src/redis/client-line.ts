@@ -1,9 +1,10 @@
-import type { Session } from './session.js'
+import type { RespNode, Session } from './session.js'
 
 function flagsOf(session: Session): string {
   return (
     (session.isSubscribed ? 'P' : '') +
       (session.transaction === undefined ? '' : 'x') +
+      (session.waiter === undefined ? '' : 'b') +
       (session.closeAfterReply ? 'c' : '') +
       (session.noEvict ? 'e' : '') || 'N'
   )
@@ -13,13 +14,13 @@ function flagsOf(session: Session): string {
  * One line of CLIENT LIST, with the fields of Redis 7. Always 0 here: `argv-mem` (arguments stay in the query buffer),
  * `rbs`, `rbp` and `obl` (connections have no reply buffer of their own).
  */
-export function clientLine(session: Session): string {
+export function clientLine(session: Session, id = session.id): string {
   const { link, node, subscriber } = session
   const now = node.clock()
   const seconds = (since: number) => Math.max(0, Math.floor((now - since) / 1000))
   const { descriptor, queryBytes, queryBytesFree, unsentBytes, isReading } = link.figures()
   const fields = {
-    id: session.id,
+    id,
     addr: link.address,
     laddr: link.localAddress,
     fd: descriptor,
@@ -44,7 +45,7 @@ export function clientLine(session: Session): string {
     'tot-mem': link.bytes(),
     events: (isReading ? 'r' : '') + (unsentBytes === 0 ? '' : 'w'),
     cmd: session.lastCommand?.fullName ?? 'NULL',
-    user: 'default',
+    user: session.user.name,
     redir: -1,
     resp: session.protocol,
     'lib-name': session.libraryName,
@@ -53,4 +54,20 @@ export function clientLine(session: Session): string {
   return Object.entries(fields)
     .map(([name, value]) => `${name}=${value}`)
     .join(' ')
+}
+
+export const typeOf = ({ isSubscribed }: Session): string => (isSubscribed ? 'pubsub' : 'normal')
+
+/** What one node asks the others for CLIENT LIST. */
+export interface ClientsQuestion {
+  /** Absent: all. */
+  readonly type?: string | undefined
+}
+
+/** Other nodes show an id plus the node's number times this, so that CLIENT KILL ID there ends no other connection. */
+const idsPerNode = 1e10
+
+export function answerAboutClients({ sessions, partitions }: RespNode, { type }: ClientsQuestion): string {
+  const listed = [...sessions.values()].filter((each) => typeOf(each) === (type ?? typeOf(each)))
+  return listed.map((each) => `${clientLine(each, partitions!.node.member * idsPerNode + each.id)}\n`).join('')
 }

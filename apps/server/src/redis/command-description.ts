@@ -36,10 +36,16 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
   for (const [i, flags] of specs.entries()) {
     // The last entry is for all remaining keys.
     const single = i < specs.length - 1
-    const index = command.script === undefined ? command.firstKey + i : firstScriptKey - 1
+    const keyCountAt = single ? undefined : command.script === undefined ? command.keyCountAt : firstScriptKey - 1
+    const index = keyCountAt ?? command.firstKey + i
     out.map(3)
     out.bulkText('flags')
     writeSet(out, flags.split(' '))
+    // Clients then ask with COMMAND GETKEYS.
+    if (command.findKeys !== undefined && command.keyCountAt === undefined && (index === 0 || i > 0)) {
+      writeUnknownKeys(out)
+      continue
+    }
     out.bulkText('begin_search')
     out.map(2)
     out.bulkText('type')
@@ -51,18 +57,27 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
     out.bulkText('find_keys')
     out.map(2)
     out.bulkText('type')
-    out.bulkText(command.script === undefined ? 'range' : 'keynum')
+    out.bulkText(keyCountAt === undefined ? 'range' : 'keynum')
     out.bulkText('spec')
     out.map(3)
     const lastkey = single ? 0 : command.lastKey < 0 ? command.lastKey : command.lastKey - index
     const spec =
-      command.script === undefined
+      keyCountAt === undefined
         ? { lastkey, keystep: command.keyStep, limit: 0 }
         : { keynumidx: 0, firstkey: 1, keystep: 1 }
     for (const [name, value] of Object.entries(spec)) {
       out.bulkText(name)
       out.integer(value)
     }
+  }
+}
+
+function writeUnknownKeys(out: ReplyWriter): void {
+  for (const name of ['begin_search', 'find_keys']) {
+    out.bulkText(name)
+    out.map(2)
+    for (const text of ['type', 'unknown', 'spec']) out.bulkText(text)
+    out.map(0)
   }
 }
 

@@ -15,6 +15,8 @@ export class CommandRequest implements Request {
   keyCount = 0
   #firstKey = 0
   #keyStep = 1
+  /** In place of these two. */
+  #found: readonly number[] | undefined
   #isQueued = false
   #isCalled = false
 
@@ -26,7 +28,9 @@ export class CommandRequest implements Request {
     this.database = transaction === undefined ? database : transaction.database
     this.#isQueued = transaction !== undefined
     this.#isCalled = executing
-    if (command.script === undefined) {
+    this.#found = command.findKeys?.(args)
+    if (this.#found !== undefined) this.keyCount = this.#found.length
+    else if (command.script === undefined) {
       const last = lastKey < 0 ? args.count + lastKey : lastKey
       this.#firstKey = firstKey
       this.#keyStep = keyStep
@@ -41,7 +45,7 @@ export class CommandRequest implements Request {
 
   /** Which argument this key is. */
   argumentOf(index: number): number {
-    return this.#firstKey + index * this.#keyStep
+    return this.#found === undefined ? this.#firstKey + index * this.#keyStep : this.#found[index]!
   }
 
   keyBytes(): Uint8Array {
@@ -60,6 +64,10 @@ export class CommandRequest implements Request {
     return this.command.targetDatabase?.(this.args)
   }
 
+  get hasOtherKeys(): boolean {
+    return mayUseOtherKeys(this)
+  }
+
   get writes(): boolean {
     const { isWrite, records } = this.command
     return isWrite && (records === undefined || records.writes(this.args))
@@ -67,8 +75,9 @@ export class CommandRequest implements Request {
 
   /** `undefined`: its result is only right if a leader orders all commands. */
   get access(): Access | undefined {
-    const { runOnKeys, script, isWrite, access } = this.command
-    if (runOnKeys === undefined || script !== undefined) return undefined
+    const { runOnKeys, script, isWrite, access, namesEvents } = this.command
+    // The pages of a collection could not be merged.
+    if (runOnKeys === undefined || script !== undefined || namesEvents === true) return undefined
     if (!isWrite) return 'read'
     return typeof access === 'function' ? access(this.args) : access
   }
@@ -92,8 +101,11 @@ export class CommandRequest implements Request {
   }
 }
 
+export const mayUseOtherKeys = ({ command, args }: QueuedCommand): boolean =>
+  command.script !== undefined || command.usesOtherKeys?.(args) === true
+
 /** Whether a command only overwrites the key that is its argument `index`, and never looks at the record before. */
-function overwrites(command: Command, args: CommandArguments, index: number): boolean {
+export function overwrites(command: Command, args: CommandArguments, index: number): boolean {
   if (command.overwrites !== undefined) return command.overwrites(args)
   const { keyFlags = [], firstKey, keyStep } = command
   return (keyFlags[(index - firstKey) / keyStep] ?? keyFlags.at(-1)) === 'OW update'

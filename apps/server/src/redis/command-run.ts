@@ -1,6 +1,7 @@
-import type { PartitionStore } from '@caskade/cluster'
+import { notLent, type PartitionStore } from '@caskade/cluster'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { inDatabase } from '../keyspace/key-view.js'
+import { blockingMs, isNothing } from './blocking/waiter.js'
 import {
   type Command,
   type CommandContext,
@@ -10,6 +11,7 @@ import {
   type Reply,
   type RunSliced,
 } from './command.js'
+import { loadCommand, loadNext } from './command-loading.js'
 import { wrongArity } from './command-replies.js'
 import { CommandRequest } from './command-request.js'
 import { namedDatabase } from './databases/database-argument.js'
@@ -18,6 +20,7 @@ import { refusedToSubscriber } from './pubsub/subscribe-commands.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { countError } from './resp-counters.js'
 import type { RespNode, Session } from './session.js'
+import { refusedToUser } from './users/session-rights.js'
 
 /** More would not fit into the cache of the processor. */
 const prefetchedMax = 64
@@ -54,7 +57,7 @@ export function dispatch(
     const child = command.children.find(args.bytes, args.start(1), args.end(1))
     if (child === undefined) refusal = unknownSubcommand(args)
     else command = child
-  }
+  } else if (command.variant?.applies(args) === true) command = command.variant
   if (command !== undefined && refusal === undefined) refusal = refused(session, command, args)
   if (command === undefined || refusal !== undefined) {
     refuse(session, command, refusal!, out)
@@ -62,7 +65,8 @@ export function dispatch(
   }
   session.lastCommand = command
   if (session.transaction !== undefined && command.neverQueued !== true) {
-    if (isInCluster && command.usesStore === true) refuse(session, command, notTogether(command), out)
+    if (isInCluster && command.usesStore === true && !listsAtLeader(node, command))
+      refuse(session, command, notTogether(command), out)
     else enqueue(session, command, args, out)
     return finish(session, out, start)
   }
@@ -71,8 +75,49 @@ export function dispatch(
     const pending = runSliced(session, command, run, args, out)
     return pending ?? finish(session, out, start)
   }
+  const timeoutMs = command.waits && blockingMs(command, args)
+  if (isInCluster && timeoutMs !== undefined) return block(session, command, args, timeoutMs)
+  const { loader } = node.store
+  if (!isInCluster && loader?.isNeeded === true) {
+    session.loading = loadNext(loader, session, command, args)
+    if (session.loading !== undefined) return void postpone(session)
+  }
   runCommand(session, command, args, out)
+  if (timeoutMs !== undefined && !session.isPostponed && isNothing(out.bytes, start)) {
+    out.length = start
+    return block(session, command, args, timeoutMs)
+  }
+  if (node.waiters.countAlone !== 0) node.waiters.serveNews()
   return session.replies === 'on' ? undefined : finish(session, out, command.confirms ? out.length : start)
+}
+
+async function block(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
+  const { node } = session
+  const reply = await node.waiters.wait(session, command, args.own(), timeoutMs).catch((error: unknown): Reply => {
+    const message = storeFailure(node, command.fullName, error)
+    return (out) => {
+      out.error(message)
+      countFailure(node, command, out)
+    }
+  })
+  return (out) => {
+    const start = out.length
+    reply(out)
+    finish(session, out, start)
+  }
+}
+
+function postpone(session: Session): void {
+  session.isPostponed = true
+  session.node.counters.commands--
+}
+
+/** While a command of a pipeline waits for the disk, the keys of a later one can be loaded too. */
+export function loadAhead(session: Session, args: CommandArguments): void {
+  const { node, database } = session
+  const command = findCommand(node, args)
+  if (command !== undefined && hasArity(command, args.count))
+    void loadCommand(node.store.loader!, command, database, args)
 }
 
 /** Drops the reply if CLIENT REPLY says so. */
@@ -90,19 +135,27 @@ function finish(session: Session, out: ReplyWriter, start: number): undefined {
 /** The command or subcommand that the arguments name. */
 export function findCommand({ commands }: RespNode, args: CommandArguments): Command | undefined {
   const command = commands.find(args.bytes, args.start(0), args.end(0))
+  if (command?.variant?.applies(args) === true) return command.variant
   if (command?.children === undefined || args.count === 1) return command
   return command.children.find(args.bytes, args.start(1), args.end(1))
 }
 
-/** The error if the command must not run. */
-export function refused(session: Session, command: Command, args: CommandArguments): string | undefined {
+/** The error if the command must not run. `isFinal`: no other call for this command follows. */
+export function refused(
+  session: Session,
+  command: Command,
+  args: CommandArguments,
+  isFinal = true,
+): string | undefined {
   if (!hasArity(command, args.count)) return wrongArity(command.fullName)
   if (command.needsAuth && !session.authenticated) return noAuth
+  const forbidden = session.user.isRestricted ? refusedToUser(session, command, args, isFinal) : undefined
+  if (forbidden !== undefined) return forbidden
   const { refusal } = session.node.config
   if (refusal !== undefined && !withoutData.test(command.fullName)) return refusal
   const notNow = session.isSubscribed ? refusedToSubscriber(session, command) : undefined
   if (notNow !== undefined) return notNow
-  if (command.firstKey === 0 && command.script === undefined) return undefined
+  if (command.firstKey === 0 && command.script === undefined && command.findKeys === undefined) return undefined
   const error = session.node.router.refusal(checked.of(session, command, args))
   return error && errorReply(error)
 }
@@ -129,7 +182,8 @@ function countFailure(node: RespNode, command: Command, out: ReplyWriter): void 
 function enqueue(session: Session, command: Command, args: CommandArguments, out: ReplyWriter): void {
   const { node } = session
   const transaction = session.transaction!
-  if (command.flagNames.includes('no_multi')) {
+  // EXEC cannot wait for a command that has only `runSliced`.
+  if (command.flagNames.includes('no_multi') || (command.run ?? command.runOnKeys) === undefined) {
     refuse(session, command, 'ERR Command not allowed inside a transaction', out)
     return
   }
@@ -151,6 +205,10 @@ function enqueue(session: Session, command: Command, args: CommandArguments, out
   out.simple('QUEUED')
 }
 
+/** Whether a command over all keys can be a part of a script or an EXEC in this cluster: see leader-listing.ts. */
+export const listsAtLeader = ({ partitionCount }: RespNode, { usesStore, isWrite }: Command): boolean =>
+  usesStore === true && !isWrite && partitionCount === 1
+
 /** The error of a command over all keys inside MULTI, in a cluster. */
 export const notTogether = ({ name }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes`
@@ -164,6 +222,7 @@ function runInDatabase(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
+  if (node.waiters.countAlone !== 0 && command.isWrite) node.waiters.noteWrite(command, args, database)
   if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
   if (database === 0 && !node.notifications.isOn) command.runOnKeys!(context, args, out)
   else runInView(node, command, context, database, args, out)
@@ -179,10 +238,20 @@ function runInView(
   out: ReplyWriter,
 ): void {
   node.mayHaveDatabases ||= database !== 0
-  const { clock, now, valueBytesMax, counters, scripts, partition, partitionCount } = context
+  const { clock, now, valueBytesMax, counters, scripts, collections, partition, partitionCount } = context
   const run = (whole: CommandContext['store']) =>
     command.runOnKeys!(
-      { store: inDatabase(whole, database), clock, now, valueBytesMax, counters, scripts, partition, partitionCount },
+      {
+        store: inDatabase(whole, database),
+        clock,
+        now,
+        valueBytesMax,
+        counters,
+        scripts,
+        collections,
+        partition,
+        partitionCount,
+      },
       args,
       out,
     )
@@ -191,7 +260,17 @@ function runInView(
   else node.notifications.observe(context.store, run, { command, args })
 }
 
-/** A function of its own, so that reads allocate nothing for its closure. */
+/** What `runAtomically` is about to run. A closure for each write would be a tenth of all that a cluster allocates. */
+const next = {} as {
+  node: RespNode
+  command: Command
+  context: CommandContext
+  database: number
+  args: CommandArguments
+  out: ReplyWriter
+}
+const runNext = () => runInDatabase(next.node, next.command, next.context, next.database, next.args, next.out)
+
 function runAtomically(
   node: RespNode,
   command: Command,
@@ -200,7 +279,13 @@ function runAtomically(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
-  context.store.atomic(() => runInDatabase(node, command, context, database, args, out))
+  next.node = node
+  next.command = command
+  next.context = context
+  next.database = database
+  next.args = args
+  next.out = out
+  context.store.atomic(runNext)
 }
 
 /** Runs the command in a partition and counts it. If it fails, it has written nothing. */
@@ -221,6 +306,8 @@ export function runOnKeys(
   } catch (error) {
     out.length = start
     if (error === postponed) return void (context.store as PartitionStore).postpone()
+    // A script may go on after this error, but the transaction runs again anyway.
+    if (error === notLent) return void out.error('ERR the key is in another partition')
     // The command has met damage, and runs again at another owner.
     if (node.router.strong?.isHealing === true) return
     out.error(storeFailure(node, command.fullName, error))
@@ -239,21 +326,23 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
   try {
     if (command.runOnKeys !== undefined) {
       if (command.lastKey === -1) prefetchKeys(node, command, args)
+      if (command.script !== undefined) node.scripts.caller = session.user
       runInDatabase(node, command, node, session.database, args, out)
     } else {
+      audit(session, command)
       command.run!(session, args, out)
     }
   } catch (error) {
     out.length = start
-    if (error === postponed) {
-      session.isPostponed = true
-      node.counters.commands--
-      return
-    }
+    if (error === postponed) return void postpone(session)
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)
   account(node, session, command, args, started)
+}
+
+function audit({ node, user, link }: Session, { isAudited, fullName }: Command): void {
+  if (isAudited === true) node.users.log.action(user.name, fullName, link.address)
 }
 
 /** The store can look up several keys faster if it knows them before. */
@@ -316,6 +405,7 @@ function runSliced(
   const { errors } = out
   const own = args.own()
   if (command.isWrite) session.wrote = true
+  audit(session, command)
   const fail = (error: unknown): Reply => {
     const message = storeFailure(node, command.fullName, error)
     return (later) => {
@@ -335,7 +425,9 @@ function runSliced(
     account(node, session, command, own, started)
     return undefined
   }
+  if (command.uses !== undefined && command.flagNames.includes('readonly')) session.reading = { command, args: own }
   return pending.catch(fail).then((reply) => (later) => {
+    session.reading = undefined
     // Includes the time in which other clients were served, because this client waited for it.
     account(node, session, command, own, started)
     const at = later.length

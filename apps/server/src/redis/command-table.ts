@@ -1,11 +1,25 @@
 import { lowerCase } from '../keyspace/command-arguments.js'
 import { backupCommands } from './backup-commands.js'
+import { bitfieldCommands } from './bitfield-commands.js'
 import { bitsCommands } from './bits-commands.js'
+import { changeStreamVariants } from './change-stream-commands.js'
 import { clientCommands } from './client/client-commands.js'
 import { clusterCommands } from './cluster/cluster-commands.js'
-import { type Command, CommandIndex, type CommandSpec } from './command.js'
+import { groupCommands } from './collections/group-commands.js'
+import { hashCommands } from './collections/hash-commands.js'
+import { listCommands } from './collections/list-commands.js'
+import { pendingCommands } from './collections/pending-commands.js'
+import { setCommands } from './collections/set-commands.js'
+import { sortCommands } from './collections/sort-commands.js'
+import { sortedSetAlgebra } from './collections/sorted-set-algebra.js'
+import { sortedSetCommands } from './collections/sorted-set-commands.js'
+import { keyCommand } from './collections/specs.js'
+import { streamCommands } from './collections/stream-commands.js'
+import { streamReads } from './collections/stream-reads.js'
+import { type Command, CommandIndex, type CommandSpec, countedKeys, type Variant } from './command.js'
 import { connectionCommands } from './connection-commands.js'
 import { flushCommands } from './databases/flush-commands.js'
+import { dumpCommands } from './dump-commands.js'
 import { expiryCommands } from './expiry-commands.js'
 import { keyspaceCommands } from './keyspace-commands.js'
 import { channelCommands } from './pubsub/channel-commands.js'
@@ -15,10 +29,29 @@ import { scriptCommands } from './scripts/script-commands.js'
 import { serverCommands } from './server-commands.js'
 import { stringsCommands } from './strings-commands.js'
 import { transactionCommands } from './transaction-commands.js'
+import { aclCommands } from './users/acl-commands.js'
+import { rightOfFlags } from './users/uses.js'
 import { waitCommands } from './wait-commands.js'
 
 /** In Redis's order. */
-const categoryOrder = ['keyspace', 'read', 'write', 'string', 'bitmap', 'pubsub', 'admin', 'fast', 'slow', 'dangerous']
+const categoryOrder = [
+  'keyspace',
+  'read',
+  'write',
+  'set',
+  'sortedset',
+  'list',
+  'hash',
+  'string',
+  'bitmap',
+  'stream',
+  'pubsub',
+  'admin',
+  'fast',
+  'slow',
+  'blocking',
+  'dangerous',
+]
   .concat(['connection', 'transaction', 'scripting'])
   .map((name) => `@${name}`)
 
@@ -28,6 +61,11 @@ class AllFields {
   arity: unknown
   flags: unknown
   keys: unknown
+  keyCountAt: unknown
+  findKeys: unknown
+  usesOtherKeys: unknown
+  namesEvents: unknown
+  waits: unknown
   keyFlags: unknown
   categories: unknown
   tips: unknown
@@ -38,6 +76,10 @@ class AllFields {
   secretFrom: unknown
   confirms: unknown
   publishes: unknown
+  keyRightOf: unknown
+  uses: unknown
+  isForAllUsers: unknown
+  isAudited: unknown
   records: unknown
   runOnKeys: unknown
   merge: unknown
@@ -56,24 +98,43 @@ class AllFields {
   subcommands: unknown
 }
 
+const variantOf = (command: Command, variant: Variant): Command & Variant =>
+  Object.assign(new AllFields(), command, variant, {
+    ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, waits: undefined, firstKey: 0, lastKey: 0 },
+    flagNames: variant.flags!.split(' '),
+  })
+
 /** All commands of this server. */
 export class CommandTable extends CommandIndex {
   /** Commands and subcommands; the index is their `number`. */
   readonly numbered: readonly Command[]
+  readonly #byFullName: ReadonlyMap<string, Command>
 
   constructor() {
     const numbered: Command[] = []
     const families: [group: string, category: string, specs: readonly CommandSpec[]][] = [
       ['string', '@string', stringsCommands],
-      ['bitmap', '@bitmap', bitsCommands],
+      ['bitmap', '@bitmap', [...bitsCommands, ...bitfieldCommands]],
+      ['hash', '@hash', hashCommands.map(keyCommand)],
+      ['list', '@list', listCommands.map(keyCommand)],
+      ['set', '@set', setCommands.map(keyCommand)],
+      ['sorted-set', '@sortedset', [...sortedSetCommands, ...sortedSetAlgebra].map(keyCommand)],
       ['generic', '@keyspace', expiryCommands],
       ['generic', '@keyspace', keyspaceCommands],
+      ['generic', '@keyspace', dumpCommands(() => this).map(keyCommand)],
       ['generic', '@keyspace', flushCommands],
       ['connection', '@connection', connectionCommands],
       ['connection', '@connection', waitCommands],
       ['pubsub', '@pubsub', [...publishCommands, ...subscribeCommands, ...channelCommands]],
+      [
+        'stream',
+        '@stream',
+        [...[...streamCommands, ...streamReads, ...pendingCommands].map(keyCommand), ...groupCommands],
+      ],
+      ['generic', '', sortCommands.map(keyCommand)],
       ['server', '', serverCommands],
       ['server', '', backupCommands],
+      ['server', '', aclCommands],
       ['transactions', '@transaction', transactionCommands],
       ['scripting', '@scripting', scriptCommands],
       ['cluster', '', clusterCommands],
@@ -89,23 +150,34 @@ export class CommandTable extends CommandIndex {
         ...(has('readonly') && spec.script === undefined ? ['@read'] : []),
         ...(has('write') ? ['@write'] : []),
         ...(has('admin') ? ['@admin', '@dangerous'] : []),
+        ...(has('blocking') ? ['@blocking'] : []),
         has('fast') ? '@fast' : '@slow',
       ])
-      const command: Command & { children: CommandIndex | undefined } = Object.assign(new AllFields(), spec, {
-        number,
-        fullName: parent + spec.name,
-        group,
-        flagNames,
-        aclCategories: categoryOrder.filter((name) => categories.has(name)),
-        isWrite: has('write') || spec.script?.writes === true,
-        isFast: has('fast'),
-        needsAuth: !has('no_auth'),
-        firstKey,
-        lastKey,
-        keyStep,
-        children: undefined,
-      })
+      const command: Command & { children: Command['children']; variant: Command['variant'] } = Object.assign(
+        new AllFields(),
+        spec,
+        {
+          number,
+          fullName: parent + spec.name,
+          group,
+          flagNames,
+          aclCategories: categoryOrder.filter((name) => categories.has(name)),
+          isWrite: has('write') || spec.script?.writes === true,
+          isFast: has('fast'),
+          needsAuth: !has('no_auth'),
+          needsRight: !has('no_auth') && spec.isForAllUsers !== true,
+          keyRights: (spec.keyFlags ?? []).map(rightOfFlags),
+          firstKey,
+          lastKey,
+          keyStep,
+          findKeys: spec.keyCountAt === undefined ? spec.findKeys : countedKeys(firstKey, spec.keyCountAt),
+          children: undefined,
+          variant: undefined,
+        },
+      )
       numbered.push(command)
+      const variant = changeStreamVariants[command.fullName]
+      command.variant = variant && variantOf(command, variant)
       if (spec.subcommands !== undefined) {
         const below = spec.subcommands.map((sub) => place(sub, `${spec.name}|`, group, spec.categories ?? category))
         command.children = new CommandIndex(below, lowerCase)
@@ -117,5 +189,11 @@ export class CommandTable extends CommandIndex {
       lowerCase,
     )
     this.numbered = numbered
+    this.#byFullName = new Map(numbered.map((command) => [command.fullName, command]))
+  }
+
+  /** By its full name, in lower case. */
+  named(fullName: string): Command | undefined {
+    return this.#byFullName.get(fullName)
   }
 }

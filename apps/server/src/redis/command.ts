@@ -1,11 +1,14 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
+import type { CollectionType, RecordLoader } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Access, QuorumRequest } from '../routing/buckets/quorum-run.js'
+import type { CollectionRules } from './collections/collection-rules.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespCounters } from './resp-counters.js'
 import type { Scripts } from './scripts/scripts.js'
 import type { RespNode, Session } from './session.js'
+import type { Use } from './users/uses.js'
 
 export type Reply = (out: ReplyWriter) => void
 
@@ -26,6 +29,7 @@ export interface CommandContext {
   readonly valueBytesMax: number
   readonly counters: Pick<RespCounters, 'keyspaceHits' | 'keyspaceMisses'>
   readonly scripts: Scripts
+  readonly collections: CollectionRules
   /** In a cluster of several nodes: where the command runs. */
   readonly partition?: number
   /** How many the cluster has. Absent: this node can have no others. */
@@ -40,13 +44,15 @@ export class LeaderContext implements CommandContext {
   readonly valueBytesMax: number
   readonly counters: CommandContext['counters']
   readonly scripts: Scripts
+  readonly collections: CollectionRules
   partition = 0
   readonly partitionCount: number | undefined
 
-  constructor(node: Pick<CommandContext, 'valueBytesMax' | 'counters' | 'scripts' | 'partitionCount'>) {
+  constructor(node: Pick<CommandContext, 'valueBytesMax' | 'counters' | 'scripts' | 'collections' | 'partitionCount'>) {
     this.valueBytesMax = node.valueBytesMax
     this.counters = node.counters
     this.scripts = node.scripts
+    this.collections = node.collections
     this.partitionCount = node.partitionCount
   }
 
@@ -67,6 +73,10 @@ interface CommandDescription {
   /** Redis's command flags, separated by blanks. */
   flags?: string
   keys?: KeyArguments
+  /** More keys follow this argument, which tells their number. */
+  keyCountAt?: number
+  /** In place of both: the arguments that are keys. They may be wrong, but for their number. */
+  findKeys?: (args: CommandArguments) => number[]
   /** How keys are used: one entry for all keys, or one for each. */
   keyFlags?: readonly string[]
   /** ACL categories that do not follow from the flags. */
@@ -83,6 +93,14 @@ interface CommandDescription {
   confirms?: boolean
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
+  /** In place of `keyFlags`: the `keyRight` that the key in argument `index` needs. */
+  keyRightOf?: (args: CommandArguments, index: number) => number
+  /** What a user needs rights for besides `keys`: ranges of keys, and channels. */
+  uses?: (args: CommandArguments, session: Session) => readonly Use[]
+  /** Every user may run it after a login. */
+  isForAllUsers?: boolean
+  /** It changes the server or all keys, so the log tells who has run it. */
+  isAudited?: boolean
 }
 
 /** Which arguments are keys: the first, the last (-1: the last argument) and the step. */
@@ -100,6 +118,7 @@ export type PutEvent =
   | 'setbit'
   | 'expire'
   | 'copy_to'
+  | 'restore'
   | 'rename'
   | 'move'
 
@@ -112,6 +131,8 @@ export interface RecordOptions {
   versionNeeded(args: CommandArguments): number | undefined
   /** Whether its reply is paired with the version up to which the client has then seen the partition. */
   tellsVersion(args: CommandArguments): boolean
+  /** In place of `loadCommand`, if it reads only some of its keys. */
+  load?(loader: RecordLoader, args: CommandArguments): Promise<unknown> | undefined
   /** In a multi-master bucket. `undefined`: it is refused, and `answer` has been called. */
   atQuorum(
     node: RespNode,
@@ -130,6 +151,15 @@ export interface ScriptKind {
 /** The argument before it tells how many keys a script has. */
 export const firstScriptKey = 3
 
+/** What a blocking command waits for. */
+export interface Waiting {
+  readonly type: CollectionType
+  /** Only so many of its keys are waited for. Default: all. */
+  readonly keyCount?: number
+  /** Call it only with valid arguments. It may be infinity. `undefined`: with these it does not wait. */
+  timeoutMs(args: CommandArguments): number | undefined
+}
+
 interface KeyCommandFields {
   /** Runs the command completely and writes one reply. */
   runOnKeys: (context: CommandContext, args: CommandArguments, out: ReplyWriter) => void
@@ -143,6 +173,12 @@ interface KeyCommandFields {
   targetDatabase?: (args: CommandArguments) => number | undefined
   /** The keyspace event of its puts. Default: `set`, and `expire` if the record gets an expiry. */
   event?: PutEvent
+  /** Whether it reads keys that are not among its arguments. */
+  usesOtherKeys?: (args: CommandArguments) => boolean
+  /** It has no other events than those that it gives to `noteEvent`. */
+  namesEvents?: boolean
+  /** Of a blocking command. Its `runOnKeys` never waits, and answers null if there is nothing. */
+  waits?: Waiting
   /** Whether its put keeps the expiry of the record, which is no event. */
   keepsExpiry?: (args: CommandArguments) => boolean
   /** Although it writes, a missing key is the event `keymiss`. */
@@ -183,6 +219,11 @@ export interface SessionCommandSpec extends CommandDescription, Without<KeyComma
   subcommands?: readonly CommandSpec[]
 }
 
+/** What a command over keys does instead, with arguments that name no keys. */
+export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'uses' | 'runSliced'> {
+  applies(args: CommandArguments): boolean
+}
+
 /** For `differs`. */
 export const writesWholeValue = 'writes the whole value again: O(N) in its length'
 
@@ -199,10 +240,15 @@ export type Command = CommandSpec & {
   readonly isWrite: boolean
   readonly isFast: boolean
   readonly needsAuth: boolean
+  readonly needsRight: boolean
+  /** Of `keyRight`, for each of `keyFlags`. */
+  readonly keyRights: readonly number[]
   readonly firstKey: number
   readonly lastKey: number
   readonly keyStep: number
   readonly children: CommandIndex | undefined
+  /** It has the same name and number. */
+  readonly variant: (Command & Variant) | undefined
 }
 
 /** Finds commands by the received bytes of their name, in any case. */
@@ -257,6 +303,7 @@ export const hasArity = ({ arity }: Command, count: number): boolean => (arity >
 /** Which arguments are keys. */
 export function keyIndexes(command: Command, args: CommandArguments): number[] {
   if (command.script !== undefined) return scriptKeyIndexes(args)
+  if (command.findKeys !== undefined) return command.findKeys(args)
   const { count } = args
   const { firstKey, lastKey, keyStep } = command
   if (firstKey === 0) return []
@@ -265,6 +312,16 @@ export function keyIndexes(command: Command, args: CommandArguments): number[] {
   for (let i = firstKey; i <= last && i < count; i += keyStep) found.push(i)
   return found
 }
+
+/** For a command with `keyCountAt`. With a wrong number it has only the keys before that. */
+export const countedKeys =
+  (firstKey: number, keyCountAt: number) =>
+  (args: CommandArguments): number[] => {
+    const count = readInteger(args.bytes, args.start(keyCountAt), args.end(keyCountAt))
+    const found = firstKey === 0 ? [] : [firstKey]
+    for (let i = 1; i <= count && keyCountAt + count < args.count; i++) found.push(keyCountAt + i)
+    return found
+  }
 
 /** NaN if the number is wrong. */
 export function scriptKeyCount(args: CommandArguments): number {

@@ -4,6 +4,7 @@ import type { LatencyEvents } from './latency-events.js'
 import type { KeyspaceNotifications } from './pubsub/keyspace/keyspace-notifications.js'
 import type { RespLimits } from './resp-limits.js'
 import type { SlowLog } from './slow-log.js'
+import type { AccessLog } from './users/access-log.js'
 
 /** A parameter of CONFIG GET. Without `set` it cannot be changed. */
 interface Parameter {
@@ -39,6 +40,32 @@ function readBytes(text: string): number {
   return Number(parts[1]) * units[(parts[2] ?? 'b').toLowerCase()]!
 }
 
+/** They choose between Redis's encodings of collections. Here there is only one. */
+const encodingLimits = {
+  'hash-max-listpack-entries': 128,
+  'hash-max-ziplist-entries': 128,
+  'hash-max-listpack-value': 64,
+  'hash-max-ziplist-value': 64,
+  'list-max-listpack-size': -2,
+  'list-max-ziplist-size': -2,
+  'list-compress-depth': 0,
+  'set-max-intset-entries': 512,
+  'zset-max-listpack-entries': 128,
+  'zset-max-ziplist-entries': 128,
+  'zset-max-listpack-value': 64,
+  'zset-max-ziplist-value': 64,
+  'stream-node-max-bytes': 4096,
+  'stream-node-max-entries': 100,
+}
+
+function withoutEffect(name: string, first: number): Parameter {
+  let value = first
+  const apply = (next: number) => {
+    value = next
+  }
+  return { name, get: () => String(value), set: { min: -5, max: int64Max, apply } }
+}
+
 /** Redis's parameters that clients and tools ask for, and those that are limits here. */
 export class ConfigParameters {
   /** While the node must serve no client: the error of all commands but those that describe it or set up a connection. */
@@ -53,6 +80,7 @@ export class ConfigParameters {
     address: () => { host: string; port: number },
     directory: string,
     notifications: KeyspaceNotifications,
+    accessLog: AccessLog,
   ) {
     const fixed = (name: string, value: string): Parameter => ({ name, get: () => value })
     const kept = (name: string, value: string): Parameter => ({ ...fixed(name, value), keepable: true })
@@ -76,6 +104,7 @@ export class ConfigParameters {
       kept('maxmemory', '0'),
       kept('maxmemory-policy', 'noeviction'),
       fixed('io-threads', '1'),
+      ...Object.entries(encodingLimits).map(([name, value]) => withoutEffect(name, value)),
       fixed('proto-max-bulk-len', String(valueBytesMax)),
       fixed('dir', directory),
       { name: 'port', get: () => String(address().port) },
@@ -123,6 +152,17 @@ export class ConfigParameters {
           apply: (value) => {
             slowLog.entriesMax = value
             slowLog.trim()
+          },
+        },
+      },
+      {
+        name: 'acllog-max-len',
+        get: () => String(accessLog.entriesMax),
+        set: {
+          min: 0,
+          max: 10_000,
+          apply: (value) => {
+            accessLog.entriesMax = value
           },
         },
       },

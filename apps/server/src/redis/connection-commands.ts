@@ -1,15 +1,14 @@
-import { createHash, timingSafeEqual } from 'node:crypto'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { clientLine } from './client-line.js'
-import type { CommandSpec } from './command.js'
+import { clientLine, typeOf } from './client-line.js'
+import type { CommandSpec, Reply } from './command.js'
 import { helpReply, integerArgument, syntaxError, wrongArity } from './command-replies.js'
 import { databaseArgument } from './databases/database-argument.js'
 import { redisVersion } from './info-report.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
+import { logIn } from './users/login.js'
 
-const wrongPassword = 'WRONGPASS invalid username-password pair or user is disabled.'
 const badName = 'Client names cannot contain spaces, newlines or special characters.'
 
 function ping(session: Session, args: CommandArguments, out: ReplyWriter): void {
@@ -30,71 +29,48 @@ function select(session: Session, args: CommandArguments, out: ReplyWriter): voi
   out.ok()
 }
 
-const digest = (secret: Uint8Array | string) => createHash('sha256').update(secret).digest()
+const ok: Reply = (out) => out.ok()
 
-/** Takes the same time for every wrong password: both digests have the same length. */
-const passwordMatches = (given: Uint8Array, expected: string) => timingSafeEqual(digest(given), digest(expected))
-
-/** `user` and `password` are arguments. If no password is configured, any is correct. */
-function authenticate(session: Session, args: CommandArguments, user: number | undefined, password: number): boolean {
-  const { node } = session
-  const known = user === undefined || args.text(user) === 'default'
-  const matches = node.password === undefined || passwordMatches(args.view(password), node.password)
-  if (known && matches) {
-    session.authenticated = true
-    return true
-  }
-  node.counters.authFailures++
-  return false
-}
-
-function auth(session: Session, args: CommandArguments, out: ReplyWriter): void {
-  if (args.count > 3) {
-    out.error(syntaxError)
-  } else if (args.count === 2 && session.node.password === undefined) {
-    out.error(
-      'ERR AUTH <password> called without any password configured for the default user. ' +
-        'Are you sure your configuration is correct?',
-    )
-  } else if (args.count === 2 ? authenticate(session, args, undefined, 1) : authenticate(session, args, 1, 2)) {
-    out.ok()
-  } else {
-    out.error(wrongPassword)
-  }
+function auth(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+  if (args.count > 3) return void out.error(syntaxError)
+  if (args.count === 3) return logIn(session, args.text(1), args, 2, out, ok)
+  if (session.node.users.hasPassword) return logIn(session, 'default', args, 1, out, ok)
+  return void out.error(
+    'ERR AUTH <password> called without any password configured for the default user. ' +
+      'Are you sure your configuration is correct?',
+  )
 }
 
 /** Names are part of the lines of CLIENT LIST, so they may not contain blanks. */
 const printable = (text: string) => /^[!-~]*$/.test(text)
 
-function hello(session: Session, args: CommandArguments, out: ReplyWriter): void {
+function hello(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   let version: number = session.protocol
   if (args.count >= 2) {
     version = integerArgument(args, 1, out, 'ERR Protocol version is not an integer or out of range')
-    if (Number.isNaN(version)) return
-    if (version < 2 || version > 3) {
-      out.error('NOPROTO unsupported protocol version')
-      return
-    }
+    if (Number.isNaN(version)) return undefined
+    if (version < 2 || version > 3) return void out.error('NOPROTO unsupported protocol version')
   }
+  let userAt: number | undefined
+  let name: string | undefined
   for (let i = 2; i < args.count; i++) {
     const more = args.count - 1 - i
     if (args.is(i, 'auth') && more >= 2) {
-      if (!authenticate(session, args, i + 1, i + 2)) {
-        out.error(wrongPassword)
-        return
-      }
+      userAt = i + 1
       i += 2
     } else if (args.is(i, 'setname') && more >= 1) {
-      if (!printable(args.text(++i))) {
-        out.error(`ERR ${badName}`)
-        return
-      }
-      session.name = args.text(i)
+      name = args.text(++i)
+      if (!printable(name)) return void out.error(`ERR ${badName}`)
     } else {
-      out.error(`ERR Syntax error in HELLO option '${args.shown(i)}'`)
-      return
+      return void out.error(`ERR Syntax error in HELLO option '${args.shown(i)}'`)
     }
   }
+  const greet: Reply = (writer) => greeting(session, version, name, writer)
+  return userAt === undefined ? void greet(out) : logIn(session, args.text(userAt), args, userAt + 1, out, greet)
+}
+
+function greeting(session: Session, version: number, name: string | undefined, out: ReplyWriter): void {
+  session.name = name ?? session.name
   if (!session.authenticated) {
     out.error(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the ' +
@@ -149,7 +125,6 @@ function clientSetinfo(session: Session, args: CommandArguments, out: ReplyWrite
 }
 
 const clientTypes = ['normal', 'master', 'replica', 'slave', 'pubsub']
-const typeOf = ({ isSubscribed }: Session) => (isSubscribed ? 'pubsub' : 'normal')
 
 /** `undefined` after an error reply. */
 function clientType(args: CommandArguments, index: number, out: ReplyWriter): string | undefined {
@@ -159,7 +134,8 @@ function clientType(args: CommandArguments, index: number, out: ReplyWriter): st
   return undefined
 }
 
-function clientList(session: Session, args: CommandArguments, out: ReplyWriter): void {
+/** `ofOthers`: the lines of the other nodes. */
+function clientList(session: Session, args: CommandArguments, out: ReplyWriter, ofOthers = ''): void {
   const { sessions } = session.node
   let listed = [...sessions.values()]
   if (args.count === 4 && args.is(2, 'type')) {
@@ -178,7 +154,15 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter):
     out.error(syntaxError)
     return
   }
-  out.verbatim(listed.map((one) => `${clientLine(one)}\n`).join(''))
+  out.verbatim(listed.map((one) => `${clientLine(one)}\n`).join('') + ofOthers)
+}
+
+/** Job queues find their workers so. A cluster client asks each node itself. */
+function clientListInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+  const type = args.count === 4 && args.is(2, 'type') ? args.text(3).toLowerCase() : undefined
+  if (session.isClusterClient || (args.count > 2 && type === undefined)) return void clientList(session, args, out)
+  const answers = session.node.partitions!.askOthers<string>({ about: 'clients', ...{ type } })
+  return answers.then((lines) => (later) => clientList(session, args, later, lines.join('')))
 }
 
 interface KillFilter {
@@ -186,15 +170,17 @@ interface KillFilter {
   address: string | undefined
   localAddress: string | undefined
   type: string | undefined
+  user: string | undefined
   skipMe: boolean
 }
 
-function killFilter(args: CommandArguments, out: ReplyWriter): KillFilter | undefined {
+function killFilter({ node }: Session, args: CommandArguments, out: ReplyWriter): KillFilter | undefined {
   const filter: KillFilter = {
     id: undefined,
     address: undefined,
     localAddress: undefined,
     type: undefined,
+    user: undefined,
     skipMe: true,
   }
   if (args.count === 3) return { ...filter, address: args.text(2), skipMe: false }
@@ -219,7 +205,8 @@ function killFilter(args: CommandArguments, out: ReplyWriter): KillFilter | unde
     } else if (args.is(i, 'laddr')) {
       filter.localAddress = value
     } else if (args.is(i, 'user')) {
-      if (value !== 'default') {
+      filter.user = value
+      if (node.users.named(value) === undefined) {
         out.error(`ERR No such user '${args.shown(i + 1)}'`)
         return undefined
       }
@@ -234,11 +221,12 @@ function killFilter(args: CommandArguments, out: ReplyWriter): KillFilter | unde
 }
 
 function clientKill(session: Session, args: CommandArguments, out: ReplyWriter): void {
-  const filter = killFilter(args, out)
+  const filter = killFilter(session, args, out)
   if (filter === undefined) return
   let killed = 0
   for (const other of [...session.node.sessions.values()]) {
     if (filter.type !== undefined && typeOf(other) !== filter.type) continue
+    if (filter.user !== undefined && other.user.name !== filter.user) continue
     if (filter.id !== undefined && other.id !== filter.id) continue
     if (filter.address !== undefined && other.link.address !== filter.address) continue
     if (filter.localAddress !== undefined && other.link.localAddress !== filter.localAddress) continue
@@ -251,6 +239,20 @@ function clientKill(session: Session, args: CommandArguments, out: ReplyWriter):
   if (args.count > 3) out.integer(killed)
   else if (killed === 0) out.error('ERR No such client')
   else out.ok()
+}
+
+const unblocked = Buffer.from('-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n')
+
+function clientUnblock({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
+  if (args.count > 4) return void out.error(syntaxError)
+  const isError = args.count === 4 && args.is(3, 'error')
+  if (args.count === 4 && !isError && !args.is(3, 'timeout'))
+    return void out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR')
+  const id = integerArgument(args, 2, out)
+  if (Number.isNaN(id)) return
+  const waiter = node.sessions.get(id)?.waiter
+  out.integer(Number(waiter?.isOver === false))
+  if (waiter?.isOver === false) waiter.end(isError ? unblocked : undefined)
 }
 
 function clientReply(session: Session, args: CommandArguments, out: ReplyWriter): void {
@@ -300,6 +302,8 @@ const clientHelp = [
   '    Set the name or version of the client library.',
   'SETNAME <name>',
   '    Assign the name <name> to the current connection.',
+  'UNBLOCK <id> [TIMEOUT|ERROR]',
+  '    End the wait of a blocking command.',
 ]
 
 const handshake = 'noscript loading stale fast no_auth allow_busy'
@@ -365,8 +369,10 @@ const clientSubcommands: readonly CommandSpec[] = [
     differs:
       'has the fields of Redis 7.2, as has `CLIENT INFO`. `qbuf`, `multi-mem`, `omem` and `tot-mem` are the ' +
       'memory used for the connection; `argv-mem`, `rbs`, `rbp` and `obl` are 0, because there is no such ' +
-      'memory per connection',
+      'memory per connection. In a cluster it lists the clients of all nodes, those of others with ids from 10,000,000,000 ' +
+      'that `CLIENT KILL` does not know; not with `ID`, inside `MULTI`, or for a cluster client',
     run: clientList,
+    runInCluster: clientListInCluster,
   },
   {
     name: 'kill',
@@ -375,7 +381,18 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '2.4.0',
     complexity: 'O(N) where N is the number of connections.',
     summary: 'Close connections',
+    isAudited: true,
     run: clientKill,
+  },
+  {
+    name: 'unblock',
+    arity: -3,
+    flags: adminOfClient,
+    since: '5.0.0',
+    complexity: 'O(1)',
+    summary: 'End the wait of a blocking command',
+    differs: 'only for connections of this node that wait for lists, sorted sets or streams',
+    run: clientUnblock,
   },
   {
     name: 'reply',
@@ -480,8 +497,10 @@ export const connectionCommands: readonly CommandSpec[] = [
     secretFrom: 1,
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Authenticate with the password',
+    summary: 'Log in with a password',
+    differs: 'inside `MULTI`, only the user `default` can log in',
     run: auth,
+    runSliced: auth,
   },
   {
     name: 'hello',
@@ -491,7 +510,9 @@ export const connectionCommands: readonly CommandSpec[] = [
     since: '6.0.0',
     complexity: 'O(1)',
     summary: 'Choose the protocol version, and authenticate',
+    differs: 'inside `MULTI`, only the user `default` can log in',
     run: hello,
+    runSliced: hello,
   },
   {
     name: 'client',

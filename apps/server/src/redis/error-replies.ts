@@ -1,12 +1,13 @@
 import { CaskadeError } from '@caskade/engine'
 import { RequestError, type RequestErrorCode } from '../keyspace/request-error.js'
-import { WrongTypeError } from './record-type.js'
+import { ReplyError } from './record-type.js'
 import { ReplyTooLargeError } from './reply-writer.js'
 import type { RespNode } from './session.js'
 
 /** What the reply to a `RequestError` begins with. For other codes: `ERR`. */
 const errorWords: Partial<Record<RequestErrorCode, string>> = {
   CASKADE_OVERLOADED: 'TRYAGAIN',
+  CASKADE_FORBIDDEN: 'NOPERM',
   CASKADE_READ_ONLY: 'MISCONF',
   CASKADE_UNAVAILABLE: 'TRYAGAIN',
   CASKADE_UNCERTAIN: 'UNCERTAIN',
@@ -23,7 +24,7 @@ export const errorReply = ({ code, message }: RequestError): string =>
 
 /** The reply to a command that threw. */
 export function storeFailure(node: RespNode, command: string, error: unknown): string {
-  if (error instanceof WrongTypeError) return error.message
+  if (error instanceof ReplyError) return error.message
   if (error instanceof ReplyTooLargeError)
     return `ERR the reply is larger than ${node.limits.outputBytesMax} bytes (client-output-buffer-limit): ask for less at a time`
   if (error instanceof CaskadeError) {

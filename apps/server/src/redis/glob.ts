@@ -97,6 +97,15 @@ export class Glob {
   }
 }
 
+/** The bytes that all matches of a pattern begin with, and the pattern from its first wildcard on. */
+export function literalStart(pattern: Uint8Array): { start: Uint8Array; rest: Uint8Array } {
+  const start: number[] = []
+  let at = 0
+  for (; at < Math.min(pattern.length, globBytesMax) && ![42, 63, 91].includes(pattern[at]!); at++)
+    start.push(pattern[pattern[at] === 92 && at + 1 < pattern.length ? ++at : at]!)
+  return { start: Uint8Array.from(start), rest: pattern.subarray(at) }
+}
+
 /** Reads the class that begins after its bracket, at `at`, into `set`. Returns its end; without `]`, the last byte. */
 function readClass(pattern: Uint8Array, at: number, set: Uint8Array): number {
   const negated = pattern[at] === 94

@@ -19,6 +19,9 @@ function humanBytes(bytes: number): string {
 
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
+/** The most that an INFO of this process has seen. */
+let usedBytesMax = 0
+
 /** In the order of the report. */
 const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClient: boolean) => Fields> = {
   server: (node, _isNamed, isClusterClient) => {
@@ -42,18 +45,21 @@ const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClien
     connected_clients: node.sessions.size,
     cluster_connections: 0,
     maxclients: node.limits.clientsMax,
-    blocked_clients: 0,
+    blocked_clients: node.waiters.blocked.size,
     clients_held_bytes: node.clientBytes,
   }),
   memory: (node) => {
     const { rss, heapUsed } = process.memoryUsage()
     const { memoryBytes } = node.store.stats()
     const used = heapUsed + memoryBytes
+    usedBytesMax = Math.max(usedBytesMax, used)
     return {
       used_memory: used,
       used_memory_human: humanBytes(used),
       used_memory_rss: rss,
       used_memory_rss_human: humanBytes(rss),
+      used_memory_peak: usedBytesMax,
+      used_memory_peak_human: humanBytes(usedBytesMax),
       used_memory_store: memoryBytes,
       used_memory_lua: node.scripts.usedBytes,
       used_memory_scripts: node.scripts.cache.bytes,

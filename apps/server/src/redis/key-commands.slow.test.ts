@@ -1,13 +1,17 @@
 import type { CommandStore } from '@caskade/cluster'
 import { SinglePartition } from '@caskade/cluster/testing'
-import { MemoryStore, type Store, versionOf } from '@caskade/engine'
+import { isHiddenKey, MemoryStore, type Store, versionOf } from '@caskade/engine'
 import { openInline, PowerCutStorage, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import { encodeDump, encodeLength, encodeString } from '../rdb/rdb-writer.js'
+import { RandomCollectionCommands } from '../testing/random-collection-commands.js'
 import { RandomCommands, type Words } from '../testing/random-commands.js'
+import { collectionRules } from './collections/collection-rules.js'
 import { type Command, type CommandContext, keyIndexes } from './command.js'
-import { lockedKeys } from './command-request.js'
+import { lockedKeys, mayUseOtherKeys } from './command-request.js'
 import { CommandTable } from './command-table.js'
+import { ReplyError } from './record-type.js'
 import { ReplyWriter } from './reply-writer.js'
 import { RespCounters } from './resp-counters.js'
 
@@ -34,18 +38,31 @@ interface Call {
   args: CommandArguments
 }
 
+/** Here they answer at once. */
+const waiting: Record<string, string> = {
+  blmove: 'l1 l2 left right 0',
+  blmpop: '0 1 l1 left',
+  bzmpop: '0 1 z1 min',
+}
+
+const dumpedList = encodeDump('list', [encodeLength(1), encodeString(Buffer.from('a'))])
+
 /** Every command over keys, with arguments that it accepts in this number. */
 class RandomCalls {
   readonly #commands: RandomCommands
+  readonly #ofCollections: RandomCollectionCommands
 
   constructor(seed: number) {
     this.#commands = new RandomCommands(new SeededRandom(seed))
+    this.#ofCollections = new RandomCollectionCommands(this.#commands.random)
   }
 
   next(): Call {
     const { random } = this.#commands
     for (;;) {
-      const words = random.chance(0.7) ? this.#commands.next() : this.#plain(random.pick(keyCommands))
+      const words = random.chance(0.7)
+        ? random.pick([this.#commands, this.#ofCollections]).next()
+        : this.#plain(random.pick(keyCommands))
       const args = argumentsOf(words)
       const parent = table.find(args.bytes, args.start(0), args.end(0))
       const command =
@@ -61,6 +78,8 @@ class RandomCalls {
   #plain(command: Command): Words {
     const { random } = this.#commands
     const words: Words = command.fullName.split('|')
+    if (command.name === 'restore') return [...words, this.#commands.key(), '5000', dumpedList, 'replace']
+    if (command.fullName in waiting) return [...words, ...waiting[command.fullName]!.split(' ')]
     const count = Math.abs(command.arity) + (command.arity < 0 ? 2 * random.below(2) : 0)
     while (words.length < count) words.push(random.pick(['0', '1', '5']))
     for (const index of keyIndexes(command, argumentsOf(words))) words[index] = this.#commands.key()
@@ -74,11 +93,20 @@ const shown = ({ args }: Call) => Array.from({ length: args.count }, (_, i) => a
 class Subject {
   readonly counters = new RespCounters()
   readonly #out = new ReplyWriter(1 << 26)
+  readonly #random = new SeededRandom(1)
 
   run({ command, args }: Call, store: CommandStore, clock: () => number): string {
-    const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters }
+    const random = () => this.#random.below(2 ** 30) / 2 ** 30
+    const newId = () => Buffer.from(Array.from({ length: 8 }, () => this.#random.below(256)))
+    const collections = { ...collectionRules(random, undefined as never), newId, admit() {}, noteGarbage() {} }
+    const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters, collections }
     this.#out.clear()
-    command.runOnKeys!({ ...context, scripts: undefined as never } satisfies CommandContext, args, this.#out)
+    try {
+      command.runOnKeys!({ ...context, scripts: undefined as never } satisfies CommandContext, args, this.#out)
+    } catch (error) {
+      if (error instanceof RangeError || error instanceof ReplyError) return `-${error.message}`
+      throw error
+    }
     return this.#out.bytes.toString('latin1', 0, this.#out.length)
   }
 }
@@ -89,7 +117,8 @@ test('a command over keys uses those that its table entry names, and does not re
   const read = new Set<string>()
   const touch = (bytes: Uint8Array, start = 0, end = bytes.length) => {
     const key = Buffer.from(bytes.subarray(start, end)).toString('latin1')
-    touched.add(key)
+    // A lock on the key of a collection covers its pages.
+    if (!isHiddenKey(bytes, start, end)) touched.add(key)
     return key
   }
   const recording: CommandStore = {
@@ -123,8 +152,9 @@ test('a command over keys uses those that its table entry names, and does not re
   const subject = new Subject()
   const seen = new Set<string>()
   const overwriting = new Set<string>()
-  for (let i = 0; i < 6000; i++) {
+  for (let i = 0; i < 15_000; i++) {
     const call = calls.next()
+    if (mayUseOtherKeys({ ...call, database: 0 }) || keyIndexes(call.command, call.args).length === 0) continue
     const locked = lockedKeys([{ ...call, database: 0 }])
     const keys = new Set(locked.map(({ key }) => Buffer.from(key).toString('latin1')))
     const notRead = locked.flatMap(({ key, isRead }) => (isRead ? [] : [Buffer.from(key).toString('latin1')]))
@@ -161,7 +191,7 @@ describe('a command over keys in a strong partition', () => {
     const calls = new RandomCalls(2)
     const { random } = new RandomCommands(new SeededRandom(3))
     const ran = new Set<string>()
-    for (let i = 0; i < 6000; i++) {
+    for (let i = 0; i < 15_000; i++) {
       const call = calls.next()
       const { command, args } = call
       const keys = keyIndexes(command, args).map((index) => args.view(index))

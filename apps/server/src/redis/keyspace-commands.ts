@@ -1,8 +1,10 @@
-import type { Entry } from '@caskade/engine'
+import type { CommandStore } from '@caskade/cluster'
+import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../keyspace/key-view.js'
 import { candidates, databaseRecords, isInDatabase, isPause, plainKey } from '../keyspace/keys.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
+import { Call } from './collections/call.js'
 import type { CommandContext, CommandSpec, KeyCommandSpec, Reply } from './command.js'
 import { helpReply, integerArgument, lookup, syntaxError } from './command-replies.js'
 import { databaseArgument, namedDatabase } from './databases/database-argument.js'
@@ -13,6 +15,7 @@ import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { RespNode, Session } from './session.js'
+import { keysMatching, readsAllKeys, type Use } from './users/uses.js'
 
 const sameKey = 'ERR source and destination objects are the same'
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
@@ -21,6 +24,14 @@ const scanMs = 5
 const pausesMin = 4
 /** Redis reports longer strings as `raw`, shorter ones as `embstr`. */
 const embeddedBytesMax = 44
+/** Those of large collections in Redis. */
+const encodings: Record<string, string> = {
+  hash: 'hashtable',
+  list: 'quicklist',
+  set: 'hashtable',
+  zset: 'skiplist',
+  stream: 'stream',
+}
 /** Redis shares the objects of smaller integers, and reports INT_MAX references. */
 const sharedIntegers = 10_000
 const sharedReferences = 2_147_483_647
@@ -36,13 +47,37 @@ function del(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   const remove = () => {
     let removed = 0
     for (let i = 1; i < args.count; i++) {
-      if (store.borrow(args.bytes, args.start(i), args.end(i)) === undefined) continue
-      store.deleteFrom(args.bytes, args.start(i), args.end(i))
+      const record = store.borrow(args.bytes, args.start(i), args.end(i))
+      if (record === undefined) continue
+      if (collectionTypeOf(record.tag) !== undefined)
+        store.atomic(() => deleteCollection(new Call(context, args, out), i, record))
+      else store.deleteFrom(args.bytes, args.start(i), args.end(i))
       removed++
     }
     return removed
   }
   out.integer(args.count === 2 ? remove() : store.atomic(remove))
+}
+
+function deleteCollection(call: Call, index: number, head: BorrowedRecord): void {
+  call.dropPages(call.args.view(index), head)
+  call.heads.deleteSync(call.args.view(index))
+}
+
+/** Writes a record under another key, or in another database, with its expiry. `isMoved`: it goes from its own key. */
+function transfer(source: Call, entry: Entry, target: CommandStore, key: Uint8Array, isMoved: boolean): void {
+  const { context, args, out, heads } = source
+  const { value, expiresAt, tag } = entry
+  const type = collectionTypeOf(tag)
+  heads.atomic(() => {
+    if (type === undefined) target.putSync(key, value, { expiresAt, tag, writtenAt: context.now })
+    else {
+      const collection = source.open(1, type)
+      const hasGivenPages = collection.writeTo(new Call(context, args, out, target), key, isMoved)
+      if (isMoved && !hasGivenPages && !collection.deletePages()) context.collections.noteGarbage()
+    }
+    if (isMoved) heads.deleteSync(entry.key)
+  })
 }
 
 function countExisting(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
@@ -114,6 +149,16 @@ function scanOptions(args: CommandArguments, out: ReplyWriter): ScanOptions | un
   }
   return options
 }
+
+/** The last MATCH counts. */
+function scannedKeys(args: CommandArguments): Use[] {
+  let pattern: Uint8Array = new Uint8Array()
+  for (let i = 2; i + 1 < args.count; i += 2) if (args.is(i, 'match')) pattern = args.view(i + 1)
+  return [keysMatching(pattern)]
+}
+
+const coveredByPattern =
+  'a [user](../operations/users.md#rights-for-many-keys) must be able to read all keys that begin as the pattern does'
 
 /** Where SCAN goes on, and its options. `undefined` after an error reply. */
 function scanStart(
@@ -268,19 +313,14 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
 const rename =
   (onlyNew: boolean) =>
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {
-    const { store, now } = context
+    const { store } = context
     const entry = store.getEntry(args.view(1))
     if (entry === undefined) {
       out.error('ERR no such key')
       return
     }
     const taken = onlyNew && store.borrow(args.bytes, args.start(2), args.end(2)) !== undefined
-    if (!taken && !args.equal(1, 2)) {
-      store.atomic(() => {
-        store.putSync(args.view(2), entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
-        store.deleteSync(entry.key)
-      })
-    }
+    if (!taken && !args.equal(1, 2)) transfer(new Call(context, args, out), entry, store, args.view(2), true)
     if (onlyNew) out.integer(taken ? 0 : 1)
     else out.ok()
   }
@@ -291,7 +331,7 @@ function copyTarget(args: CommandArguments): number | undefined {
 }
 
 function copy(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const { store, now } = context
+  const { store } = context
   let target = store
   let replace = false
   for (let i = 3; i < args.count; i++) {
@@ -316,11 +356,12 @@ function copy(context: CommandContext, args: CommandArguments, out: ReplyWriter)
     out.integer(0)
     return
   }
-  target.putSync(args.view(2), entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
+  transfer(new Call(context, args, out), entry, target, args.view(2), false)
   out.integer(1)
 }
 
-function move({ store, now }: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+function move(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  const { store } = context
   const database = databaseArgument(args, 2, out)
   if (database === undefined) return
   if (database === databaseOf(store)) {
@@ -330,15 +371,11 @@ function move({ store, now }: CommandContext, args: CommandArguments, out: Reply
   const target = inDatabase(store, database)
   const entry = store.getEntry(args.view(1))
   const moves = entry !== undefined && target.borrow(args.bytes, args.start(1), args.end(1)) === undefined
-  if (moves)
-    store.atomic(() => {
-      target.putSync(entry.key, entry.value, { expiresAt: entry.expiresAt, tag: entry.tag, writtenAt: now })
-      store.deleteSync(entry.key)
-    })
+  if (moves) transfer(new Call(context, args, out), entry, target, entry.key, true)
   out.integer(moves ? 1 : 0)
 }
 
-type Describe = (value: { length: number; integer: number }, out: ReplyWriter) => void
+type Describe = (value: { length: number; integer: number; encoding: string | undefined }, out: ReplyWriter) => void
 
 /** OBJECT: what Redis would answer for a value that was just SET. */
 const object =
@@ -350,7 +387,14 @@ const object =
       return
     }
     const { bytes, valueStart, valueEnd } = record
-    describe({ length: valueEnd - valueStart, integer: readInteger(bytes, valueStart, valueEnd) }, out)
+    describe(
+      {
+        length: valueEnd - valueStart,
+        integer: readInteger(bytes, valueStart, valueEnd),
+        encoding: encodings[typeOfTag(record.tag)],
+      },
+      out,
+    )
   }
 
 function memoryUsage(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
@@ -468,7 +512,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     keyFlags: ['RO'],
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Get the type of a key: string or none',
+    summary: 'Get the type of a key',
     runOnKeys: type,
   },
   {
@@ -480,6 +524,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) where N is the number of keys; other clients are served meanwhile.',
     summary: 'Find all keys that match a pattern',
+    uses: (args) => [keysMatching(args.view(1))],
+    differs: coveredByPattern,
     run: keysNow,
     usesStore: true,
     runSliced: keysSliced,
@@ -492,6 +538,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     complexity: 'O(COUNT) per call, O(N) for the whole iteration, where N is the number of keys.',
     summary: 'Iterate over the keys',
+    uses: scannedKeys,
+    differs: coveredByPattern,
     run: scan,
     usesStore: true,
     runInCluster: scanInCluster,
@@ -520,6 +568,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(log N) where N is the number of keys.',
     summary: 'Get a random key',
     differs: 'numbered keys are about equally likely; a key with a rare prefix is returned more often',
+    uses: readsAllKeys,
     run: randomkey,
     usesStore: true,
     runInCluster: randomkeyInCluster,
@@ -586,8 +635,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       '`ENCODING` and `REFCOUNT` answer what Redis would for a value that was just `SET`; `IDLETIME` is 0, ' +
       'because access times are not stored',
     subcommands: [
-      objectOf('encoding', '2.2.3', 'How Redis would store the value', ({ length, integer }, out) => {
-        out.bulkText(Number.isNaN(integer) ? (length <= embeddedBytesMax ? 'embstr' : 'raw') : 'int')
+      objectOf('encoding', '2.2.3', 'How Redis would store the value', ({ length, integer, encoding }, out) => {
+        out.bulkText(encoding ?? (Number.isNaN(integer) ? (length <= embeddedBytesMax ? 'embstr' : 'raw') : 'int'))
       }),
       objectOf('freq', '4.0.0', 'Access frequency: not kept here', (_, out) => {
         out.error(

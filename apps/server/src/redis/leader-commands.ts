@@ -1,8 +1,9 @@
-import { Buffer } from 'node:buffer'
 import type { RunCommand } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import { loadKeys } from '../keyspace/key-loading.js'
 import { inDatabase } from '../keyspace/key-view.js'
+import { storedKey } from '../keyspace/keys.js'
 import { hasChanged, versionIn } from '../keyspace/operations.js'
 import {
   commandKind,
@@ -10,38 +11,68 @@ import {
   encodeFailure,
   encodeReplies,
   encodeVersions,
+  hasUserFlag,
   readRedisCommand,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { findCommand, runOnKeys } from './command-run.js'
+import { loadCommand } from './command-loading.js'
+import { findCommand, listsAtLeader, runOnKeys } from './command-run.js'
+import { listAtLeader } from './leader-listing.js'
 import { ReplyWriter } from './reply-writer.js'
+import { ScriptFetches } from './scripts/cluster-scripts.js'
 import type { RespNode } from './session.js'
 
-const bufferOf = (bytes: Uint8Array) =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+/** Of a command that is postponed. */
+const noReply = new Uint8Array()
 
 /** Runs Redis commands and transactions at the leader. */
 export function commandRunner(node: RespNode): RunCommand {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
+  const fetches = new ScriptFetches(node)
   const run = (bytes: Uint8Array) => {
     out.protocol = bytes[0] === 3 ? 3 : 2
-    const database = readRedisCommand(bufferOf(bytes), args)
+    const flagged = readRedisCommand(bytes, args)
+    const database = flagged & ~hasUserFlag
     const command = findCommand(node, args)
-    if (command?.runOnKeys === undefined)
+    if (command?.script !== undefined) {
+      if (fetches.mustWait(command, args)) return context.store.postpone()
+      scripts.caller = flagged === database ? node.users.unrestricted : node.users.named(args.text(--args.count))
+      if (scripts.caller === undefined) return void out.error('NOPERM the leader of this key does not know this user')
+    }
+    if (command !== undefined && listsAtLeader(node, command)) listAtLeader(node, command, database, args, out)
+    else if (command?.runOnKeys === undefined)
       out.error(`ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
-    else runOnKeys(node, command, context, database, args, out)
+    else if (context.store.loader === undefined || !loadCommand(context.store.loader, command, database, args))
+      runOnKeys(node, command, context, database, args, out)
   }
   const versions = (bytes: Uint8Array) => {
-    const database = readRedisCommand(bufferOf(bytes), args)
+    const database = readRedisCommand(bytes, args)
     const found: number[] = []
+    const { loader } = context.store
+    if (
+      loader &&
+      loadKeys(
+        loader,
+        Array.from({ length: args.count }, (_, i) => storedKey(database, args.view(i))),
+      )
+    )
+      return noReply
     for (let i = 0; i < args.count; i++)
       found.push(versionIn(inDatabase(context.store, database), args.bytes, args.start(i), args.end(i)))
     return encodeVersions(found)
   }
   const transaction = (bytes: Uint8Array) => {
     const { watched, commands } = decodeTransaction(bytes)
+    if (
+      context.store.loader &&
+      loadKeys(
+        context.store.loader,
+        watched.map(({ key }) => key),
+      )
+    )
+      return noReply
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
     const ends = commands.map((command) => {
       run(command)

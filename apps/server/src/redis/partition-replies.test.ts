@@ -4,7 +4,7 @@ import { ReplyWriter } from './reply-writer.js'
 import { RespCounters } from './resp-counters.js'
 import { defaultLimits } from './resp-limits.js'
 
-function start() {
+function start(replyBytesMax = 1 << 20) {
   const node = {
     clientBytes: 0,
     limits: defaultLimits,
@@ -13,15 +13,43 @@ function start() {
     evict() {},
   }
   let complete = 0
-  const replies = new PartitionReplies(1, node, () => complete++)
+  const out = new ReplyWriter(replyBytesMax)
+  const replies = new PartitionReplies(1, node, out, () => complete++)
   const answer = (place: number, reply: string) => replies.answered(place, 'ok', Buffer.from(reply))
   const written = () => {
-    const out = new ReplyWriter(1 << 20)
-    replies.writeTo(out, () => {})
+    replies.writeAll(() => {})
     return out.bytes.toString('latin1', 0, out.length)
   }
-  return { node, replies, answer, written, complete: () => complete }
+  return { node, out, replies, answer, written, complete: () => complete }
 }
+
+test('replies of this node are held as one piece, and only those that fail or come from others are put in', () => {
+  const { node, out, replies, answer, written } = start()
+  const runHere = (reply: string) => {
+    const { length } = out
+    out.simple(reply)
+    return replies.add(0, false, length)
+  }
+  out.simple('sent at once')
+  replies.heldFrom = out.length
+  out.simple('read')
+  const kept = runHere('kept')
+  const remote = replies.add(0, false)
+  replies.hold()
+  expect(out.bytes.toString('latin1', 0, out.length)).toBe('+sent at once\r\n')
+  out.clear()
+  const [failed, again] = [runHere('failed'), runHere('first run')]
+  out.simple('last')
+  replies.addAnswered()
+  replies.hold()
+  expect([out.length, replies.count]).toEqual([0, 5])
+  answer(again, '+second run\r\n')
+  replies.answered(failed, 'uncertain', new Uint8Array())
+  answer(remote, '+remote\r\n')
+  answer(kept, '')
+  expect(written()).toMatch(/^\+read\r\n\+kept\r\n\+remote\r\n-UNCERTAIN [^\r]+\r\n\+second run\r\n\+last\r\n$/)
+  expect(node.clientBytes).toBe(0)
+})
 
 test('replies are written in the order of the commands', () => {
   const { node, replies, answer, written, complete } = start()
@@ -56,12 +84,11 @@ test('the parts of a command become one reply', () => {
 })
 
 test('the reply to a command with many parts is written although it is longer than others may be', () => {
-  const { replies, answer } = start()
+  const { out, replies, answer } = start(150_000)
   replies.split('list', [[0], [1]], false)
   const places = [0, 1].map(() => replies.add(0, false))
   for (const place of places) answer(place, `*1\r\n$100000\r\n${'x'.repeat(100_000)}\r\n`)
-  const out = new ReplyWriter(150_000)
-  replies.writeTo(out, () => {})
+  replies.writeAll(() => {})
   expect(out.length).toBeGreaterThan(200_000)
 })
 

@@ -1,8 +1,9 @@
-import type { Asker, CommandOutcome } from '@caskade/cluster'
+import { type Asker, ByteWriter, type CommandOutcome } from '@caskade/cluster'
 import type { QuorumRun } from '../routing/buckets/quorum-run.js'
 import type { Merge } from './command.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { countError } from './resp-counters.js'
+import type { OpenScripts } from './scripts/open-scripts.js'
 import type { RespNode } from './session.js'
 
 interface Split {
@@ -18,7 +19,8 @@ const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   unavailable:
     '-TRYAGAIN The command has not run: a partition had no leader, a key was locked for too long, or a node was too busy.\r\n',
   uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
-  'too long': '-ERR In a cluster, a command, its reply and what it writes have at most 12 MiB each. Split it.\r\n',
+  'too long':
+    '-ERR In a cluster, a command, its reply and what it writes have at most 12 MiB each, and it can fetch at most 32 pages and undeclared keys from other partitions. Split it, or give its keys one {hash tag}.\r\n',
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
 /** Errors of commands that have got no answer from their leaders. */
@@ -26,17 +28,38 @@ export const noAnswerCodes = ['TRYAGAIN', 'UNCERTAIN']
 const partly = Buffer.from('-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n')
 /** Transactions of one connection that run at the same time have about so many keys. */
 const reservedMax = 1024
+/** An idle connection keeps the memory for so many places. */
+const keptPlacesMax = 128
 const minus = 0x2d
 const none = new Uint8Array()
 
-/** The replies to commands of one connection, which come in any order and are sent in that of the commands. */
+/** Connections share the memory for held replies: few of them wait at the same time. */
+const spares: ByteWriter[] = []
+const sparesMax = 256
+const spareBytesMax = 32 << 10
+
+/**
+ * The replies to commands of one connection, which come in any order and are sent in that of the commands. Those of commands
+ * that have run here are held as one piece. Each reply that must be waited for has a place. If it arrives later, it
+ * replaces its range of the held bytes, which may be empty.
+ */
 export class PartitionReplies implements Asker {
   readonly client: number
   readonly #node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters' | 'errorCounts'>
   readonly #complete: () => void
   /** Of commands and replies; a part of the node's `clientBytes`. */
   #bytes = 0
-  readonly #replies: (Uint8Array | undefined)[] = []
+  readonly #out: ReplyWriter
+  /** Where the bytes begin in `out` that `hold` takes. */
+  heldFrom = 0
+  #held: ByteWriter | undefined
+  /** By place. Empty: the held bytes are the reply. The lists keep their memory, and may be longer than `nextPlace`. */
+  readonly #replies: Uint8Array[] = []
+  /** Two numbers for each place: the held bytes that it stands for. */
+  readonly #bounds: number[] = []
+  nextPlace = 0
+  /** Replies without a place. */
+  #answered = 0
   /** By the place of the merged reply. */
   readonly #splits = new Map<number, Split>()
   readonly #silent = new Set<number>()
@@ -48,15 +71,18 @@ export class PartitionReplies implements Asker {
   isClosed = false
   /** One of the commands has got no answer from its leader. */
   hasFailed = false
+  scripts: OpenScripts | undefined
   /** They are replies to PUBLISH. */
   areOfMessages = false
 
-  /** `client`: the number of the connection. `complete` is called when no reply is missing any more. */
+  /** `client`: the number of the connection, whose commands write to `out`. `complete` is called when no reply is missing any more. */
   constructor(
     client: number,
     node: Pick<RespNode, 'clientBytes' | 'limits' | 'evict' | 'counters' | 'errorCounts'>,
+    out: ReplyWriter,
     complete: () => void,
   ) {
+    this.#out = out
     this.client = client
     this.#node = node
     this.#complete = complete
@@ -67,7 +93,7 @@ export class PartitionReplies implements Asker {
   }
 
   get count(): number {
-    return this.#replies.length
+    return this.nextPlace + this.#answered
   }
 
   get areComplete(): boolean {
@@ -91,20 +117,35 @@ export class PartitionReplies implements Asker {
     return true
   }
 
-  /** The place of the next reply, that to a command of `bytes`. */
-  add(bytes: number, isSilent: boolean): number {
-    const place = this.#replies.length
-    this.#replies.push(undefined)
+  /** The place of the next reply, that to a command of `bytes`. `start`: it has run, and its reply begins there in `out`. */
+  add(bytes: number, isSilent: boolean, start = this.#out.length): number {
+    const place = this.nextPlace++
+    const before = (this.#held?.length ?? 0) - this.heldFrom
+    this.#replies[place] = none
+    this.#bounds[2 * place] = before + start
+    this.#bounds[2 * place + 1] = before + this.#out.length
     this.#missing++
     if (isSilent) this.#silent.add(place)
     this.#count(bytes)
     return place
   }
 
-  /** The next reply, which is there already. `complete` is not called for it. */
-  addAnswered(reply: Uint8Array): void {
-    this.#replies.push(reply)
-    this.#count(reply.length)
+  /** The next reply is in `out` already. `complete` is not called for it. */
+  addAnswered(): void {
+    this.#answered++
+  }
+
+  /** Call it before `out` is sent. If any reply has a place, it takes those of this node out, so that all are sent together. */
+  hold(): void {
+    const out = this.#out
+    const start = this.heldFrom
+    const end = out.length
+    this.heldFrom = 0
+    if (this.nextPlace === 0 || start === end) return
+    this.#held ??= spares.pop() ?? new ByteWriter()
+    this.#held.slice(out.bytes, start, end)
+    out.length = start
+    this.#count(end - start)
   }
 
   #count(bytes: number): void {
@@ -120,8 +161,8 @@ export class PartitionReplies implements Asker {
   }
 
   /** The next replies are those of the parts of one command. Together they are sent in the place `replaced`. */
-  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.count): void {
-    this.#splits.set(replaced, { merge, parts, writes, first: this.count })
+  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextPlace): void {
+    this.#splits.set(replaced, { merge, parts, writes, first: this.nextPlace })
   }
 
   answered(place: number, outcome: CommandOutcome, reply: Uint8Array): void {
@@ -133,32 +174,49 @@ export class PartitionReplies implements Asker {
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
     this.#missing--
     this.#count(bytes.length)
-    if (this.#missing === 0 && this.#replies.length > 0) this.#complete()
+    if (this.#missing === 0 && this.nextPlace > 0) this.#complete()
   }
 
-  /** Writes the replies and forgets them. `written` is called after each. */
-  writeTo(out: ReplyWriter, written: () => void): void {
+  /** Writes the replies to `out`, and forgets them. `written` is called after each that was not held. */
+  writeAll(written: () => void): void {
+    const out = this.#out
     const replies = this.#replies
     // The socket counts them from now on.
     this.#uncount()
-    for (let place = 0; place < replies.length; place++) {
+    let heldAt = 0
+    for (let place = 0; place < this.nextPlace; place++) {
       const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
+      if (split === undefined && replies[place]!.length === 0) continue
+      this.#writeHeld(heldAt, this.#bounds[2 * place]!)
+      heldAt = this.#bounds[2 * place + 1]!
       if (split === undefined) out.raw(replies[place]!)
       else {
         const last = split.first + split.parts.length
-        writeMerged(out, split, replies.slice(split.first, last) as Uint8Array[])
+        writeMerged(out, split, replies.slice(split.first, last))
         replies.fill(none, split.first, last)
       }
       written()
     }
+    this.#writeHeld(heldAt, this.#held?.length ?? 0)
     this.clear()
   }
 
+  #writeHeld(start: number, end: number): void {
+    if (start < end) this.#out.rawSlice(this.#held!.buffer, start, end)
+  }
+
   clear(): void {
-    this.#replies.length = 0
+    for (let place = 0; place < this.nextPlace; place++) this.#replies[place] = none
+    if (this.nextPlace > keptPlacesMax) this.#replies.length = this.#bounds.length = 0
+    this.nextPlace = 0
+    this.#answered = 0
+    this.#held?.clear(spareBytesMax)
+    if (this.#held !== undefined && spares.length < sparesMax) spares.push(this.#held)
+    this.#held = undefined
     this.#missing = 0
     this.isClosed = false
     this.hasFailed = false
+    this.scripts = undefined
     this.#uncount()
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()

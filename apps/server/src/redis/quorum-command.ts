@@ -71,11 +71,12 @@ class QuorumCommand implements QuorumRequest {
   }
 
   body(store: CommandStore): boolean {
-    const { clock, now, valueBytesMax, counters, scripts } = this.#node
+    const { clock, now, valueBytesMax, counters, scripts, collections } = this.#node
     readRedisCommand(this.#bytes, args)
     out.protocol = this.#bytes[0] === 3 ? 3 : 2
     const { errors } = out
-    runOnKeys(this.#node, this.#command, { store, clock, now, valueBytesMax, counters, scripts }, 0, args, out)
+    const context = { store, clock, now, valueBytesMax, counters, scripts, collections }
+    runOnKeys(this.#node, this.#command, context, 0, args, out)
     const hasRun = out.errors === errors
     this.#reply = takeReply()
     return hasRun

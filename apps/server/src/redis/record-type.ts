@@ -1,13 +1,12 @@
-import { type BorrowedRecord, valueTag } from '@caskade/engine'
-
-const otherTypes = ['hash', 'list', 'set', 'zset', 'stream'] as const
+import { type BorrowedRecord, collectionTypeOf, valueTag } from '@caskade/engine'
 
 /** The type of a record for Redis clients. JSON, text and bytes are all strings. */
-export const typeOfTag = (tag: number): string =>
-  tag < valueTag.hash ? 'string' : (otherTypes.find((type) => valueTag[type] === tag) ?? 'string')
+export const typeOfTag = (tag: number): string => (tag < valueTag.hash ? 'string' : (collectionTypeOf(tag) ?? 'string'))
 
 /** Its message is the reply. */
-export class WrongTypeError extends Error {
+export class ReplyError extends Error {}
+
+export class WrongTypeError extends ReplyError {
   override readonly name = 'WrongTypeError'
   override readonly message = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 }

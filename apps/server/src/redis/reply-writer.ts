@@ -1,8 +1,7 @@
 // The global is a getter, and a fifth of the copy of a small value.
 import { Buffer } from 'node:buffer'
-import { copyWide, ownedCopy, ownedMemory, viewOf, wideBytes } from '@caskade/engine'
-
-const { copy } = Buffer.prototype
+import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
+import { numberText } from '../lua/c-numbers.js'
 
 /** Initial size. After a large reply the buffer becomes this small again. */
 const bufferBytes = 128 * 1024
@@ -22,6 +21,8 @@ function viewOfLong(source: Uint8Array): DataView | undefined {
   }
   return view
 }
+
+export const doubleText = (value: number): string => numberText(value, 17)
 
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {
@@ -43,6 +44,7 @@ export class ReplyWriter {
   errorCode = ''
   readonly #bytesMax: number
   #view = viewOf(this.bytes)
+  readonly #copier = new SliceCopier()
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -67,7 +69,7 @@ export class ReplyWriter {
 
   /** Copies all bytes. Up to `wideBytes` after them may be overwritten. */
   copyTo(target: Buffer, view: DataView, at: number): void {
-    if (this.length > wideBytesMax) this.bytes.copy(target, at, 0, this.length)
+    if (this.length > wideBytesMax) copyBytes(this.bytes, 0, this.length, target, at)
     else copyWide(this.#view, this.bytes.length, 0, this.length, view, at)
   }
 
@@ -142,6 +144,13 @@ export class ReplyWriter {
     this.length += replies.length
   }
 
+  /** As `raw`, for a part of `source`. */
+  rawSlice(source: Uint8Array, start: number, end: number): void {
+    this.#reserveAnyway(end - start)
+    this.#copier.copy(source, start, end, this.bytes, this.#view, this.length)
+    this.length += end - start
+  }
+
   ok(): void {
     this.#reserveAnyway(5)
     const { bytes, length } = this
@@ -168,7 +177,7 @@ export class ReplyWriter {
     this.#reserve(size + 2)
     const { bytes, length } = this
     const view = size <= wideBytesMax && length + size + wideBytes <= bytes.length ? viewOfLong(source) : undefined
-    if (view === undefined) copy.call(source, bytes, length, start, end)
+    if (view === undefined) this.#copier.copy(source, start, end, bytes, this.#view, length)
     else copyWide(view, source.length, start, end, this.#view, length)
     bytes[length + size] = 13
     bytes[length + size + 1] = 10
@@ -184,6 +193,11 @@ export class ReplyWriter {
     this.#header(36, text.length)
     this.#latin1(text)
     this.#latin1('\r\n')
+  }
+
+  double(value: number): void {
+    if (this.protocol === 3) this.#latin1(`,${doubleText(value)}\r\n`)
+    else this.bulkText(doubleText(value))
   }
 
   /** Null, for a missing value. */

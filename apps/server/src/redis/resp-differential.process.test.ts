@@ -243,8 +243,12 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       const ofLaterRedis = ['client|setinfo', 'client|no-touch', 'waitaof']
       // In Redis, their key specs have notes, or are about shard channels.
       const others = [...ofLaterRedis, 'set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
+      others.push('bitfield', 'xadd', 'sort', 'sort_ro')
+      // Here the place of their keys is "unknown", so clients ask for them.
+      others.push('xread', 'xreadgroup')
+      const isOwn = (name: string) => name.startsWith('caskade.')
       const differences: string[] = []
-      for (const name of names.filter((one) => !others.includes(one) && !one.startsWith('caskade.'))) {
+      for (const name of names.filter((one) => !others.includes(one) && !isOwn(one))) {
         const [expected, actual] = await Promise.all(
           [theirs, ours].map((client) => client.call('COMMAND', 'INFO', name)),
         )

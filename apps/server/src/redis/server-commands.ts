@@ -368,6 +368,7 @@ const configSubcommands: readonly CommandSpec[] = [
       'to their present values is no error',
     run: (session, args, out) => configSet(session, args)(out),
     runInCluster: configSetInCluster,
+    isAudited: true,
   },
   {
     name: 'resetstat',
@@ -377,6 +378,7 @@ const configSubcommands: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Reset the figures of INFO',
     run: configResetstat,
+    isAudited: true,
   },
   help('config', '5.0.0', [
     'GET <pattern> [<pattern> ...]',
@@ -417,6 +419,7 @@ const slowlogSubcommands: readonly CommandSpec[] = [
     since: '2.2.12',
     complexity: 'O(1)',
     summary: 'Empty the slow log',
+    isAudited: true,
     run: ({ node }, _args, out) => {
       node.slowLog.entries = []
       out.ok()
@@ -477,6 +480,7 @@ const latencySubcommands: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Delete the slow events',
     run: latencyReset,
+    isAudited: true,
   },
   help('latency', '2.8.13', [
     'DOCTOR',

@@ -7,6 +7,8 @@ import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import type { SlotMap } from '../routing/slot-map.js'
 import type { Traffic } from '../routing/traffic.js'
+import type { Waiter } from './blocking/waiter.js'
+import type { Waiters } from './blocking/waiters.js'
 import type { Command, CommandContext, LeaderContext } from './command.js'
 import type { CommandTable } from './command-table.js'
 import type { ConfigParameters } from './config-parameters.js'
@@ -20,6 +22,8 @@ import type { RespCounters } from './resp-counters.js'
 import type { RespLimits } from './resp-limits.js'
 import type { ScanCursors } from './scan-cursors.js'
 import type { SlowLog } from './slow-log.js'
+import type { User } from './users/user.js'
+import type { Users } from './users/users.js'
 
 /** Shared by all sessions of a server. */
 export interface RespNode extends CommandContext {
@@ -36,8 +40,8 @@ export interface RespNode extends CommandContext {
   readonly monotonic: () => number
   readonly random: () => number
   readonly limits: RespLimits
-  /** For the only user, `default`. */
-  readonly password: string | undefined
+  readonly users: Users
+  readonly waiters: Waiters
   readonly commands: CommandTable
   readonly statistics: CommandStatistics
   readonly traffic: Traffic
@@ -63,7 +67,8 @@ export interface RespNode extends CommandContext {
   clientBytes: number
   /** Closes the connections with the most memory until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
-  slotMap(): SlotMap
+  /** With the ports that a client with or without TLS can use. */
+  slotMap(isTls: boolean): SlotMap
   readonly leaderContext: LeaderContext
   /** By database: the DBSIZE count that runs now. */
   readonly counting: Map<number, Promise<number>>
@@ -89,6 +94,7 @@ export interface ConnectionFigures {
 export interface SessionLink {
   readonly address: string
   readonly localAddress: string
+  readonly isTls?: boolean
   /** The client sends nothing more, or the server stops. */
   readonly isClosing?: boolean
   kill(): void
@@ -97,6 +103,16 @@ export interface SessionLink {
   figures(): ConnectionFigures
   /** This connection's part of `clientBytes`. */
   bytes(): number
+}
+
+/** For the sessions of scripts and of a leader. */
+export const noConnection: SessionLink = {
+  address: 'lua',
+  localAddress: '',
+  kill() {},
+  sendMessages() {},
+  figures: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
+  bytes: () => 0,
 }
 
 /** On the cluster client port, the connection decides which commands get MOVED. */
@@ -138,6 +154,13 @@ export class Session {
   libraryName = ''
   libraryVersion = ''
   authenticated: boolean
+  user: User
+  /** While a blocking command waits. */
+  waiter: Waiter | undefined
+  /** Its running command changes users. */
+  changesUsers = false
+  /** Its running command, if that blocks or reads a range of keys, and others are served meanwhile. */
+  reading: Pick<QueuedCommand, 'command' | 'args'> | undefined
   transaction: Transaction | undefined
   /** For each watched key (as stored, latin1), its version then. Negative: see `watchedVersionIn`. */
   watched = new Map<string, number>()
@@ -149,6 +172,8 @@ export class Session {
   closeAfterReply = false
   /** The latest command has had no effect and no reply. It must run again soon. */
   isPostponed = false
+  /** What the postponed command waits for, if that is the disk. */
+  loading: Promise<unknown> | undefined
   /** Has written since its latest replies were sent. */
   wrote = false
   noEvict = false
@@ -169,7 +194,8 @@ export class Session {
     this.node = node
     this.link = link
     this.#beganAlone = beganAlone
-    this.authenticated = node.password === undefined
+    this.user = node.users.default
+    this.authenticated = !node.users.needsLogin
     this.createdAt = node.clock()
     this.lastSeenAt = node.monotonic()
   }
@@ -178,10 +204,14 @@ export class Session {
     return this.redirects !== undefined
   }
 
+  get isTls(): boolean {
+    return this.link.isTls === true
+  }
+
   /** What KEYS, SCAN and DBSIZE are about; `undefined`: all. A cluster client asks each node, and adds up the replies. */
   listedPartitions(): ReadonlySet<number> | undefined {
     if (!this.isClusterClient) return undefined
-    const { self, byPartition } = this.node.slotMap()
+    const { self, byPartition } = this.node.slotMap(this.isTls)
     return new Set([...byPartition.keys()].filter((partition) => byPartition[partition] === self))
   }
 
@@ -244,6 +274,7 @@ export class Session {
     this.name = ''
     this.replies = 'on'
     this.noEvict = false
-    this.authenticated = this.node.password === undefined
+    this.user = this.node.users.default
+    this.authenticated = !this.node.users.needsLogin
   }
 }

@@ -18,6 +18,7 @@ import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './lo
 import { longestCommonSubsequence } from './longest-common-subsequence.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
+import { keyRight } from './users/uses.js'
 
 const digits = Buffer.alloc(32)
 
@@ -497,6 +498,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Set the value of a key',
     access: accessOfSet,
+    keyRightOf: (args) => (hasOption(args, 'get') ? keyRight.read | keyRight.write : keyRight.write),
     overwrites: ({ count }) => count === 3,
     keepsExpiry: (args) => hasOption(args, 'keepttl'),
     runOnKeys: set,

@@ -1,15 +1,19 @@
 import type { Asker, CommandStore, Now } from '@caskade/cluster'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { encodeRedisCommand } from '../keyspace/passed-command-format.js'
+import { encodeArguments, encodeRedisCommand } from '../keyspace/passed-command-format.js'
 import { transactionKeysMax } from '../routing/partitions.js'
 import { atQuorum, severalPartitions } from '../routing/request.js'
+import { blockingMs } from './blocking/waiter.js'
+import { loadCommand } from './command-loading.js'
 import { CommandRequest } from './command-request.js'
 import { findCommand, refused, runOnKeys } from './command-run.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { submitMessage } from './pubsub/publish-commands.js'
 import { prepareAtQuorum } from './quorum-command.js'
 import type { ReplyWriter } from './reply-writer.js'
-import { lacksScript, withSource } from './scripts/cluster-scripts.js'
+import { encodeForLeader, lacksScript } from './scripts/cluster-scripts.js'
+import { OpenScripts } from './scripts/open-scripts.js'
+import { hasOtherKeys, orAsTransaction, submitAsTransaction } from './scripts/undeclared-keys.js'
 import { type Session, writeState } from './session.js'
 
 /* The router tells where a command runs. This file keeps the order of the commands in a pipeline. */
@@ -21,8 +25,8 @@ const errorMark = 0x2d
  * In a cluster: submits a command over keys to its route, or a message to all nodes. Its reply will be the next one in
  * `replies`. False: it is no such command, or it is refused, or is to be queued, or must wait for earlier replies.
  *
- * A read that this node can answer at once runs here. If `replies` is empty, its reply is written to `out`. `now` must be read
- * after the command has arrived.
+ * If this node leads the partition, most commands run here, and their replies are written to `out`: see
+ * `PartitionReplies.hold`. `now` must be read after the command has arrived.
  */
 export function submitCommand(
   session: Session,
@@ -34,12 +38,13 @@ export function submitCommand(
   const { node } = session
   const command = findCommand(node, args)
   if (command === undefined || session.transaction !== undefined) return false
+  if (command.waits !== undefined && blockingMs(command, args) !== undefined) return false
   const isMessage = command.runOnKeys === undefined
   if (isMessage && command.publishes !== true) return false
   // Who gets a message must see the writes before it.
   if (replies.count > 0 && replies.areOfMessages !== isMessage) return false
   replies.areOfMessages = isMessage
-  if (refused(session, command, args) !== undefined) return false
+  if (refused(session, command, args, false) !== undefined) return false
   if (isMessage) {
     node.statistics.add(command.number, 0)
     submitMessage(node, args, replies, session.beginSubmitted(command))
@@ -49,7 +54,9 @@ export function submitCommand(
   const site = node.router.locate(request)
   if (site === atQuorum) return submitToQuorum(session, request, replies)
   if (lacksScript(node, command, args)) return false
-  if (site === severalPartitions) return submitAcross(session, request, replies)
+  const isInLane = command.script !== undefined && request.writes && node.partitions!.hasLanes
+  if (!isInLane) replies.scripts?.overtake(site)
+  if (site === severalPartitions || hasOtherKeys(node, command, args)) return submitAcross(session, request, replies)
   if (replies.hasReserved) return false
   const isSilent = session.beginSubmitted(command)
   const asker = askerOf(request, replies)
@@ -57,16 +64,28 @@ export function submitCommand(
     if (command.records !== undefined && readCopy(session, request, site, asker, replies, out)) return true
     if (asker === replies && readAtLeader(session, request, site, replies, out, now)) return true
   }
-  const bytes = encode(session, request)
   if (request.writes) session.writeStates[site] = writeState.answered
-  if (!isSilent && session.redirects?.wants(command, site))
+  if (
+    asker === replies &&
+    command.script === undefined &&
+    !isSilent &&
+    runAtLeader(session, request, site, replies, out, now)
+  )
+    return true
+  const bytes = encodeForLeader(session, request)
+  if (!isSilent && session.redirects?.wants(command, site)) {
+    replies.scripts?.overtake(site)
     session.redirects.hold(args, command.firstKey, site, bytes, replies)
-  else node.router.strong!.submit(request, site, bytes, asker, replies.add(bytes.length, isSilent))
+    return true
+  }
+  const answered = command.script === undefined ? asker : orAsTransaction(session, request, bytes, replies)
+  const place = replies.add(bytes.length, isSilent)
+  if (isInLane) {
+    replies.scripts ??= new OpenScripts(replies.client, node.partitions!)
+    replies.scripts.submit(answered, place, site, bytes)
+  } else node.router.strong!.submit(request, site, bytes, answered, place)
   return true
 }
-
-const encode = ({ node, protocol }: Session, { command, args, database }: CommandRequest): Buffer =>
-  encodeRedisCommand(protocol, database, command.script === undefined ? args : withSource(node, command, args))
 
 const askerOf = ({ command, args }: CommandRequest, replies: PartitionReplies): Asker =>
   command.records?.tellsVersion(args) === true ? tellingVersions(replies) : replies
@@ -102,7 +121,35 @@ function readAtLeader(
     out.length = start
     return false
   }
-  if (replies.count > 0) replies.addAnswered(out.cut(start))
+  if (replies.count > 0) replies.addAnswered()
+  return true
+}
+
+/** Runs a command here, if this node leads the partition. Its reply waits for the commit. */
+function runAtLeader(
+  { node, protocol }: Session,
+  { command, args, database, writes }: CommandRequest,
+  partition: number,
+  replies: PartitionReplies,
+  out: ReplyWriter,
+  now: Now,
+): boolean {
+  const partitions = node.partitions!
+  const store = partitions.beginHere(partition, now)
+  if (store === undefined) return false
+  const start = out.length
+  try {
+    if (store.loader === undefined || !loadCommand(store.loader, command, database, args))
+      runOnKeys(node, command, node.leaderContext.enter(store, partition), database, args, out, node.mark)
+  } finally {
+    partitions.leave(store)
+  }
+  const encoded = encodeArguments(protocol, database, args)
+  const outcome = partitions.endHere(replies, replies.nextPlace, encoded, writes)
+  if (outcome !== 'ran') out.length = start
+  if (outcome === 'submit') return false
+  const place = replies.add(encoded.end - encoded.start, false, start)
+  if (outcome !== 'ran') replies.answered(place, outcome, new Uint8Array())
   return true
 }
 
@@ -117,12 +164,14 @@ function readCopy(
 ): boolean {
   const since = command.records!.versionNeeded(args)
   if (since === undefined) return false
+  const { loader } = node.store
+  if (loader?.isNeeded === true && loadCommand(loader, command, database, args) !== undefined) return false
   const read = node.router.strong!.readCopy(partition, since, (records) => {
-    const { clock, now, valueBytesMax, counters, scripts } = node
+    const { clock, now, valueBytesMax, counters, scripts, collections } = node
     // The command only reads.
     const store = records as CommandStore
     const start = out.length
-    runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts }, database, args, out)
+    runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, database, args, out)
     return out.cut(start)
   })
   if (read !== undefined) asker.answered(replies.add(0, false), 'ok', read.result, read.version)
@@ -147,12 +196,14 @@ function submitAcross(session: Session, request: CommandRequest, replies: Partit
   }
   if (request.writes)
     for (let i = 0; i < keyCount; i++) session.writeStates[router.strong!.partitionOf(request, i)] = writeState.answered
-  const bytes = encode(session, request)
+  const bytes = encodeForLeader(session, request)
   const asker =
     command.merge === undefined
       ? askerOf(request, replies)
       : dividing(session, new CommandRequest().of(session, command, args.own()), replies, isSilent)
-  router.strong!.submit(request, severalPartitions, bytes, asker, replies.add(bytes.length, isSilent))
+  const place = replies.add(bytes.length, isSilent)
+  if (command.script === undefined) router.strong!.submit(request, severalPartitions, bytes, asker, place)
+  else submitAsTransaction(session, request, bytes, asker, place)
   if (runsAlone) replies.isClosed = true
   return true
 }
@@ -214,7 +265,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
     submitParts(session, request, replies, isSilent)
     return true
   }
-  const bytes = encode(session, request)
+  const bytes = encodeForLeader(session, request)
   const run = prepareAtQuorum(session, command, bytes, replies, replies.add(bytes.length, isSilent))
   if (run === undefined) return true
   const hash = hashOf(args, command.firstKey)

@@ -1,13 +1,13 @@
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
 import { hasChanged, watchedVersionIn } from '../keyspace/operations.js'
-import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/passed-command-format.js'
+import { decodeReplies, encodeTransaction } from '../keyspace/passed-command-format.js'
 import { partitionError } from '../routing/partition-error.js'
-import type { CommandSpec, Reply } from './command.js'
-import { lockedKeys } from './command-request.js'
-import { notTogether, runCommand } from './command-run.js'
+import type { Command, CommandSpec, Reply } from './command.js'
+import { lockedKeys, mayUseOtherKeys } from './command-request.js'
+import { listsAtLeader, notTogether, runCommand } from './command-run.js'
 import type { ReplyWriter } from './reply-writer.js'
-import { fetchScripts, lacksScript, withSource } from './scripts/cluster-scripts.js'
+import { encodeForLeader, fetchScripts, lacksScript } from './scripts/cluster-scripts.js'
 import type { QueuedCommand, Session, Transaction } from './session.js'
 
 /** Estimated memory of a watched key besides its bytes. */
@@ -139,6 +139,10 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   else runAll()
 }
 
+/** Whether the command goes to the leader with an EXEC. */
+const isPassed = ({ node }: Session, command: Command) =>
+  command.runOnKeys !== undefined || listsAtLeader(node, command)
+
 /** `replies`: those of the commands over keys, if they have run at a leader. */
 function runQueue(
   session: Session,
@@ -150,7 +154,7 @@ function runQueue(
   try {
     out.array(queue.length)
     for (const { command, args } of queue)
-      if (replies !== undefined && command.runOnKeys !== undefined) out.raw(replies.next().value)
+      if (replies !== undefined && isPassed(session, command)) out.raw(replies.next().value)
       else runCommand(session, command, args, out)
   } finally {
     session.executing = false
@@ -163,7 +167,7 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   if (transaction === undefined || transaction.broken) return void exec(session, args, out)
   const { queue } = transaction
   // They were queued while this node was alone.
-  const refused = queue.find(({ command }) => command.usesStore === true)
+  const refused = queue.find(({ command }) => command.usesStore === true && !isPassed(session, command))
   if (refused !== undefined) {
     session.endTransaction()
     out.error(`EXECABORT Transaction discarded because of: ${notTogether(refused.command).replace(/^ERR /, '')}`)
@@ -174,24 +178,24 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
     out.noneArray()
     return undefined
   }
-  const isLocal = watched.size === 0 && queue.every(({ command }) => command.runOnKeys === undefined)
+  const isLocal = watched.size === 0 && !queue.some(({ command }) => isPassed(session, command))
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
 /** Each EVALSHA gets the source of its script, so the commands may become much longer than they were in the queue. */
-function encodeCommands({ node, protocol }: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
+function encodeCommands(session: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
   let bytes = 0
-  return commands.map(({ command, args, database }) => {
-    const encoded = encodeRedisCommand(protocol, database, withSource(node, command, args))
+  return commands.map((queued) => {
+    const encoded = encodeForLeader(session, queued, true)
     bytes += encoded.length
-    if (bytes > node.limits.transactionBytesMax) throw partitionError('too long')
+    if (bytes > session.node.limits.transactionBytesMax) throw partitionError('too long')
     return encoded
   })
 }
 
 async function execAtLeader(session: Session, { queue, bytes }: Transaction): Promise<Reply> {
   const { watched, node } = session
-  const passed = queue.filter(({ command }) => command.runOnKeys !== undefined)
+  const passed = queue.filter(({ command }) => isPassed(session, command))
   let replies: Uint8Array[] | undefined
   try {
     if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)
@@ -199,6 +203,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     session.noteWritten(keys)
     const { reply } = await node.router.strong!.transact({
       keys,
+      hasOtherKeys: passed.some(mayUseOtherKeys),
       command: encodeTransaction(watched, encodeCommands(session, passed)),
       writes: passed.some(({ command }) => command.isWrite),
     })

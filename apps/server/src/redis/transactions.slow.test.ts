@@ -17,7 +17,7 @@ let alonePort: number
 
 function serverWith(partitions: object): RespServer {
   const store = new MemoryStore()
-  const router = new Router({ store, partitions: { serve() {}, ...partitions } as unknown as Partitions })
+  const router = new Router({ store, partitions: { node: {}, serve() {}, ...partitions } as unknown as Partitions })
   return new RespServer({ store, router })
 }
 

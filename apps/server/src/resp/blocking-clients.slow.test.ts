@@ -5,6 +5,7 @@ import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { createTestCluster } from '../test-cluster/index.js'
+import { spyOnTimeouts } from '../testing/given-timeouts.js'
 import { redisClient } from '../testing/redis-client.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
 
@@ -112,14 +113,13 @@ test.each([[['INCR a', 'PING']], [['MULTI', 'INCR a', 'INCR b', 'EXEC']]])(
   async (commands) => {
     await using cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
     const { server } = cluster.node(1)
-    const submit = vi.spyOn(server.partitions!.node, 'submit')
-    const transact = vi.spyOn(server.partitions!.node, 'transact')
+    const timeouts = spyOnTimeouts(server)
     const client = await redisClient(server)
     const beganMs = performance.now()
     const replies = await client.all(...repeated(300, () => commands))
     const tookMs = performance.now() - beganMs
     expect(replies.filter((reply) => reply.startsWith('-'))).toEqual([])
-    const waitedMs = [...submit.mock.calls, ...transact.mock.calls].map((call) => 60_000 - (call.at(-1) as number))
+    const waitedMs = timeouts().map((ms) => 60_000 - ms)
     expect(Math.min(...waitedMs.slice(-10))).toBeLessThan(tookMs / 4)
   },
 )

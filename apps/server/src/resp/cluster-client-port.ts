@@ -1,21 +1,27 @@
-import type { NodeConfig } from '../config/node-config.js'
+import type { PortNumbers } from '../config/tls-config.js'
 import type { Logger } from '../log.js'
+import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { RespServer } from './resp-server.js'
 
 /** Not 1, 1000 or 10,000: people give such ports to the next node on a machine. */
 const aboveRespPort = 500
 
 /** Returns the port. If none is set and the usual one is taken, any will do: clients learn it from CLUSTER SLOTS. */
-export async function listenForClusterClients(resp: RespServer, config: NodeConfig, log: Logger): Promise<number> {
-  const { clusterClientPort, respPort } = config
-  if (clusterClientPort !== undefined) return resp.listenForClusterClients(clusterClientPort)
+export async function listenForClusterClients(
+  resp: RespServer,
+  ports: PortNumbers,
+  log: Logger,
+  tls?: NodeCertificate,
+): Promise<number> {
+  const { clusterClientPort, respPort } = ports
+  if (clusterClientPort !== undefined) return resp.listenForClusterClients(clusterClientPort, tls)
   const usual = respPort + aboveRespPort
-  if (respPort === 0 || usual > 65_535) return resp.listenForClusterClients(0)
+  if (respPort === 0 || usual > 65_535) return resp.listenForClusterClients(0, tls)
   try {
-    return await resp.listenForClusterClients(usual)
+    return await resp.listenForClusterClients(usual, tls)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    const port = await resp.listenForClusterClients(0)
+    const port = await resp.listenForClusterClients(0, tls)
     log.info({ event: 'cluster-client-port-taken', usual, port }, 'cluster clients are sent to another port')
     return port
   }

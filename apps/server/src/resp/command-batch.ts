@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import type { Partitions } from '../routing/partitions.js'
 import type { Parsed, RespParser } from './resp-parser.js'
 
 const batchMax = 32
@@ -16,6 +17,7 @@ export class CommandBatch {
   readonly ends = new Int32Array(batchMax)
   /** Start and end of the key of each command. */
   readonly #keys = new Int32Array(2 * batchMax)
+  readonly #partitions = new Int32Array(batchMax)
 
   /** Returns what follows the batch; `command`: there may be more commands. */
   fill(parser: RespParser, bytes: Buffer, end: number): Parsed {
@@ -39,19 +41,31 @@ export class CommandBatch {
     for (const args of this.args) args.release(false)
   }
 
-  /** Takes the first argument of each command as its key. If it is no key, prefetching does no harm. */
-  prefetch(store: Store): void {
+  /**
+   * Takes the first argument of each command as its key. If it is no key, prefetching does no harm. In a cluster, it
+   * leaves out the keys that other nodes lead.
+   */
+  prefetch(store: Store, partitions?: Partitions): void {
     if (this.count === 1) return
+    const strong = partitions?.node.strong
     const { bytes } = this.args[0]!
     let keys = 0
+    let writes = 0
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       // Arguments of an inline command are in another buffer.
       if (args.count < 2 || args.bytes !== bytes) continue
+      if (strong !== undefined) {
+        const partition = partitions!.of(bytes, args.start(1), args.end(1))
+        if (!strong.isLeader(partition)) continue
+        // Most commands with only a key are reads.
+        if (args.count > 2) this.#partitions[writes++] = partition
+      }
       this.#keys[2 * keys] = args.start(1)
       this.#keys[2 * keys + 1] = args.end(1)
       keys++
     }
+    strong?.prefetch(this.#partitions, writes)
     store.prefetch(bytes, this.#keys, keys)
   }
 }

@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
+import { spyOnTimeouts } from '../testing/given-timeouts.js'
 import { redisClient } from '../testing/redis-client.js'
 import { Arrivals } from './arrivals.js'
 
@@ -12,9 +13,7 @@ async function withoutMajority(requestTimeoutMs: number) {
   const { server } = cluster.node(1)
   // Whatever else runs on this machine.
   const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
-  const submit = vi.spyOn(server.partitions!.node, 'submit')
-  const transact = vi.spyOn(server.partitions!.node, 'transact')
-  const timeouts = () => [...submit.mock.calls, ...transact.mock.calls].map((call) => call.at(-1) as number)
+  const timeouts = spyOnTimeouts(server)
   return { server, ...(await redisClient(server)), timeouts, heldUp, [Symbol.asyncDispose]: () => cluster.close() }
 }
 
@@ -118,10 +117,10 @@ test('after an error and a long WAIT, the rest of a pipeline has all its time', 
   const { server } = cluster.node(1)
   const { all, last } = await redisClient(server)
   await expect.poll(() => last('SET a 1'), { timeout: 60_000 }).toBe('+OK')
-  const submit = vi.spyOn(server.partitions!.node, 'submit')
+  const timeouts = spyOnTimeouts(server)
   const replies = await all(`EVAL return{err='TRYAGAIN\\32later'} 1 a`, 'WAIT 2 2300', 'SET a 2')
   expect(replies).toEqual(['-TRYAGAIN later', ':1', '+OK'])
-  expect(submit.mock.lastCall!.at(-1)).toBeGreaterThanOrEqual(900)
+  expect(timeouts().at(-1)).toBeGreaterThanOrEqual(900)
 })
 
 test('a node that was held up gives commands less time, but half of it at least', async () => {

@@ -44,7 +44,8 @@ export class Redirects implements Redirector {
   /** Whether this command, over keys of `partition` and outside of MULTI, should get MOVED. */
   wants(command: Command, partition: number): boolean {
     if (this.commandBytes !== this.#chunkBytes || !this.#isChunkAlone) return false
-    if (command.isWrite || command.lastKey !== command.firstKey || command.script !== undefined) return false
+    const hasOneKey = command.lastKey === command.firstKey && (command.script ?? command.findKeys) === undefined
+    if (command.isWrite || !hasOneKey) return false
     const { node, database, watched, isSubscribed } = this.#session
     const { topology, member } = node.partitions!.node
     if (topology === undefined || topology.epoch === this.#movedInEpoch || node.mark < this.#nextAtMs) return false
@@ -61,7 +62,7 @@ export class Redirects implements Redirector {
     this.#nextAtMs = node.mark + pauseMs
     const decide = () => {
       if (this.#session.closed) return
-      const { epoch, self, byPartition } = node.slotMap()
+      const { epoch, self, byPartition } = node.slotMap(this.#session.isTls)
       const { bytes, end } = this.#received
       const target = byPartition[partition]!
       if (target === self || bytes.subarray(0, end).includes(key))

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { descriptorOf, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
+import { descriptorOf, isTls, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
 import type { Reply } from '../redis/command.js'
-import { dispatch } from '../redis/command-run.js'
+import { dispatch, loadAhead } from '../redis/command-run.js'
 import { noAnswerCodes, PartitionReplies } from '../redis/partition-replies.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import { type ConnectionFigures, type RespNode, Session, type SessionLink } from '../redis/session.js'
@@ -46,6 +46,7 @@ const formatAddress = (host: string | undefined, port: number | undefined) =>
 export class RespConnection implements SessionLink, Replier {
   readonly address: string
   readonly localAddress: string
+  readonly isTls: boolean
   readonly session: Session
   readonly #node: RespNode
   readonly #socket: Socket
@@ -89,6 +90,7 @@ export class RespConnection implements SessionLink, Replier {
     })
     this.address = formatAddress(socket.remoteAddress, socket.remotePort)
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
+    this.isTls = isTls(socket)
     this.session = new Session(id, node, this, node.partitions?.areShared !== true)
     this.#redirects = isClusterClient ? new Redirects(this.session, this.#received) : undefined
     this.session.redirects = this.#redirects
@@ -138,6 +140,7 @@ export class RespConnection implements SessionLink, Replier {
   /** Runs the received commands, sends the replies and closes. */
   shutDown(): void {
     this.isClosing = true
+    this.session.waiter?.wake()
     if (!this.#waiting) this.#end()
   }
 
@@ -259,9 +262,12 @@ export class RespConnection implements SessionLink, Replier {
           return
         }
         if (session.isPostponed) {
+          const { loading } = session
           session.isPostponed = false
+          session.loading = undefined
+          if (loading !== undefined) for (const args of batch.args.slice(i + 1, batch.count)) loadAhead(session, args)
           parser.rewind(i === 0 ? batchStart : batch.ends[i - 1]!)
-          this.#wait(Promise.resolve(this.#emit()).then(() => delay(postponedMs)))
+          this.#wait(Promise.resolve(this.#emit()).then(async () => void (await (loading ?? delay(postponedMs)))))
           return
         }
         ran++
@@ -307,8 +313,9 @@ export class RespConnection implements SessionLink, Replier {
     partitions.hasWaitedInVain = arrivals.hasWaitedInVain
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
-    this.#replies ??= new PartitionReplies(session.id, this.#node, () => queueMicrotask(() => this.#sendReplies()))
+    this.#replies ??= new PartitionReplies(session.id, this.#node, out, this.#onComplete)
     const replies = this.#replies
+    replies.heldFrom = out.length
     this.#submittedAt = this.#node.mark
     this.#submittedWrites = 0
     let ran = 0
@@ -318,7 +325,7 @@ export class RespConnection implements SessionLink, Replier {
       parser.unauthenticated = !session.authenticated
       let start = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
-      batch.prefetch(this.#node.store)
+      batch.prefetch(this.#node.store, partitions)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         const args = batch.args[i]!
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
@@ -344,13 +351,17 @@ export class RespConnection implements SessionLink, Replier {
             this.#end()
             return
           }
+          // Only replies to commands over keys wait for later ones.
+          replies.heldFrom = out.length
         }
-        const wait = out.length >= flushBytes ? this.#emit() : undefined
-        if (wait !== undefined) {
-          parser.rewind(batch.ends[i]!)
-          this.#wait(wait)
-        }
-        if (wait !== undefined || this.#ended) return
+        const wait = out.length >= flushBytes ? this.#holdAndEmit() : undefined
+        if (this.#ended) return
+        if (wait === undefined) continue
+        parser.rewind(batch.ends[i]!)
+        if (replies.count === 0) return void this.#wait(wait)
+        // The connection goes on when the replies have come, and must not do so twice.
+        isStopped = true
+        break
       }
       if (isStopped || parsed === 'more') break
       if (parsed !== 'broken') continue
@@ -364,13 +375,21 @@ export class RespConnection implements SessionLink, Replier {
     isStopped ||= arrivals.next()
     if (readsInOut > 0 && this.#node.traffic.isWatched) this.#noteWait(readsInOut, 0)
     this.#compact()
-    const wait = this.#emit()
+    const wait = this.#holdAndEmit()
     const hasMore = isStopped || (moreIsReady && ran > 0)
     this.#yields = hasMore && replies.areComplete
     // The socket goes on reading meanwhile: usually the client waits for the replies.
     if (replies.count > 0) this.#waiting = true
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
+
+  #holdAndEmit(): Promise<void> | undefined {
+    this.#replies!.hold()
+    if (this.#ended) this.#out.clear()
+    return this.#emit()
+  }
+
+  readonly #onComplete = (): void => queueMicrotask(() => this.#sendReplies())
 
   /** The replies of all submitted commands have come. */
   #sendReplies(): void {
@@ -387,10 +406,11 @@ export class RespConnection implements SessionLink, Replier {
     const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / tookMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
-    replies.writeTo(out, () => {
+    replies.writeAll(() => {
       if (out.length >= flushBytes) wait = this.#emit()
     })
-    wait = this.#emit() ?? wait ?? (this.#yields ? nextTurn() : undefined)
+    const pause = this.#submittedWrites > 0 ? this.#node.store.backpressure() : undefined
+    wait = this.#emit() ?? wait ?? pause ?? (this.#yields ? nextTurn() : undefined)
     if (wait !== undefined) this.#wait(wait)
     else this.#goOn()
   }
@@ -442,7 +462,8 @@ export class RespConnection implements SessionLink, Replier {
     reply(this.#out)
     this.#noteAnswers(this.#out.errors > errors && noAnswerCodes.includes(this.#out.errorCode))
     // The client has asked for this pause, so it does not count for the deadlines of later commands.
-    if (this.session.lastCommand?.name.startsWith('wait')) this.#arrivals.begin(this.#node.mark)
+    const { name = '', waits } = this.session.lastCommand ?? {}
+    if (waits !== undefined || name.startsWith('wait')) this.#arrivals.begin(this.#node.mark)
     await this.#emit()
   }
 
@@ -546,7 +567,8 @@ export class RespConnection implements SessionLink, Replier {
     const { counters } = this.#node
     counters.writes++
     counters.bytesSent += out.length
-    if (this.#socket.writableLength === 0) {
+    // TLS reports a write as done only in a later turn, often after the next command has come.
+    if (this.#socket.writableLength <= (this.isTls ? flushBytes : 0)) {
       if (turn.add(this, out)) {
         out.clear()
         return
@@ -696,6 +718,7 @@ export class RespConnection implements SessionLink, Replier {
   #release(): void {
     const { session } = this
     session.closed = true
+    session.waiter?.wake()
     this.#countWaitingReplies(0)
     this.#replies?.clear()
     this.#unread?.close()

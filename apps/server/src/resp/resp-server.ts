@@ -3,11 +3,15 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { setImmediate, setTimeout } from 'node:timers/promises'
+import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
+import { Waiters } from '../redis/blocking/waiters.js'
+import { answerAboutClients, type ClientsQuestion } from '../redis/client-line.js'
+import { collectionRules } from '../redis/collections/collection-rules.js'
 import { LeaderContext } from '../redis/command.js'
 import { CommandTable } from '../redis/command-table.js'
 import { ConfigParameters } from '../redis/config-parameters.js'
@@ -25,12 +29,16 @@ import { Scripts } from '../redis/scripts/scripts.js'
 import { StoreClock } from '../redis/scripts/store-clock.js'
 import type { RespNode } from '../redis/session.js'
 import { SlowLog } from '../redis/slow-log.js'
+import { closeForbidden } from '../redis/users/session-rights.js'
+import { Users, type UsersOptions } from '../redis/users/users.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
+import { KeyWaits } from '../routing/key-waits.js'
 import { kind } from '../routing/operation-kinds.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Router } from '../routing/router.js'
 import { currentSlotMap } from '../routing/slot-map.js'
 import { answerAboutCopies, type CopiesQuestion, type SyncQuestion } from '../routing/write-copies.js'
+import type { NodeCertificate } from '../tls/node-certificate.js'
 import { RespConnection } from './resp-connection.js'
 
 const sweepMs = 1000
@@ -51,6 +59,7 @@ export interface RespServerOptions {
   storeClock?: StoreClock
   /** Password of the user `default`. Without one, clients need not authenticate. */
   password?: string
+  users?: Omit<UsersOptions, 'password'>
   /** Longest value and longest argument, 64 KiB to 256 MiB; default 8 MiB. */
   valueBytesMax?: number
   limits?: Partial<RespLimits>
@@ -95,10 +104,13 @@ export class RespServer {
     const classes = readEventClasses(options.keyspaceEvents ?? '')
     if (classes === undefined) throw new RangeError(invalidClasses)
     const notifications = new KeyspaceNotifications(() => this.#node)
+    const users = new Users(router, commands, { ...options.users, password })
+    users.listeners.add((locked) => closeForbidden(this.#node.sessions.values(), locked))
     const forCommands = {
       valueBytesMax,
       counters: new RespCounters(),
       scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(machineClock)),
+      collections: collectionRules(random, router),
       partitionCount: partitions?.count,
     }
     this.#node = {
@@ -108,6 +120,7 @@ export class RespServer {
       valueBytesMax,
       counters: forCommands.counters,
       scripts: forCommands.scripts,
+      collections: forCommands.collections,
       partitionCount: forCommands.partitionCount,
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
@@ -118,14 +131,24 @@ export class RespServer {
       monotonic: () => performance.now(),
       random,
       limits,
-      password: password === '' ? undefined : password,
+      users,
+      waiters: new Waiters(() => this.#node, new KeyWaits(partitions)),
       commands,
       statistics: new CommandStatistics(commands.numbered.length),
       traffic: router.traffic,
       slowLog,
       latency,
       cursors: new ScanCursors(limits.cursorBytesMax, random),
-      config: new ConfigParameters(limits, slowLog, latency, valueBytesMax, address, store.directory, notifications),
+      config: new ConfigParameters(
+        limits,
+        slowLog,
+        latency,
+        valueBytesMax,
+        address,
+        store.directory,
+        notifications,
+        users.log,
+      ),
       errorCounts: new Map(),
       sessions: new Map(),
       info: options.info ?? (() => ({})),
@@ -138,7 +161,7 @@ export class RespServer {
       mark: performance.now(),
       clientBytes: 0,
       evict: () => this.#evict(),
-      slotMap: () => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses()),
+      slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
       counting: new Map(),
       counted: new Map(),
       mayHaveDatabases: true,
@@ -146,6 +169,9 @@ export class RespServer {
     router.serve({ run: commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
     if (partitions !== undefined) this.#serveOtherNodes(partitions)
     notifications.adopt({ classes, setAt: 0 })
+    router.garbage.start((reason) =>
+      this.#node.onEvent('warn', 'pages of deleted collections are not removed yet', { reason }),
+    )
     this.#out = new ReplyWriter(limits.outputBytesMax)
   }
 
@@ -158,6 +184,7 @@ export class RespServer {
     const { pubsub, notifications, scripts } = this.#node
     partitions.topics
       .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
+      .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
       .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
       .set('copies', (question: CopiesQuestion) => answerAboutCopies(partitions, question))
@@ -166,6 +193,11 @@ export class RespServer {
 
   get counters(): Readonly<RespCounters> {
     return this.#node.counters
+  }
+
+  /** For all ports. */
+  get users(): Users {
+    return this.#node.users
   }
 
   get runId(): string {
@@ -214,23 +246,29 @@ export class RespServer {
   }
 
   /** Port 0 takes a free one. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
-  async listen(port: number, host: string): Promise<{ port: number; host: string }> {
-    this.#node.port = await this.#listen(port, host, false)
+  async listen(port: number, host: string, tls?: NodeCertificate): Promise<{ port: number; host: string }> {
+    const opened = await this.#listen(port, host, false, tls)
+    if (tls === undefined) this.#node.port = opened
     this.#node.host = host
-    this.#sweeper = setInterval(() => this.#sweep(), sweepMs)
-    this.#sweeper.unref()
-    return { port: this.#node.port, host }
+    this.#sweeper ??= setInterval(() => this.#sweep(), sweepMs).unref()
+    return { port: opened, host }
   }
 
   /** After `listen`, on the same host. Returns the port. */
-  listenForClusterClients(port: number): Promise<number> {
-    return this.#listen(port, this.#node.host, true)
+  listenForClusterClients(port: number, tls?: NodeCertificate): Promise<number> {
+    return this.#listen(port, this.#node.host, true, tls)
   }
 
-  async #listen(port: number, host: string, isClusterClient: boolean): Promise<number> {
-    const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
-      this.#connected(socket, isClusterClient),
-    )
+  async #listen(port: number, host: string, isClusterClient: boolean, tls?: NodeCertificate): Promise<number> {
+    const connected = (socket: Socket) => {
+      if (socket.destroyed) return
+      // Only now: during a TLS handshake, the end of the client's bytes must close the connection.
+      socket.allowHalfOpen = true
+      this.#connected(socket, isClusterClient)
+    }
+    const server =
+      tls?.serve((options) => createTlsServer(options, connected)) ??
+      createServer({ noDelay: true, allowHalfOpen: true }, connected)
     await once(server.listen({ port, host, backlog: 511 }), 'listening')
     server.on('error', (error) => this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message }))
     this.#servers.push(server)
@@ -244,6 +282,7 @@ export class RespServer {
   async close(drainMs: number = defaultDrainMs): Promise<void> {
     clearInterval(this.#sweeper)
     this.#node.notifications.stopExpiries()
+    this.#node.router.garbage.stop()
     if (this.#servers.length === 0) {
       if (drainMs === 0) for (const connection of [...this.#connections.values()]) connection.kill()
       return

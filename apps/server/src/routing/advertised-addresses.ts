@@ -1,7 +1,9 @@
 import { networkInterfaces } from 'node:os'
-import { type Address, addressFrom, addressText, type ClientAddresses } from '@caskade/cluster'
+import { type Address, addressFrom, addressText, type ClientAddresses, type ClientPorts } from '@caskade/cluster'
 import { isLoopback } from '../config/loopback.js'
 import { isAnyHost, type NodeConfig, peerAddress } from '../config/node-config.js'
+
+export type OpenedPorts = Readonly<Record<keyof ClientPorts, number>>
 
 /** Where other nodes reach this one. Port 0: the one that it listens on. */
 export function advertisedToPeers({ advertise, peerHost, peerPort = 0 }: NodeConfig): Address {
@@ -21,29 +23,46 @@ function addressOfMachine(anyHost: string): string {
  * Where clients reach this node. A listener on all addresses has the host at which other nodes reach it. If that is
  * loopback, all nodes are on this machine, and the host stays open until a client asks: see `asSeenAt`.
  */
-export function advertisedToClients(config: NodeConfig, ports: Record<keyof ClientAddresses, number>): ClientAddresses {
+export function advertisedToClients(config: NodeConfig, ports: OpenedPorts & { tls?: OpenedPorts }): ClientAddresses {
   const peers = advertisedToPeers(config)
-  const advertised = (setting: string, given: string | undefined, host: string, port: number): Address => {
-    if (given !== undefined) return peerAddress(given, setting, port)
-    return { host: isAnyHost(host) && !isLoopback(peers.host) ? peers.host : host, port }
-  }
-  const { advertiseResp, advertiseHttp, respHost, httpHost } = config
+  const hostOf = (listener: string) => (isAnyHost(listener) && !isLoopback(peers.host) ? peers.host : listener)
+  const [resp, http] = [hostOf(config.respHost), hostOf(config.httpHost)]
+  const plain = advertised(config, '', { resp, http, clusterClient: resp }, ports)
+  if (ports.tls === undefined) return plain
+  const hosts = eachPort((name) => addressFrom(plain[name])!.host)
+  const tls = advertised(config.tls ?? {}, '-tls', hosts, ports.tls)
+  return { ...(config.tls?.closesPlainPorts === true ? tls : plain), tls }
+}
+
+const eachPort = (of: (name: keyof ClientPorts) => string): ClientPorts => ({
+  resp: of('resp'),
+  http: of('http'),
+  clusterClient: of('clusterClient'),
+})
+
+type Advertise = Pick<NodeConfig, 'advertiseResp' | 'advertiseHttp' | 'advertiseClusterClient'>
+
+/** `suffix`: of the names of the settings. */
+function advertised(given: Advertise, suffix: string, hosts: ClientPorts, ports: OpenedPorts): ClientPorts {
   // If `advertise-resp` has a port, that may be the only one that clients can reach.
-  const { advertiseClusterClient = advertiseResp } = config
-  return {
-    resp: addressText(advertised('advertise-resp', advertiseResp, respHost, ports.resp)),
-    http: addressText(advertised('advertise-http', advertiseHttp, httpHost, ports.http)),
-    clusterClient: addressText(
-      advertised('advertise-cluster-client', advertiseClusterClient, respHost, ports.clusterClient),
-    ),
-  }
+  const { advertiseResp, advertiseHttp, advertiseClusterClient = advertiseResp } = given
+  const settings = {
+    resp: ['advertise-resp', advertiseResp],
+    http: ['advertise-http', advertiseHttp],
+    clusterClient: ['advertise-cluster-client', advertiseClusterClient],
+  } as const
+  return eachPort((name) => {
+    const [[setting, text], port] = [settings[name], ports[name]]
+    return addressText(text === undefined ? { host: hosts[name], port } : peerAddress(text, setting + suffix, port))
+  })
 }
 
 /** The addresses for a client that has reached this machine at `localHost`. */
-export function asSeenAt(localHost: string, { resp, http, clusterClient }: ClientAddresses): ClientAddresses {
-  const seen = (text: string) => {
-    const { host, port } = addressFrom(text)!
-    return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : text
-  }
-  return { resp: seen(resp), http: seen(http), clusterClient: seen(clusterClient) }
+export function asSeenAt(localHost: string, addresses: ClientAddresses): ClientAddresses {
+  const seen = (ports: ClientPorts) =>
+    eachPort((name) => {
+      const { host, port } = addressFrom(ports[name])!
+      return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : ports[name]
+    })
+  return { ...seen(addresses), ...(addresses.tls && { tls: seen(addresses.tls) }) }
 }

@@ -1,5 +1,6 @@
 import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
 import { databaseKeys, databasePrefixes, type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
+import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import { candidates, isListed, type KeyRange, withPauses } from '../keyspace/keys.js'
 import { type Outcome, type RecordOperation, readRecords, runEncoded, runOperations } from '../keyspace/operations.js'
 import { decodeOutcome, encodeOperations } from '../keyspace/passed-command-format.js'
@@ -7,7 +8,7 @@ import { answerBytesMax, pageBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
 import { OperationsRequest } from './request.js'
-import type { Done, KeyObserver, Route } from './route.js'
+import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
 import { visitInSlices } from './sliced-visit.js'
 
 /** The store of this node has all records, and bodies run on it directly. */
@@ -17,21 +18,33 @@ export class AloneRoute implements Route {
   readonly runMsMax = Number.POSITIVE_INFINITY
   readonly messageBytesMax = Number.POSITIVE_INFINITY
   readonly #store: Store
+  readonly #route: () => Route
   readonly #observer: () => KeyObserver
   readonly #tokenKey: (token: Uint8Array) => Uint8Array
 
-  /** `partitionCount`: how many there would be in a cluster. */
-  constructor(store: Store, partitionCount: number, observer: () => KeyObserver) {
+  /** `partitionCount`: how many there would be in a cluster. `route`: for a request that has waited, because the node may no longer be alone. */
+  constructor(store: Store, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
+    this.#route = route
     this.#store = store
     this.#observer = observer
     this.#tokenKey = tokenKeys(partitionCount)
   }
 
-  async read(keys: readonly Buffer[]): Promise<(Entry | undefined)[]> {
+  async read(keys: readonly Buffer[], consistency: Consistency, asker: SessionAsker): Promise<(Entry | undefined)[]> {
+    const loading = loadKeys(this.#store.loader, keys)
+    if (loading !== undefined) {
+      await loading
+      return this.#route().read(keys, consistency, asker)
+    }
     return readRecords(this.#store, keys, keys.length === 1 ? undefined : answerBytesMax)
   }
 
-  async run({ operations, token }: OperationsRequest): Promise<Done> {
+  run(request: OperationsRequest, asker: SessionAsker): Promise<Done> {
+    const loading = loadOperations(this.#store.loader, request)
+    return loading === undefined ? this.#run(request) : loading.then(() => this.#route().run(request, asker))
+  }
+
+  async #run({ operations, token }: OperationsRequest): Promise<Done> {
     const store = this.#store
     const outcome = this.#observer().observe(store, (view) =>
       token === undefined
@@ -58,8 +71,12 @@ export class AloneRoute implements Route {
   }
 
   /** A node alone has no buckets, so all operations are chosen. */
-  runParts(operations: readonly RecordOperation[]): Promise<Done> {
-    return this.run(new OperationsRequest(operations))
+  runParts(operations: readonly RecordOperation[], chosen: readonly number[], asker: SessionAsker): Promise<Done> {
+    const request = new OperationsRequest(operations)
+    const loading = loadOperations(this.#store.loader, request)
+    return loading === undefined
+      ? this.#run(request)
+      : loading.then(() => this.#route().runParts(operations, chosen, asker))
   }
 
   async list(range: ListedRange): Promise<EntryPage> {
@@ -67,7 +84,7 @@ export class AloneRoute implements Route {
     const entries: Entry[] = []
     let bytes = 0
     for await (const entry of this.#store.scan(scanOptionsOf(range))) {
-      if (!isListed(database, entry)) continue
+      if (!isListed(database, entry, range.withPages)) continue
       bytes += entry.key.length + entry.value.length
       if (entries.push(entry) === limit || bytes >= bytesMax) return { entries, last: entry.key }
     }

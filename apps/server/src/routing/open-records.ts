@@ -1,13 +1,15 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
-import { type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
+import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
+import { hasOwnClusterSecret, peerSecretOf } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
 import { settingNamed } from '../config/settings.js'
 import { type Logger, limitRepeats } from '../log.js'
 import { advertisedToPeers } from './advertised-addresses.js'
 import { Partitions } from './partitions.js'
+import { sharedSecretProblem } from './user-catalog.js'
 
 export interface OpenRecords {
   readonly store: Store
@@ -47,8 +49,11 @@ export async function openRecords(
       mappedBytes: config.mappedBytes,
       cacheBytes: config.cacheBytes,
       mmap: config.mmap,
+      encryption: config.encryption,
       clock: config.clock,
       uniqueVersions: true,
+      staggersFlushes: true,
+      blocksWriters: false,
       onEvent(event) {
         log[event.level]({ component: 'store', event: event.name, ...event.details })
         onFilesLost(event)
@@ -57,11 +62,19 @@ export async function openRecords(
     })
   const alone = async () => {
     const store = await open({})
+    store.catalog?.takeBack()
     if (config.store === 'lsm') endStoredTransactions(store)
     return { store, partitions: undefined, closeStore: () => store.close() }
   }
   const clusterDirectory = join(directory, 'cluster')
   const hasOthers = config.join.length > 0 || existsSync(clusterDirectory)
+  if (config.store === 'bitcask' && config.encryption !== undefined)
+    throw new ConfigError(
+      'a bitcask store cannot be encrypted: use --store lsm, after "caskade convert" if it has records',
+    )
+  // All at once, so that a wrong key changes no file.
+  for (const each of [directory, join(clusterDirectory, 'node'), join(clusterDirectory, 'journal')])
+    checkEncryption(each, config.encryption)
   if (config.store === 'bitcask' && hasOthers)
     throw new ConfigError('a node of a cluster needs its keys in order: use --store lsm')
   if (config.store === 'bitcask' || config.peerPort === undefined) return alone()
@@ -102,7 +115,7 @@ function watchingPeerPort(opened: OpenRecords, config: NodeConfig, { stranger }:
   const closing = new AbortController()
   const watching = watchPeerPort(
     {
-      secret: config.password ?? '',
+      secret: peerSecretOf(config),
       listen: { host: config.peerHost, port: config.peerPort! },
       stranger,
       sink: { event: (name, details) => peerLog('warn', details, name) },
@@ -123,11 +136,13 @@ function watchingPeerPort(opened: OpenRecords, config: NodeConfig, { stranger }:
 const warnings = [
   'called-by-other-cluster',
   'cluster-not-begun',
+  'peer-tls-refused',
   'etcd-unusable',
   'record-not-copied',
   'state-damaged',
   'state-set-aside',
   'format-not-raised',
+  'history-not-trimmed',
   'records-corrupt',
   'records-discarded',
   'collection-stopped',
@@ -150,6 +165,7 @@ async function openPartitions(
 ): Promise<Partitions> {
   const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
+  partitions.onEvent = (name, details) => peerLog('warn', details, name)
   partitions.node = await RunningNode.open({
     directory,
     openRecords: open,
@@ -159,12 +175,14 @@ async function openPartitions(
     signal: config.signal,
     stranger,
     valueBytesMax: config.valueBytesMax,
+    staysAlone: (catalog) => (catalog?.users?.length && !hasOwnClusterSecret(config) ? sharedSecretProblem : undefined),
     etcd: config.etcd,
-    secret: config.password ?? '',
+    secret: peerSecretOf(config),
     listen: { host: config.peerHost, port: config.peerPort! },
     advertise: advertisedToPeers(config),
     join: config.join.map((text) => peerAddress(text, 'join')),
     partitions: config.partitions,
+    needsHighestProtocol: config.needsHighestProtocol,
     host: config.machine,
     zone: config.zone,
     isDurable: config.durability === 'sync',
@@ -175,8 +193,15 @@ async function openPartitions(
       repairBytesPerSecond: config.moveBytesPerSecond,
     },
     run: partitions.runHere,
+    prefetch: partitions.prefetchHere,
     tell: partitions.answer,
-    stateOptions: { durability: config.durability, syncIntervalMs: config.syncIntervalMs, mmap: config.mmap, onEvent },
+    stateOptions: {
+      durability: config.durability,
+      syncIntervalMs: config.syncIntervalMs,
+      mmap: config.mmap,
+      encryption: config.encryption,
+      onEvent,
+    },
     sink: {
       waits,
       adopted(topology) {

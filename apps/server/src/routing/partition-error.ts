@@ -12,10 +12,16 @@ const answers = {
   ],
   'too long': [
     'CASKADE_TOO_LARGE',
-    'in a cluster, a command, its answer and what it writes have at most 12 MiB each, and nothing was written: split it',
+    'in a cluster, a command, its answer and what it writes have at most 12 MiB each, and nothing was written: split it. If it must fetch many pages or undeclared keys, give its keys one {hash tag}',
   ],
   refused: ['CASKADE_DISK_FULL', "the disk of the partition's leader is full: nothing was written there"],
 } as const
+
+/** The reverse of `partitionError`. Any other error leaves open what was written. */
+export const outcomeOf = (error: unknown): Exclude<CommandOutcome, 'ok'> =>
+  (Object.keys(answers) as (keyof typeof answers)[]).find(
+    (outcome) => answers[outcome][0] === (error as RequestError).code,
+  ) ?? 'uncertain'
 
 /** A command for a partition has no reply. */
 export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestError {

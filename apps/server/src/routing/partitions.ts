@@ -1,11 +1,15 @@
 import { EventEmitter } from 'node:events'
 import {
   type Asker,
+  type EncodedCommand,
+  type HereOutcome,
   type ListedPage,
   type Now,
   type PageRange,
   type PartitionStore,
+  type PrefetchCommands,
   partitionOfSlot,
+  protocolOf,
   type RunCommand,
   type RunningNode,
   type Topology,
@@ -14,19 +18,25 @@ import {
   writeNothing,
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
-import { databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
+import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
 import { BucketTable } from '../keyspace/bucket-table.js'
+import { runMembersRead } from '../keyspace/collection-read.js'
+import { CommandArguments } from '../keyspace/command-arguments.js'
 import { Effects } from '../keyspace/effects.js'
+import { runEncodedGarbageStep } from '../keyspace/garbage-step.js'
+import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
-import { continuation, isInDatabase } from '../keyspace/keys.js'
+import { continuation, isListed } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
-import { commandKind, decodeFence, entryAt } from '../keyspace/passed-command-format.js'
+import { commandKind, decodeFence, entryAt, readRedisCommand } from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
 import { MultiMaster } from './buckets/multi-master.js'
 import { partitionError } from './partition-error.js'
 import { batchVersion } from './published-message-format.js'
+import { ReplyLanes } from './reply-lanes.js'
 import type { KeyObserver } from './route.js'
+import { type Runtime, realRuntime } from './runtime.js'
 
 export interface Answer {
   readonly reply: Uint8Array
@@ -37,6 +47,8 @@ export interface Answer {
 export interface ListedRange extends Partial<PageRange> {
   /** Absent: all databases. */
   readonly database?: number | undefined
+  /** For backups, without a database: also the pages and owner records of collections. */
+  readonly withPages?: boolean
 }
 
 /** What the Redis commands do for the requests of all ports and for other nodes. They are built above the router. */
@@ -56,6 +68,8 @@ const askMs = 1000
  */
 export const transactionKeysMax = 100
 
+const passed = new CommandArguments()
+const passedKeys = new Int32Array(64)
 const noBytes = new Uint8Array()
 const everything: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 
@@ -103,17 +117,32 @@ export class Partitions {
   readonly bucketChanges: BucketChanges = new BucketChanges(this)
   /** Milliseconds since the epoch. */
   readonly clock: () => number
+  readonly runtime: Runtime
   readonly count: number
+  readonly lanes: ReplyLanes
   /** While a connection submits commands: for how long they have waited since their arrival. */
   waitedMs: number | undefined
   /** While a connection submits commands: an overdue one before them has got more time, and still no answer. */
   hasWaitedInVain = false
   readonly requestTimeoutMs: number
+  /** Called with each new topology, before the node has it. */
+  onAdopted: (() => void) | undefined
+  /** The same, with its catalog. */
+  onCatalog: ((catalog: Catalog | undefined) => void) | undefined
+  /** Called when this node, which has been alone, begins to join others. */
+  onJoining: (() => void) | undefined
+  /** What the command sees that `runHere` is running. */
+  running: PartitionStore | undefined
+  isClosed = false
+  /** For the log. */
+  onEvent: (name: string, details: Record<string, string>) => void = () => {}
 
   /** A command without an answer after `timeoutMs` gets an error. */
-  constructor(count: number, timeoutMs: number, clock: () => number) {
+  constructor(count: number, timeoutMs: number, clock: () => number, runtime: Runtime = realRuntime) {
     this.clock = clock
+    this.runtime = runtime
     this.count = count
+    this.lanes = new ReplyLanes(count)
     this.requestTimeoutMs = timeoutMs
   }
 
@@ -145,7 +174,7 @@ export class Partitions {
 
   /** For a command that is submitted now. */
   get timeoutMs(): number {
-    const waitedMs = this.waitedMs ?? this.unreadMs(performance.now())
+    const waitedMs = this.waitedMs ?? this.unreadMs(this.runtime.nowMs())
     return Math.max(this.requestTimeoutMs - waitedMs, this.timeoutMsMin)
   }
 
@@ -163,9 +192,12 @@ export class Partitions {
   adopt(topology: Topology): void {
     this.buckets = topology.prefixes && new BucketTable(topology)
     this.bucketChanges.adopted()
+    this.onAdopted?.()
+    this.onCatalog?.(topology.catalog?.value)
   }
 
   close(): Promise<void> {
+    this.isClosed = true
     this.bucketChanges.close()
     return this.node.close()
   }
@@ -173,6 +205,12 @@ export class Partitions {
   /** False while this node is alone: then its store has all records, and commands use it directly. */
   get areShared(): boolean {
     return !this.node.isAlone
+  }
+
+  /** Whether all nodes know commands in a lane. */
+  get hasLanes(): boolean {
+    const { topology } = this.node
+    return topology !== undefined && protocolOf(topology) >= 6
   }
 
   get now(): Now {
@@ -186,6 +224,28 @@ export class Partitions {
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
     const isRefused = this.isOverdue && this.isDown(partition)
     this.node.submit(asker, place, partition, command, writes, isRefused ? 0 : this.timeoutMs)
+  }
+
+  /** See `StrongPartitions.beginHere`. `now` must be read after the command has arrived. */
+  beginHere(partition: number, now: Now): PartitionStore | undefined {
+    const whole = this.isOverdue ? undefined : this.node.strong?.beginHere(partition, now)
+    return whole && this.#enter(whole)
+  }
+
+  #enter(whole: PartitionStore): PartitionStore {
+    this.effects.hold()
+    return inBuckets(whole, this.buckets)
+  }
+
+  /** Call it when the command has run, also if it has thrown. */
+  leave(store: PartitionStore): void {
+    const effect = this.effects.release()
+    if (effect !== undefined) store.afterCommit(effect)
+  }
+
+  /** See `StrongPartitions.endHere`. */
+  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean): HereOutcome {
+    return this.node.endHere(asker, place, command, writes, this.timeoutMs)
   }
 
   /** As `submit`, with a promise. It may fail with a `RequestError`. */
@@ -249,11 +309,7 @@ export class Partitions {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
-    const { database } = range
-    return {
-      entries: database === undefined ? entries : entries.filter((entry) => isInDatabase(database, entry)),
-      last,
-    }
+    return { entries: entries.filter((entry) => isListed(range.database, entry, range.withPages)), last }
   }
 
   /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */
@@ -286,16 +342,36 @@ export class Partitions {
       writeNothing(whole)
       return Uint8Array.of(Number(this.node.topology!.epoch >= decodeFence(command)))
     }
-    const store = inBuckets(whole, this.buckets)
-    this.effects.hold()
+    if (command[0] === commandKind.indexWork) return runIndexWork(whole, command, this.node.topology!.catalog?.value)
+    if (command[0] === commandKind.members) return runMembersRead(whole, command)
+    if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(whole, command)
+    if (command[0] === commandKind.inLane)
+      return this.lanes.run(whole, command, partition, (inner) => this.runHere(whole, inner, partition))
+    const store = this.#enter(whole)
+    this.running = whole
     try {
       return command[0]! < commandKind.reads
         ? this.#services!.run(store, command, partition)
         : runRecordCommand(store, command, this.#services!.observer.observe)
     } finally {
-      const effect = this.effects.release()
-      if (effect !== undefined) store.afterCommit(effect)
+      this.running = undefined
+      this.leave(store)
     }
+  }
+
+  /** For the node. It takes the first argument of each Redis command as its key. If it is no key, prefetching does no harm. */
+  readonly prefetchHere: PrefetchCommands = (commands) => {
+    let count = 0
+    let source: Uint8Array | undefined
+    for (const { command, isStep } of commands) {
+      if (isStep || (command[0] !== commandKind.redis2 && command[0] !== commandKind.redis3)) continue
+      readRedisCommand(command, passed)
+      source ??= passed.bytes
+      if (passed.count < 2 || passed.bytes !== source || 2 * count === passedKeys.length) continue
+      passedKeys[2 * count] = passed.start(1)
+      passedKeys[2 * count++ + 1] = passed.end(1)
+    }
+    if (count > 1) this.node.records.prefetch(source!, passedKeys, count)
   }
 
   /** For the node: answers a question of another one. Nodes of a later release may ask for more, and get an empty answer. */

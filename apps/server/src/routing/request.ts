@@ -1,4 +1,5 @@
 import type { Transaction } from '@caskade/cluster'
+import { valueTag } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { isWrite, OperationList, type RecordOperation } from '../keyspace/operations.js'
@@ -10,8 +11,12 @@ export interface Request extends KeyList {
   /** Another database, to which it writes its last key. */
   readonly targetDatabase?: number | undefined
   readonly writes: boolean
+  /** See `Transaction.hasOtherKeys`. */
+  readonly hasOtherKeys?: boolean
   /** With it, the request runs at most once. */
   readonly token?: Uint8Array | undefined
+  /** Whether it writes a page of a collection to this key, as only a restore does. */
+  isPage?(index: number): boolean
   /** Why it cannot run with a key in this bucket. `hasStrongKeys`: another one of its keys is in a strong bucket. */
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined
   /** For a transaction: the keys as the store has them, each once. */
@@ -40,6 +45,10 @@ export class OperationsRequest extends OperationList implements Request {
 
   get writes(): boolean {
     return this.operations.some(isWrite)
+  }
+
+  isPage(index: number): boolean {
+    return this.tagOf(index) === valueTag.page
   }
 
   bucketProblem(bucket: MultiMasterBucket): string | undefined {

@@ -26,6 +26,8 @@ export interface SessionAsker {
   /** These two are results, also of a request that fails afterwards. */
   sawSession(session: string): void
   sawContext(context: string): void
+  /** Throws unless the client has the rights for these. Absent: it has all rights. */
+  readonly checkRights?: ((operations: readonly RecordOperation[]) => void) | undefined
 }
 
 /** Makes keyspace events of what bodies do. */

@@ -1,20 +1,26 @@
 import type { Level } from '@caskade/cluster'
 import type { Entry, Store } from '@caskade/engine'
 import type { BucketTable, MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { encodeMembersRead, readWithMembers } from '../keyspace/collection-read.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { Effects } from '../keyspace/effects.js'
 import { type KeyList, type KeyRange, keyName, keyProblem } from '../keyspace/keys.js'
 import { type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
+import { decodeEntries } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { AloneRoute } from './alone-route.js'
 import { answerBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
+import { GarbageCollector } from './collections/garbage-collector.js'
 import { contextFrom } from './context-text.js'
+import { NodeIndexes } from './indexes/node-indexes.js'
 import { checkedWrites, MultiMasterRoute, type Quorum, type QuorumWrite, type Written } from './multi-master-route.js'
+import { NodeHistory } from './node-history.js'
 import { indexesByPartition, type ListedRange, type Partitions, type Services } from './partitions.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
+import { type Runtime, realRuntime } from './runtime.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
 
@@ -42,8 +48,12 @@ const readAtOnce = 64
 export class Router {
   readonly store: Store
   readonly partitions: Partitions | undefined
+  readonly runtime: Runtime
   readonly traffic = new Traffic()
   readonly effects: Effects
+  readonly indexes: NodeIndexes
+  readonly history: NodeHistory
+  readonly garbage: GarbageCollector = new GarbageCollector(this)
   /** These two are absent if this node can have no others. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
@@ -54,8 +64,11 @@ export class Router {
     const observer = () => this.#observer
     this.store = store
     this.partitions = partitions
+    this.runtime = partitions?.runtime ?? realRuntime
     this.effects = partitions?.effects ?? new Effects()
-    this.#alone = new AloneRoute(store, partitionCount, observer)
+    this.history = new NodeHistory(store, partitions)
+    this.#alone = new AloneRoute(store, partitionCount, observer, () => this.route)
+    this.indexes = new NodeIndexes(store, partitions, this.history)
     this.strong = partitions && new StrongRoute(partitions)
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer)
   }
@@ -81,7 +94,7 @@ export class Router {
     const database = (keyCount > 1 && request.targetDatabase) || request.database
     for (let i = 0; i < keyCount; i++) {
       const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
-      if (problem !== undefined) return new RequestError('CASKADE_INVALID_KEY', problem)
+      if (problem !== undefined && request.isPage?.(i) !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
     }
     return undefined
   }
@@ -108,7 +121,8 @@ export class Router {
   }
 
   /** Throws if it is refused. Counts the uses of its keys for the admin page. */
-  #admit(request: OperationsRequest): void {
+  #admit(request: OperationsRequest, asker: SessionAsker): void {
+    asker.checkRights?.(request.operations)
     const refusal = this.refusal(request)
     if (refusal !== undefined) throw refusal
     const { traffic } = this
@@ -116,14 +130,22 @@ export class Router {
   }
 
   async read(key: Buffer, quorum: Quorum, asker: SessionAsker): Promise<BucketEntry | undefined> {
-    this.#admit(new OperationsRequest([withoutValue('get', key)]))
+    this.#admit(new OperationsRequest([withoutValue('get', key)]), asker)
     const bucket = this.multiMasterOf(key)
     if (bucket !== undefined) return this.multiMaster!.read(bucket, key, quorum, asker)
     return (await this.#readStrong([key], quorum, asker))[0]
   }
 
+  /** After `read` has found a collection: reads the key again, see `readWithMembers`. */
+  async readMembers(key: Buffer): Promise<Entry | undefined> {
+    const { partitions } = this
+    if (partitions?.areShared !== true) return readWithMembers(this.store, key)
+    const { reply } = await partitions.ask(partitions.of(key, 0, key.length), encodeMembersRead(key), false)
+    return decodeEntries(reply)[0]
+  }
+
   async readMany(keys: readonly Buffer[], quorum: Quorum, asker: SessionAsker): Promise<(BucketEntry | undefined)[]> {
-    this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))))
+    this.#admit(new OperationsRequest(keys.map((key) => withoutValue('get', key))), asker)
     const buckets = keys.map((key) => this.multiMasterOf(key))
     const strongKeys = keys.filter((_, i) => buckets[i] === undefined)
     if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, asker)
@@ -150,7 +172,7 @@ export class Router {
   async write(given: Operation, quorum: Quorum, asker: SessionAsker): Promise<Written> {
     const operation = asker.context === undefined ? given : { ...given, context: contextFrom(asker.context) }
     const request = new OperationsRequest([operation])
-    this.#admit(request)
+    this.#admit(request, asker)
     const bucket = this.multiMasterOf(operation.key)
     if (bucket !== undefined) return this.multiMaster!.writeOne(bucket, operation, quorum, asker)
     checkStrong(operation, quorum)
@@ -166,7 +188,7 @@ export class Router {
   async transact(operations: readonly Operation[], quorum: Quorum, asker: SessionAsker, token?: Buffer): Promise<Done> {
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
     const request = new OperationsRequest(operations, true, token)
-    this.#admit(request)
+    this.#admit(request, asker)
     for (const operation of operations) checkStrong(operation, quorum)
     return refuseFailed(operations, await this.route.run(request, asker))
   }
@@ -176,7 +198,7 @@ export class Router {
    * does each key of a multi-master bucket. With keys of many partitions, this takes much less time than `transact`.
    */
   async writeParts(operations: readonly Operation[], quorum: Quorum, asker: SessionAsker): Promise<Done> {
-    this.#admit(new OperationsRequest(operations))
+    this.#admit(new OperationsRequest(operations), asker)
     const strong: number[] = []
     const byKey = new Map<string, { bucket: MultiMasterBucket; key: Buffer; writes: QuorumWrite[] }>()
     for (const [index, operation] of operations.entries()) {
@@ -213,11 +235,16 @@ export class Router {
   /** Deletes the records of a database, or of all. Resolves to the error reply of a leader, if one has refused. */
   async clear(database: number | undefined): Promise<Uint8Array | undefined> {
     if (!database && this.partitions?.buckets !== undefined) await this.multiMaster!.clear()
-    return this.route.clear(database)
+    const { route } = this
+    const failure = await route.clear(database)
+    if (database === undefined && route === this.strong && failure === undefined) await this.garbage.collectEverywhere()
+    else this.garbage.wake()
+    return failure
   }
 
   /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */
   clearRanges(ranges: readonly KeyRange[]): boolean {
+    this.garbage.wake()
     return this.route.clearRanges(ranges)
   }
 }

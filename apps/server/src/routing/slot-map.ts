@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { ClientAddresses, Topology } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
+import { portsFor } from './client-ports.js'
 import type { Partitions } from './partitions.js'
 
 export interface SlotNode {
@@ -27,10 +28,13 @@ export interface SlotMap {
 export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
   createHash('sha1').update(`node ${number}`).digest('hex')
 
-/** The map as this node, which has these addresses, sees it now. */
-export function currentSlotMap(partitions: Partitions | undefined, addresses: ClientAddresses): SlotMap {
+/** The map as this node, which has these addresses, sees it now. `isTls`: for a client that can use only one kind of port. */
+export function currentSlotMap(partitions: Partitions | undefined, own: ClientAddresses, isTls?: boolean): SlotMap {
+  const usable = (all: ClientAddresses) => (isTls === undefined ? all : portsFor(all, isTls))
+  const addresses = usable(own) ?? own
   const topology = partitions?.node.topology
-  if (topology !== undefined) return slotMapOf(topology, partitions!.node.member, addresses, partitions!.livingOthers)
+  if (topology !== undefined)
+    return slotMapOf(topology, partitions!.node.member, addresses, partitions!.livingOthers, usable)
   const peers = partitions?.node.address ?? ''
   const self: SlotNode = { number: 1, addresses, peers, isAlive: true, slots: [[0, slotCount - 1]] }
   return { epoch: 0, self, nodes: [self], byPartition: new Array(partitions?.count ?? 1).fill(self) }
@@ -45,11 +49,13 @@ export function slotMapOf(
   self: number,
   own: ClientAddresses,
   livingOthers: readonly number[],
+  usable = (all: ClientAddresses): ClientAddresses | undefined => all,
 ): SlotMap {
   const nodes = members.flatMap(({ number, state, address: peers, clientAddresses }): SlotNode[] => {
     if (number === self) return [{ number, addresses: own, peers, isAlive: true, slots: [] }]
-    if (state === 'removed' || clientAddresses === undefined) return []
-    return [{ number, addresses: clientAddresses, peers, isAlive: livingOthers.includes(number), slots: [] }]
+    const addresses = clientAddresses && usable(clientAddresses)
+    if (state === 'removed' || addresses === undefined) return []
+    return [{ number, addresses, peers, isAlive: livingOthers.includes(number), slots: [] }]
   })
   const living = new Map(nodes.filter(({ isAlive }) => isAlive).map((node) => [node.number, node]))
   const [standIn] = living.values()

@@ -7,9 +7,10 @@ import {
   type RecordView,
   WriteCursor,
 } from '@caskade/cluster'
-import { databaseOfKey, type Entry } from '@caskade/engine'
+import { databaseOfKey, type Entry, isOfCollection, valueTag } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
-import { type KeyList, keyName } from '../keyspace/keys.js'
+import { loadKeys } from '../keyspace/key-loading.js'
+import { isHidden, type KeyList, keyName } from '../keyspace/keys.js'
 import { type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import {
   decodeEntries,
@@ -40,6 +41,8 @@ import { SessionToken } from './session-token.js'
 const bytesAtOnce = 4 * 1024 * 1024
 /** At most so many keys are deleted at a time. */
 const deletedAtOnce = 20_000
+/** Of them, so many collections: each may bring some hundred deletions of pages along. */
+const collectionsAtOnce = 500
 /** Replies to Redis commands that begin with it are errors. */
 const errorMark = 0x2d
 
@@ -94,6 +97,7 @@ export class StrongRoute implements Route {
         asker,
         place,
         keys: request.lockedKeys(),
+        hasOtherKeys: request.hasOtherKeys === true,
         command,
         writes,
         ...(token && { token }),
@@ -137,7 +141,7 @@ export class StrongRoute implements Route {
       const wanted = indexes.map((index) => keys[index]!)
       const since = consistency === 'session' ? token.of(partition) : 0
       const here =
-        consistency === 'strong'
+        consistency === 'strong' || loadKeys(this.#partitions.node.records.loader, wanted) !== undefined
           ? undefined
           : this.readCopy(partition, since, (records) => readRecords(records, wanted, bytesMax))
       const { result: entries, version } = here ?? (await this.#readAtLeader(partition, wanted, bytesMax))
@@ -214,6 +218,8 @@ export class StrongRoute implements Route {
       )
     const command = encodeOperations(operations, token !== undefined)
     const { reply, version } = await answerTo((asker) => this.submit(request, site, command, asker, 0))
+    const pause = request.writes ? this.#partitions.node.records.backpressure() : undefined
+    if (pause !== undefined) await pause
     if (site !== severalPartitions) session.saw(site, version)
     else for (const { key } of operations) session.saw(this.#of(key), version)
     const outcome = decodeOutcome(reply, command)
@@ -261,12 +267,12 @@ export class StrongRoute implements Route {
   async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
     for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined; ) {
       const { entries, last }: EntryPage = await this.list({ ...range, after })
-      if (!entries.every(visit)) return
+      if (!entries.every((entry) => isHidden(entry.tag) || visit(entry))) return
       after = last
     }
   }
 
-  /** Page by page, with a DEL for each partition. It ends at the first reply that is an error. */
+  /** Page by page, with a DEL for each partition. That leaves some pages to the collector. It ends at the first reply that is an error. */
   async clear(database: number | undefined): Promise<Uint8Array | undefined> {
     const partitions = this.#partitions
     const name = Buffer.from('DEL')
@@ -276,18 +282,25 @@ export class StrongRoute implements Route {
       args.bytes = Buffer.concat([records, name])
       args.add(records.length, args.bytes.length)
       const indexes: number[] = []
-      for (const cursor = new WriteCursor().begin(records); cursor.next(); args.add(cursor.keyStart, cursor.keyEnd))
-        if (database !== 0 || databaseOfKey(records, cursor.keyStart, cursor.keyEnd) === 0) indexes.push(args.count)
-      const parts = indexesByPartition(indexes, (index) =>
-        partitions.of(args.bytes, args.start(index), args.end(index)),
-      )
-      const answers = await Promise.all(
-        Array.from(parts, ([partition, keys]) =>
-          partitions.ask(partition, encodeRedisCommand(2, 0, args, [0, ...keys]), true),
-        ),
-      )
-      const failed = answers.find(({ reply }) => reply[0] === errorMark)
-      if (failed !== undefined) return failed.reply
+      const heads: number[] = []
+      for (const cursor = new WriteCursor().begin(records); cursor.next(); args.add(cursor.keyStart, cursor.keyEnd)) {
+        const { tag, keyStart, keyEnd } = cursor
+        if (tag === valueTag.page || (database === 0 && databaseOfKey(records, keyStart, keyEnd) !== 0)) continue
+        if (isOfCollection(tag)) heads.push(args.count)
+        else indexes.push(args.count)
+      }
+      for (let chosen = indexes; chosen === indexes || chosen.length > 0; chosen = heads.splice(0, collectionsAtOnce)) {
+        const parts = indexesByPartition(chosen, (index) =>
+          partitions.of(args.bytes, args.start(index), args.end(index)),
+        )
+        const answers = await Promise.all(
+          Array.from(parts, ([partition, keys]) =>
+            partitions.ask(partition, encodeRedisCommand(2, 0, args, [0, ...keys]), true),
+          ),
+        )
+        const failed = answers.find(({ reply }) => reply[0] === errorMark)
+        if (failed !== undefined) return failed.reply
+      }
       after = last
     }
     return undefined

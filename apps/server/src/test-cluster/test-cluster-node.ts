@@ -28,6 +28,7 @@ export class NodeRunner implements TestClusterNode {
   peerPort = 0
   #httpPort = 0
   #clusterClientPort = 0
+  #tlsPorts = { resp: 0, http: 0, clusterClient: 0 }
   readonly #config: Partial<NodeConfig>
   readonly #network: Network
   #server: Node | undefined
@@ -39,12 +40,17 @@ export class NodeRunner implements TestClusterNode {
     this.#network = network
   }
 
+  /** Without plain ports, `port` and the URLs are those with TLS. */
+  get #secure(): string {
+    return this.#config.tls?.closesPlainPorts === true ? 's' : ''
+  }
+
   get redisUrl(): string {
-    return `redis://${this.host}:${this.port}`
+    return `redis${this.#secure}://${this.host}:${this.port}`
   }
 
   get url(): string {
-    return `http://${this.host}:${this.#httpPort}`
+    return `http${this.#secure}://${this.host}:${this.#httpPort}`
   }
 
   get isRunning(): boolean {
@@ -60,8 +66,10 @@ export class NodeRunner implements TestClusterNode {
     return this.#inTurn(async () => {
       if (this.isRunning) return
       this.#network.plug(this)
+      const { resp: respPort, http: httpPort, clusterClient: clusterClientPort } = this.#tlsPorts
       const server = await startNode({
         ...this.#config,
+        tls: this.#config.tls && { ...this.#config.tls, respPort, httpPort, clusterClientPort },
         respPort: this.port,
         httpPort: this.#httpPort,
         clusterClientPort: this.#clusterClientPort,
@@ -73,6 +81,7 @@ export class NodeRunner implements TestClusterNode {
       this.port = server.resp.port
       this.#httpPort = server.http.port
       this.#clusterClientPort = server.clusterClientPort
+      this.#tlsPorts = server.tlsPorts ?? this.#tlsPorts
       this.peerPort = server.peers?.port ?? 0
     })
   }

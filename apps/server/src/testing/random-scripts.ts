@@ -15,6 +15,7 @@ const grammar: Record<string, string[]> = {
     2^31  2^32  2^53  2^63  (-2^31-1)  (-2^40)  0.30000000000000004  1234567890123.25  123456789012345
     ($number + $number)  ($number * $small)  ($number / 3)  ($number % 7)  math.floor($number)  #$string
     bit.$bitwise($number, $number)  math.random(100)  math.random($small, $small)  math.random()`),
+  long: list('1  2  2^32  (2^32+1)  (2^40+2)  (2-2^32)  2^63  1e100'),
   bitwise: list('band  bor  bxor  lshift  rshift  arshift  rol  ror  bnot  bswap  tobit'),
   string: list(String.raw`
     ''  'a'  'hello world'  '12'  '0x1F'  ' 1e3 '  'ffffffffff'  '\255\127/"\\'  'two\r\nlines\n'  '-CODE text'  KEYS[1]  ARGV[1]
@@ -36,6 +37,9 @@ const grammar: Record<string, string[]> = {
   value: list(`
     $number  $number  $string  $string  $table  $table  nil  true  false  cjson.null  kept  (1/0)  $call  $call
     tonumber($string)  tonumber($string, 16)  ($number < $number)  ($value or $value)  {string.find($string, $pattern)}
+    {string.find($string, $pattern, $long)}  {string.match($string, $pattern, $long)}  {string.gsub($string, '.', 'x', $long)}
+    {select($long, 1, 2, 3)}  {unpack({1, 2, 3}, $long, 3)}  table.concat({1, 2, 3}, '', $long)  table.remove({1, 2, 3}, $long)
+    (function(t) table.insert(t, $long, 0) return t end)({1, 2})  ('ab'):rep($long)  cjson._VERSION
     cjson.decode([=[$json]=])  cjson.decode(cjson.encode($value))  cmsgpack.pack($value, $value)
     {cmsgpack.unpack(cmsgpack.pack($value, $value))}  {cmsgpack.unpack_one(cmsgpack.pack($value, 1), $small)}
     {cmsgpack.unpack_limit($string, $small)}  struct.pack($layout, $number, $number)  struct.size($layout)

@@ -1,71 +1,66 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
-import { RespClient } from '@caskade/loadgen/testing'
+import { freePort } from '@caskade/loadgen/testing'
 
-/** Major version of the installed redis-server, or 0. */
-export function redisMajor(): number {
+function majorOf(program: string): number {
   try {
-    return Number(/v=(\d+)/.exec(execFileSync('redis-server', ['--version'], { encoding: 'utf8' }))?.[1] ?? 0)
+    return Number(/v=(\d+)/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))?.[1] ?? 0)
   } catch {
     return 0
   }
 }
 
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const address = server.address()
-  server.close()
-  await once(server, 'close')
-  return typeof address === 'object' && address !== null ? address.port : 0
-}
+/** Major version of the installed redis-server, or 0. */
+export const redisMajor = (): number => majorOf('redis-server')
+
+export const valkeyMajor = (): number => majorOf('valkey-server')
+
+export type RedisSettings = Record<string, string | number>
 
 /** redis-server on a free port, with the limit of our server: values of 8 MiB. */
 export class RedisProcess {
   readonly port: number
+  /** It has the files of the server. */
+  readonly directory: string
   readonly #process: ChildProcess
-  readonly #directory: string
+  readonly #closed: Promise<unknown>
 
   private constructor(port: number, process: ChildProcess, directory: string) {
     this.port = port
     this.#process = process
-    this.#directory = directory
+    this.#closed = once(process, 'close')
+    this.directory = directory
   }
 
-  static async start(): Promise<RedisProcess> {
+  static async start(settings: RedisSettings = {}, program = 'redis-server'): Promise<RedisProcess> {
     const directory = mkdtempSync(join(tmpdir(), 'caskade-oracle-'))
     const port = await freePort()
     const options = { port, bind: '127.0.0.1', save: '', appendonly: 'no', dir: directory }
-    const flags = Object.entries({ ...options, 'proto-max-bulk-len': 8 * 1024 * 1024 })
+    const flags = Object.entries({ ...options, 'proto-max-bulk-len': 8 * 1024 * 1024, ...settings })
     const child = spawn(
-      'redis-server',
+      program,
       flags.flatMap(([name, value]) => [`--${name}`, String(value)]),
-      { stdio: 'ignore' },
     )
     const redis = new RedisProcess(port, child, directory)
-    for (let attempt = 0; attempt < 100; attempt++) {
-      try {
-        const client = await RespClient.connect(port)
-        const pong = await client.call('PING')
-        client.close()
-        if (pong === '+PONG\r\n') return redis
-      } catch {
-        await setTimeout(50)
-      }
-    }
+    let log = ''
+    const ready = new Promise<boolean>((resolve) => {
+      for (const stream of [child.stdout, child.stderr])
+        stream.on('data', (chunk) => {
+          log = log.slice(-2000) + chunk
+          if (/Ready to accept/i.test(log)) resolve(true)
+        })
+    })
+    if ((await Promise.race([ready, redis.#closed])) === true) return redis
     await redis.stop()
-    throw new Error('redis-server did not start')
+    throw new Error(`${program} did not start:\n${log}`)
   }
 
   async stop(): Promise<void> {
-    const exited = once(this.#process, 'exit')
     this.#process.kill('SIGKILL')
-    await exited
-    rmSync(this.#directory, { recursive: true, force: true })
+    await this.#closed
+    rmSync(this.directory, { recursive: true, force: true })
   }
 }

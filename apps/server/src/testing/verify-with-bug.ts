@@ -8,12 +8,13 @@ export interface BugRun {
   /** A node is cut off from the others for a while. */
   readonly cuts?: boolean
   readonly multiMaster?: boolean
+  readonly history?: boolean
   readonly roundsMax: number
   /** A regular expression: the rounds end with a verdict that matches it. Another check may notice the bug earlier. */
   readonly until?: string
 }
 
-const { bug, cuts, multiMaster, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
+const { bug, cuts, multiMaster, history, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
 if (bug !== undefined) register('./bug-hooks.js', import.meta.url, { data: bug })
 const { createTestCluster } = await import('../test-cluster/index.js')
 const { Verification } = await import('../cli/verify/verification.js')
@@ -25,6 +26,7 @@ const nodes = cluster.nodes.map(({ number, server: { resp, http } }) => ({ numbe
 for (let round = 1; round <= roundsMax; round++) {
   const verification = new Verification({ nodes: () => nodes, partitions, requestTimeoutMs }, { seed: round, speed: 4 })
   if (multiMaster) await verification.addMultiMaster()
+  if (history) await verification.addChangeStream({ switchesOn: true })
   await delay(300)
   if (cuts) {
     verification.context.pace.hurry(100)

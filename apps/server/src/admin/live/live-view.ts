@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Store } from '@caskade/engine'
+import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
@@ -20,6 +21,7 @@ export interface LiveSources {
   resp: RespFigures
   traffic: Traffic
   warnings: RecentWarnings
+  backups: Pick<Backups, 'target'>
   log: Logger
 }
 
@@ -35,8 +37,8 @@ const watchedMs = 4000
  */
 export class LiveView {
   readonly #sources: LiveSources
-  /** With the ring that each has. */
-  readonly #viewers = new Map<ServerResponse, Ring | undefined>()
+  /** `ring`: the one that it has. */
+  readonly #viewers = new Map<ServerResponse, { ring?: Ring | undefined; readonly seesKeys: () => boolean }>()
   #isSending = false
   #sampler: NodeSampler | undefined
   #unwatch: NodeJS.Timeout | undefined
@@ -51,9 +53,10 @@ export class LiveView {
     return this.#viewers.size >= viewersMax
   }
 
-  add(viewer: ServerResponse): void {
+  /** `seesKeys`: whether its user may know the names of all keys. */
+  add(viewer: ServerResponse, seesKeys: () => boolean): void {
     if (viewer.closed) return
-    this.#viewers.set(viewer, undefined)
+    this.#viewers.set(viewer, { seesKeys })
     viewer.once('close', () => this.#viewers.delete(viewer))
     viewer.write(`retry: ${everyMs}\n\n`)
     if (!this.#isSending) this.#sendWhileWatched().catch((error: unknown) => this.#fail(error))
@@ -82,16 +85,22 @@ export class LiveView {
   }
 
   async #send(builder: UpdateBuilder): Promise<void> {
-    const { ring, ...rest } = await builder.next()
+    const { ring, ...built } = await builder.next()
+    const rest = { ...built, backup: this.#sources.backups.target.times }
     const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
     const short = event(rest)
     let whole: Buffer | undefined
     for (const [viewer, known] of this.#viewers) {
       // A viewer that does not read misses updates, so that they do not pile up.
       if (viewer.writableNeedDrain) continue
-      if (known !== ring) whole ??= event({ ...rest, ring })
-      viewer.write(known === ring ? short : whole)
-      this.#viewers.set(viewer, ring)
+      const hasRing = known.ring === ring
+      if (!hasRing) whole ??= event({ ...rest, ring })
+      if (known.seesKeys()) viewer.write(hasRing ? short : whole)
+      else {
+        const warnings = rest.warnings.map((warning) => ({ ...warning, details: '' }))
+        viewer.write(event({ ...rest, hotKeys: [], bigKeys: [], warnings, ...(!hasRing && { ring }) }))
+      }
+      known.ring = ring
     }
   }
 

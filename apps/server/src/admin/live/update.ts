@@ -19,8 +19,21 @@ export interface Update {
   /** The newest first. */
   changes: Change[]
   warnings: (Warning & { node: number })[]
+  /** In milliseconds since the epoch, as `caskade backup run` has reported them. 0: it has not. */
+  backup?: { restorableAt: number; provenAt: number }
   /** Absent: it is as in the update before. */
   ring?: Ring
+}
+
+/** The user of the page. The node checks each request anyway: this only tells what to offer. */
+export interface PageLogin {
+  name: string
+  /** There are other users than `default`. */
+  hasOthers: boolean
+  /** It gets updates. */
+  mayLook: boolean
+  mayWrite: boolean
+  maySwitchHistory: boolean
 }
 
 export interface Health {

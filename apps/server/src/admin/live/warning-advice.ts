@@ -11,6 +11,21 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check that all nodes have the same password and version, and that no client uses the port for other nodes.',
   ],
   [
+    /^peer-tls-refused$/,
+    'A caller at the port for other nodes was refused: it uses no TLS, or another secret.',
+    'Give all nodes the same --cluster-secret-file. While a running cluster changes over, add --peer-tls optional.',
+  ],
+  [
+    /^tls-refused$/,
+    'A client was refused at a TLS port.',
+    'The log has the reason and the address. Check that the client uses TLS, and its certificates.',
+  ],
+  [
+    /^certificate-not-reloaded$/,
+    'The files of the certificate are of no use. The old certificate stays until the node ends.',
+    'Mend the files before the next start: the node would refuse them.',
+  ],
+  [
     /^etcd-unusable$/,
     'The node could not use etcd. Meanwhile a dead leader gets no successor.',
     'Check etcd, and restart no node until it works. "caskade status" shows the reason.',
@@ -59,6 +74,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     /^(only-copy-damaged|damage-not-removed)$/,
     'A file is damaged, and does not heal by itself.',
     'Check the disk and its free space. The runbook for a damaged member has the steps.',
+  ],
+  [
+    /^history-not-trimmed$/,
+    'Old changes could not be removed from the history. The node tries again.',
+    'Check the free space of the data directory, and in a cluster that most nodes are alive.',
   ],
   [
     /^scrub-not-noted$/,
@@ -125,6 +145,26 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     /use too much memory/,
     'A client was disconnected, because all clients together used too much memory.',
     'Find clients with very long pipelines or unread replies with CLIENT LIST.',
+  ],
+  [
+    /^login-refused$/,
+    'A client has sent a wrong name or password, or its user is switched off.',
+    'The log has the address of the client. If you do not know it, close the ports to it.',
+  ],
+  [
+    /^access-refused$/,
+    'A user has asked for something without the right for it.',
+    'ACL LOG tells the user, the command and the key. "caskade user list" shows the rights.',
+  ],
+  [
+    /^users-without-secret$/,
+    'This cluster has users, but whoever knows the password can join it as a node.',
+    'Start all nodes with --cluster-secret-file, and without --peer-tls optional.',
+  ],
+  [
+    /^default-user-unlocked$/,
+    'The user default may do everything at this node.',
+    'When an administrator can log in again, start the node without --unlock-default-user.',
   ],
   [
     /^background save failed$/,

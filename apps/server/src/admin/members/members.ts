@@ -121,6 +121,7 @@ export class Members {
     await node.join(addresses, replaces).catch((error: unknown) => {
       throw error instanceof RangeError ? refusal(error.message) : error
     })
+    this.#partitions.onJoining?.()
     const deadlineMs = performance.now() + changeMs
     while (node.strong === undefined) {
       if (node.joinRefusal !== undefined) throw refusal(`${node.joinRefusal}, and with --join`)

@@ -13,21 +13,27 @@ export interface RouteCounter {
 
 export class HttpCounters {
   readonly routes = new Map<string, RouteCounter>()
+  /** The same, so that a request makes no string. */
+  readonly #byRoute = new Map<string, RouteCounter[]>()
   /** Connections closed at once because too many were open. */
   connectionsDropped = 0
   /** Requests with bad syntax or too long headers, and requests that did not arrive in time. */
   clientErrors = 0
 
   add(method: string, route: string, status: number, seconds: number): void {
-    const name = `${method} ${route} ${status}`
-    let counter = this.routes.get(name)
-    if (counter === undefined) {
-      counter = { method, route, status, count: 0, seconds: 0, buckets: requestSecondsBounds.map(() => 0) }
-      this.routes.set(name, counter)
-    }
+    const counter = this.#counterOf(method, route, status)
     counter.count++
     counter.seconds += seconds
     const bucket = requestSecondsBounds.findIndex((bound) => seconds <= bound)
     if (bucket !== -1) counter.buckets[bucket]!++
+  }
+
+  #counterOf(method: string, route: string, status: number): RouteCounter {
+    const ofRoute = this.#byRoute.get(route) ?? []
+    for (const known of ofRoute) if (known.status === status && known.method === method) return known
+    const counter = { method, route, status, count: 0, seconds: 0, buckets: requestSecondsBounds.map(() => 0) }
+    this.#byRoute.set(route, [...ofRoute, counter])
+    this.routes.set(`${method} ${route} ${status}`, counter)
+    return counter
   }
 }

@@ -3,6 +3,7 @@ import type { StoreStats } from '@caskade/engine'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/resp-counters.js'
+import type { HistoryFigures } from '../../routing/node-history.js'
 import type { CommandFigures, HttpFigures, RespFigures } from '../port-figures.js'
 import { clusterGauges, damageGauges } from './cluster-gauges.js'
 import { histogramText, type Series } from './histogram-text.js'
@@ -35,7 +36,7 @@ export interface MetricSources {
   loopDelay: LoopDelay
   ready: () => boolean
   isCollectionStopped: () => boolean
-  backups: Pick<Backups, 'completedAt'>
+  backups: Pick<Backups, 'completedAt' | 'target'>
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   /** `undefined`: the node is alone. */
@@ -43,6 +44,10 @@ export interface MetricSources {
   /** Milliseconds since the epoch. 0: never. */
   scrubbedAt: () => number
   clockOffsetMs: () => number
+  /** Milliseconds since the epoch. 0: the node has no certificate. */
+  certificateExpiresAt: () => number
+  /** `undefined`: history is off. */
+  history: () => HistoryFigures | undefined
 }
 
 /** Prometheus asks for base units in names. */
@@ -118,6 +123,16 @@ export function createMetrics(sources: MetricSources): Metrics {
     () => sources.backups.completedAt / 1000,
   )
   gauge(
+    'caskade_backup_restorable_time_seconds',
+    'The newest moment that the target of "caskade backup run" can restore, in seconds since the epoch; 0 if none has reported.',
+    () => sources.backups.target.times.restorableAt / 1000,
+  )
+  gauge(
+    'caskade_backup_proven_time_seconds',
+    'When a restore has last proven that target, in seconds since the epoch; 0 if never.',
+    () => sources.backups.target.times.provenAt / 1000,
+  )
+  gauge(
     'caskade_event_loop_delay_p99_seconds',
     'How late timers ran in the last seconds, 99th percentile.',
     () => sources.loopDelay.p99Ms / 1000,
@@ -153,6 +168,20 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_collection_stopped',
     '1 while deleted records of multi-master buckets are kept because a node is away.',
     () => Number(sources.isCollectionStopped()),
+  )
+
+  for (const [name, help, field, perUnit] of [
+    ['kept_seconds', 'The span that the history really keeps.', 'keptMs', 1000],
+    ['keep_seconds', 'The span that the history is to keep. 0: it is off.', 'keepMs', 1000],
+    ['bytes', 'About so much disk space the history takes at this node.', 'bytes', 1],
+    ['readers', 'Readers of change streams that wait for changes at this node.', 'readers', 1],
+  ] as const)
+    gauge(`caskade_history_${name}`, help, () => (sources.history()?.[field] ?? 0) / perUnit)
+
+  gauge(
+    'caskade_certificate_expiry_timestamp_seconds',
+    'When the certificate of the TLS ports expires. 0: there is none.',
+    () => sources.certificateExpiresAt() / 1000,
   )
 
   gauge('caskade_http_connections', 'Open HTTP connections.', () => sources.http.connections())

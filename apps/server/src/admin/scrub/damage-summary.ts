@@ -3,7 +3,7 @@ import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
 
 type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses'>
-type Member = Pick<ClusterReport['nodes'][number], 'node' | 'state' | keyof DamageFacts>
+type Member = Pick<ClusterReport['nodes'][number], 'node' | 'state' | 'partitionsBehind' | keyof DamageFacts>
 
 /** What a node tells the others. */
 export const damageFacts = (damage: MemberDamage | undefined): DamageFacts => ({
@@ -12,13 +12,19 @@ export const damageFacts = (damage: MemberDamage | undefined): DamageFacts => ({
   partitionsWithLosses: damage?.partitionsWithLosses ?? 0,
 })
 
-export const isDamaged = (member: Member): boolean => damageSentences(member).length > 0
-
 export function damageSentences({ node, state, damagedPartitions = 0, lastingDamage = '' }: Member): string[] {
   if (state === 'dead') return []
   if (lastingDamage !== '') return [`Node ${node} has damage that does not heal by itself: ${lastingDamage}.`]
   if (damagedPartitions === 0) return []
   return [`Node ${node} was damaged, and is learning ${countOf(damagedPartitions, 'partition')} again from the others.`]
+}
+
+/** Why a living node cannot take the place of another one: it is damaged, or it is catching up. */
+export function lackSentences(member: Member): string[] {
+  const { node, partitionsBehind = 0 } = member
+  const damage = damageSentences(member)
+  if (damage.length > 0 || partitionsBehind === 0) return damage
+  return [`Node ${node} is catching up in ${countOf(partitionsBehind, 'partition')}.`]
 }
 
 export function lossSentences({ node, partitionsWithLosses = 0 }: Member): string[] {
@@ -30,12 +36,13 @@ export function lossSentences({ node, partitionsWithLosses = 0 }: Member): strin
 
 type Figures = Pick<ClusterReport, 'withFewerCopies' | 'fewestCopies' | 'spareNodes'>
 
-/** A damaged copy does not count. Programs wait for these figures before they stop the next node. */
-export function withoutDamagedCopies(report: Omit<ClusterReport, 'summary'>): Figures {
+/** A copy that is damaged or catching up does not count. Programs wait for these figures before they stop the next node. */
+export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Figures {
   const { nodes, withFewerCopies, fewestCopies, spareNodes } = report
-  const counts = nodes.flatMap(({ state, damagedPartitions }) =>
-    state === 'alive' && damagedPartitions ? [damagedPartitions] : [],
-  )
+  const counts = nodes
+    .filter(({ state }) => state === 'alive')
+    .map(({ damagedPartitions = 0, partitionsBehind = 0 }) => Math.max(damagedPartitions, partitionsBehind))
+    .filter((count) => count > 0)
   return {
     withFewerCopies: Math.max(withFewerCopies, ...counts),
     fewestCopies: Math.max(0, fewestCopies - counts.length),

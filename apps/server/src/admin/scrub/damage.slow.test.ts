@@ -29,6 +29,8 @@ async function filled(nodes = 3, config: TestNodeConfig = {}) {
     config: (node) => ({ requestTimeoutMs: 60_000, logLevel: 'info', logFile: join(logs, `${node}`), ...config }),
   })
   await fill(cluster.node(1))
+  // A node that starts applies the last entry of each partition again. That must not cover the keys of a damaged block.
+  await fill(cluster.node(1), keys.slice(0, 110))
   await expect.poll(() => wrongKeys(cluster.nodes.at(-1)!, 'eventual'), patiently).toEqual([])
   const logOf = (node: number) => readFileSync(join(logs, `${node}`), 'utf8')
   const hasLoss = () => cluster.nodes.some(({ number }) => logOf(number).includes('writes-may-be-lost'))

@@ -99,7 +99,8 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
   marks({ range, canWait, partitions }: ScrubQuestions['marks'][0]): ScrubQuestions['marks'][1] | undefined {
     return this.#read(canWait, (strong, { clock }) => {
       const marks = markRange(strong.store, range, partitions)
-      const livesUntilMs = clock() + expiryMarginMs
+      // After a clock was ahead, records expire by the later time that the store has reached.
+      const livesUntilMs = Math.max(clock(), this.#store.clock?.latestMs ?? 0) + expiryMarginMs
       const readings = partitions.flatMap((partition): [number, CopyReading][] => {
         const applied = strong.appliedEntry(partition)
         const own = marks.filter((mark) => mark.partition === partition)

@@ -1,14 +1,30 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { decodeScrubNotes, encodeScrubNotes, type ScrubNotes } from './scrub-notes-format.js'
+
+export const scrubNotesOf = (directory: string): string => join(directory, 'cluster', 'scrub.json')
+
+async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
+  await writeFile(`${path}.new`, encodeScrubNotes(notes), { mode: 0o600 })
+  await rename(`${path}.new`, path)
+}
+
+/** Removes the key up to which a scrub has come from the notes, if there are any. */
+export async function forgetScrubbedKey(path: string): Promise<void> {
+  const notes = decodeScrubNotes(await readFile(path, 'utf8').catch(() => ''))
+  if (notes?.after !== undefined) await writeNotes(path, { ...notes, after: undefined })
+}
 
 /** When the next scrub in the background is due, and how far it has come. It is kept in a file, without a sync. */
 export class ScrubSchedule {
   readonly #path: string
   readonly #intervalMs: number
+  readonly #notesKeys: boolean
   #notes: ScrubNotes | undefined
   #isChanged = false
 
-  constructor(path: string, intervalMs: number) {
+  constructor(path: string, intervalMs: number, notesKeys = true) {
+    this.#notesKeys = notesKeys
     this.#path = path
     this.#intervalMs = intervalMs
   }
@@ -33,8 +49,7 @@ export class ScrubSchedule {
     }
     if (!this.#isChanged) return
     this.#isChanged = false
-    await writeFile(`${this.#path}.new`, encodeScrubNotes(this.#notes), { mode: 0o600 })
-    await rename(`${this.#path}.new`, this.#path)
+    await writeNotes(this.#path, this.#notesKeys ? this.#notes : { ...this.#notes, after: undefined })
   }
 
   /** Also if the clock was far ahead when the last one ended. */

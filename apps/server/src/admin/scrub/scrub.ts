@@ -1,15 +1,16 @@
-import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { Store } from '@caskade/engine'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { type AskNode, ScrubAnswers, type ScrubQuestions, type ScrubTopic } from './scrub-answers.js'
 import { ScrubRun, type ScrubRunOptions } from './scrub-run.js'
-import { ScrubSchedule } from './scrub-schedule.js'
+import { ScrubSchedule, scrubNotesOf } from './scrub-schedule.js'
 import type { ScrubReport } from './scrub-schema.js'
 import { hasFoundDamage, isComplete } from './scrub-summary.js'
 
 export interface ScrubOptions {
+  /** False: the plain file with its progress has no key, so a scrub begins again after a restart. */
+  readonly notesKeys?: boolean
   readonly store: Store
   readonly partitions: Partitions | undefined
   /** From the end of one scrub in the background to the beginning of the next. 0: there are none. */
@@ -40,7 +41,7 @@ export class Scrub {
     const { store, partitions, intervalMs } = options
     this.#options = options
     this.#answers = new ScrubAnswers(store, partitions)
-    this.#schedule = new ScrubSchedule(join(store.directory, 'cluster', 'scrub.json'), intervalMs)
+    this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.notesKeys)
     partitions?.topics.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
     this.#timer = setInterval(() => this.#look(), Math.min(intervalMs || lookMsMax, lookMsMax)).unref()
     this.#look()

@@ -12,7 +12,7 @@ test('a sound cluster has no problem, and a dead node is one', async () => {
   await using cluster = await createTestCluster({ nodes: 3, config: { password: 'two wörds' } })
   const doctor = () => caskade(['doctor', '--url', cluster.url, '--password', 'two wörds'])
   const { code, out } = await doctor()
-  expect(out).toMatch(/^cluster +ok\naddresses +ok\nclocks +ok\n.*Checked 3 nodes: 0 problems/s)
+  expect(out).toMatch(/^cluster +ok\naddresses +ok\ntls +ok\nusers +ok\nclocks +ok\n.*Checked 3 nodes: 0 problems/s)
   expect(code).toBe(0)
   expect((await readdir(cluster.node(1).server.store.directory)).join()).not.toContain('checkup')
   await cluster.stop(3)

@@ -4,9 +4,12 @@ import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { nodeNames } from '../../admin/cluster-summary.js'
 import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
+import { ofEncryption } from './encryption-findings.js'
+import { tlsFindings } from './tls-findings.js'
+import { userFindings } from './user-findings.js'
 import type { Listener, Visit } from './visit.js'
 
-export const topics = ['cluster', 'addresses', 'clocks', 'disks', 'limits'] as const
+export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits'] as const
 
 export interface Finding {
   /** `problem`: something does not work now. `warning`: it may not later. */
@@ -39,8 +42,10 @@ export function findingsOf(
       ...ofCluster(report),
     ],
     addresses: visits.flatMap((visit) => [...ofAddresses(visit, checkups)]),
+    tls: tlsFindings(checkups),
+    users: userFindings(checkups),
     clocks: visits.flatMap((visit) => [...ofClock(visit)]),
-    disks: checkups.flatMap((checkup) => [...ofDisk(checkup)]),
+    disks: [...checkups.flatMap((checkup) => [...ofDisk(checkup)]), ...ofEncryption(checkups)],
     limits: [
       ...checkups.flatMap((checkup) => [...ofOpenFiles(checkup)]),
       ...machines.flatMap((machine) => [...ofMachine(machine, visits)]),
@@ -101,13 +106,15 @@ const listeners: [listener: Listener, name: string, flag: string][] = [
 ]
 const openOrSet = (flag: string) => `Open the port in the firewall, or give the node the right address with ${flag}.`
 
-function* ofAddresses({ member, failures }: Visit, checkups: readonly Checkup[]): Generator<Finding> {
+function* ofAddresses({ member, failures, isTls }: Visit, checkups: readonly Checkup[]): Generator<Finding> {
   const { node } = member
+  const ports = (isTls && member.tls) || member
+  const suffix = isTls ? '-tls' : ''
   for (const [listener, name, flag] of listeners)
     if (failures[listener] !== undefined)
       yield problem(
-        `The ${name} address of node ${node}, ${member[listener] ?? 'unknown'}, does not work from here: ${failures[listener]}.`,
-        openOrSet(flag),
+        `The ${name} address of node ${node}, ${ports[listener] ?? 'unknown'}, does not work from here: ${failures[listener]}.`,
+        openOrSet(flag + suffix),
       )
   const failed = checkups.flatMap(({ node: from, unreached }) =>
     unreached.filter((each) => each.node === node).map(({ reason }) => ({ from, reason })),
@@ -119,10 +126,10 @@ function* ofAddresses({ member, failures }: Visit, checkups: readonly Checkup[])
       openOrSet('--advertise'),
     )
   }
-  if (member.resp !== undefined && member.clusterClient === member.resp)
+  if (ports.resp !== undefined && ports.clusterClient === ports.resp)
     yield warning(
       `Node ${node} sends cluster clients to its Redis port, where they do not hear of new leaders.`,
-      'If you use such clients, set --advertise-cluster-client.',
+      `If you use such clients, set --advertise-cluster-client${suffix}.`,
     )
 }
 

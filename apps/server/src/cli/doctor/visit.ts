@@ -2,7 +2,9 @@ import type { Checkup } from '../../admin/checkup.js'
 import { clockOffsetMs } from '../../admin/clock-watch.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { exchange, failureOf, reachMs } from '../../admin/reach.js'
+import { portsFor } from '../../routing/client-ports.js'
 import { idOf } from '../../routing/slot-map.js'
+import { authText, type NodeAccess, urlAt } from '../node-address.js'
 import { NodeClient } from '../node-client.js'
 
 export type Listener = 'resp' | 'clusterClient' | 'http'
@@ -11,6 +13,8 @@ type Member = ClusterReport['nodes'][number]
 /** What `caskade doctor` has found at a living node. */
 export interface Visit {
   readonly member: Member
+  /** The TLS addresses were tried, not the plain ones: the password must not leave as plain text. */
+  readonly isTls?: boolean
   /** Why an advertised address does not lead from here to the node. */
   readonly failures: Partial<Record<Listener, string>>
   /** Both absent if the node was not reached over HTTP. The offset is that from the clock of this machine. */
@@ -18,12 +22,16 @@ export interface Visit {
   readonly clockOffsetMs?: number
 }
 
-/** `known`: an address at which the node has answered already. */
-export async function visit(member: Member, password: string | undefined, known: URL | undefined): Promise<Visit> {
+/** `isAsked`: the node has answered already, at the address of `access`. */
+export async function visit(member: Member, access: NodeAccess, isAsked: boolean): Promise<Visit> {
+  const { tls } = access
+  const isTls = tls !== undefined
+  const ports = portsFor(member, isTls)
   const failures: Visit['failures'] = {}
   const attempt = async <T>(listener: Listener, run: (address: string) => Promise<T>) => {
     try {
-      const address = member[listener]
+      if (ports === undefined) throw new Error(isTls ? 'the node has no TLS ports' : 'the node has only TLS ports')
+      const address = ports[listener]
       if (address === undefined) throw new Error('the node has not told it yet')
       return await run(address)
     } catch (error) {
@@ -32,17 +40,17 @@ export async function visit(member: Member, password: string | undefined, known:
     }
   }
   const atAdvertised = await attempt('http', async (address) => {
-    await exchange(address, '')
-    return askOverHttp(new URL(`http://${address}`), password, member)
+    await exchange(address, '', tls)
+    return askOverHttp({ ...access, url: urlAt(address, tls) }, member)
   })
-  const found = atAdvertised ?? (known && (await askOverHttp(known, password, member).catch(() => undefined)))
-  const askThere = (address: string) => askOverResp(address, password, member.node, found?.checkup.runId)
+  const found = atAdvertised ?? (isAsked ? await askOverHttp(access, member).catch(() => undefined) : undefined)
+  const askThere = (address: string) => askOverResp(address, access, member.node, found?.checkup.runId)
   await Promise.all([attempt('resp', askThere), attempt('clusterClient', askThere)])
-  return { member, failures, ...found }
+  return { member, isTls, failures, ...found }
 }
 
-async function askOverHttp(url: URL, password: string | undefined, { node, peers }: Member) {
-  const client = new NodeClient({ url, password, timeoutMs: 5 * reachMs })
+async function askOverHttp(access: NodeAccess, { node, peers }: Member) {
+  const client = new NodeClient({ ...access, timeoutMs: 5 * reachMs })
   const ask = async (method: 'GET' | 'POST', path: string) => JSON.parse(`${(await client.ask({ method, path })).body}`)
   try {
     const checkup: Checkup = await ask('POST', '/api/v1/checkup')
@@ -58,9 +66,8 @@ async function askOverHttp(url: URL, password: string | undefined, { node, peers
   }
 }
 
-async function askOverResp(address: string, password: string | undefined, node: number, runId = ''): Promise<void> {
-  const auth = password === undefined ? '' : `*2\r\n$4\r\nAUTH\r\n$${Buffer.byteLength(password)}\r\n${password}\r\n`
-  const answer = await exchange(address, `${auth}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`)
+async function askOverResp(address: string, access: NodeAccess, node: number, runId = ''): Promise<void> {
+  const answer = await exchange(address, `${authText(access)}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`, access.tls)
   if (answer.includes(idOf({ number: node })) && answer.includes(runId)) return
   throw new Error(/^-([ -~]{1,100})/.exec(answer)?.[1] ?? 'another node or program answers there')
 }

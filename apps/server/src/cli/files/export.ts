@@ -6,15 +6,17 @@ import { createGzip } from 'node:zlib'
 import { readLine } from '../../http/write-decoder.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { bytesText, countOf } from '../../number-text.js'
-import { type Command, write } from '../command-context.js'
-import { CliError, exitCode } from '../exit-code.js'
+import { type Command, type CommandContext, write } from '../command-context.js'
+import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
+import { collectionLines, listedCollection } from './collection-export.js'
 import { arrayForm, type ExportForm, ndjsonForm } from './export-form.js'
 import { nodeFacts } from './node-facts.js'
 import { oldCheckpointKey } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessOf } from './progress-file.js'
+import { RedisLink } from './redis-link.js'
 
 interface ExportProgress {
   records: number
@@ -28,7 +30,7 @@ interface ExportProgress {
 const isPacked = (path: string) => /\.gz$/i.test(path)
 
 async function formOf(format: string): Promise<ExportForm> {
-  if (format === 'dynamodb') throw new CliError(exitCode.usage, 'an export has the format ndjson, json or csv')
+  if (format === 'dynamodb') throw new CliError(exitCode.usage, 'an export has the format ndjson, json, csv or rdb')
   if (format === 'csv') return (await import('./csv-export.js')).csvForm()
   return format === 'json' ? arrayForm : ndjsonForm
 }
@@ -72,14 +74,61 @@ async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes:
   await rename(partial, path)
 }
 
-export const exportFile: Command = async ({ config, args, out, err }) => {
+function report(
+  { config, out }: CommandContext,
+  path: string,
+  records: number,
+  bytes: number,
+  startedMs: number,
+): void {
+  const seconds = (performance.now() - startedMs) / 1000
+  out.write(
+    config.text('output') === 'table'
+      ? `exported ${countOf(records, 'record')} (${bytesText(bytes)}) to ${path} in ${seconds.toFixed(2)} s\n`
+      : `${JSON.stringify({ records, bytes, seconds, file: path })}\n`,
+  )
+}
+
+/** It always begins again. */
+async function exportRdb(context: CommandContext, path: string): Promise<ExitCode> {
+  const { config, out, err } = context
+  if (config.has('limit')) throw new CliError(exitCode.usage, '--limit is not for an RDB file')
+  const { RdbExport } = await import('../move-in/rdb-export.js')
+  const started = performance.now()
+  const client = await NodeClient.from(config)
+  const link = new RedisLink(config, client)
+  const progress = await createProgress('exporting', err, config.boolean('progress') && path !== '-', () =>
+    performance.now(),
+  )
+  try {
+    const { keysEstimate } = await nodeFacts(client)
+    const rdb = new RdbExport(link, config.optionalText('prefix'))
+    const chunks = rdb.chunks(() => progress.update(rdb.keys, keysEstimate, rdb.keys))
+    if (path === '-') for await (const chunk of chunks) await write(out, chunk)
+    else {
+      await writeFile(path, chunks, 0)
+      progress.stop()
+      report(context, path, rdb.keys, rdb.bytes, started)
+    }
+    return exitCode.ok
+  } finally {
+    progress.stop()
+    link.close()
+    client.close()
+  }
+}
+
+export const exportFile: Command = async (context) => {
+  const { config, args, out, err } = context
   const path = args[0] ?? '-'
   const toFile = path !== '-'
-  const format = config.optionalText('format') ?? (/\.csv(?:\.gz)?$/i.test(path) ? 'csv' : 'ndjson')
+  const format = config.optionalText('format') ?? /\.(csv|rdb)(?:\.gz)?$/.exec(path.toLowerCase())?.[1] ?? 'ndjson'
+  if (format === 'rdb') return exportRdb(context, path)
   const form = await formOf(format)
   const prefix = config.optionalText('prefix')
   const limit = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
   const client = await NodeClient.from(config)
+  const link = new RedisLink(config, client)
   const clock = () => performance.now()
   const started = clock()
   let saved: ProgressFile<ExportProgress> | undefined
@@ -101,6 +150,30 @@ export const exportFile: Command = async ({ config, args, out, err }) => {
       if (saved !== undefined) hash.update(chunk)
       return chunk
     }
+    /** The lines of a page, with the members of its collections. */
+    async function* filled(lines: readonly Buffer[]): AsyncGenerator<Buffer> {
+      let plain: Buffer[] = []
+      const take = () => {
+        const [taken, isFirst] = [plain, bytes === Buffer.byteLength(form.start)]
+        plain = []
+        return counted(form.page(taken, isFirst))
+      }
+      for (const line of lines) {
+        const collection = listedCollection(line)
+        if (collection === undefined) plain.push(line)
+        else if (format === 'csv')
+          throw new CliError(
+            exitCode.failed,
+            `CSV cannot hold a ${collection.type}: export as NDJSON, or with a --prefix that has no collections`,
+          )
+        else
+          for await (const piece of collectionLines(link, collection)) {
+            plain.push(piece)
+            yield take()
+          }
+      }
+      if (plain.length > 0) yield take()
+    }
     async function* chunks(): AsyncGenerator<Buffer> {
       if (earlier === undefined) yield counted(Buffer.from(form.start))
       for (let cursor = earlier?.cursor; records < limit; ) {
@@ -109,7 +182,7 @@ export const exportFile: Command = async ({ config, args, out, err }) => {
           headers: { accept: 'application/x-ndjson' },
         })
         const lines = linesOf(body).filter((line) => oldCheckpointKey(line) === undefined)
-        if (lines.length > 0) yield counted(form.page(lines, records === 0))
+        yield* filled(lines)
         records += lines.length
         progress.update(records, prefix === undefined ? keysEstimate : 0, records)
         cursor = headers['caskade-cursor'] as string | undefined
@@ -129,16 +202,11 @@ export const exportFile: Command = async ({ config, args, out, err }) => {
     saved?.remove()
     const warning = form.warning?.()
     if (warning !== undefined) err.write(`warning: ${warning}\n`)
-    if (!toFile) return exitCode.ok
-    const seconds = (clock() - started) / 1000
-    out.write(
-      config.text('output') === 'table'
-        ? `exported ${countOf(records, 'record')} (${bytesText(bytes)}) to ${path} in ${seconds.toFixed(2)} s\n`
-        : `${JSON.stringify({ records, bytes, seconds, file: path })}\n`,
-    )
+    if (toFile) report(context, path, records, bytes, started)
     return exitCode.ok
   } finally {
     saved?.close()
+    link.close()
     client.close()
   }
 }

@@ -209,7 +209,6 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.csv', 'id,n,n\nu1,1,2\n', 'line 1, column 3 (n): two columns have this name', id],
     ['a.csv', 'id,n\n,1\n', 'line 2, column 1 (id): the cell with the key is empty', id],
     ['commands.aof', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', 'redis-cli -p 7379 --pipe'],
-    ['dump.rdb', latin1('REDIS0010\xfa\x09redis-ver'), 'dump.rdb is a dump of Redis'],
     ['a.xlsx', 'PK\x03\x04', 'save the sheet as "CSV UTF-8"'],
     ['a.gz', gzipSync(ab).subarray(0, -9), 'the compressed data is cut or damaged'],
   ]
@@ -270,6 +269,19 @@ describe('bad lines', () => {
     expect(JSON.parse(skipped.out)).toMatchObject({ records: 2, badLines: 1 })
     expect((await run('in.ndjson', text)).err).toMatch(/^caskade: in.ndjson: line 2: .*CASKADE_CONDITION_FAILED/)
   })
+})
+
+test.each(places)('an import keeps an index in step, $where', async ({ testNode }) => {
+  const { run, caskade } = await importer(testNode)
+  const lines = (...values: unknown[]) =>
+    values.map((n, i) => `${JSON.stringify({ key: `r${i}`, value: { n } })}\n`).join('')
+  expect((await caskade('index', 'put', 'i', 'n')).code).toBe(0)
+  await run('in.ndjson', lines(1, 2, 3))
+  await run('in.ndjson', lines(9, [0, 4]))
+  const found = (await caskade('query', 'i', '-o', 'ndjson')).out.trimEnd().split('\n')
+  expect(found.map((line) => JSON.parse(line).key)).toEqual(['r1', 'r2', 'r1', 'r0'])
+  const check = JSON.parse((await caskade('index', 'check', 'i', '-o', 'json')).out)
+  expect(check).toMatchObject({ records: 3, entries: 4, missing: 0, extra: 0 })
 })
 
 test('an import that failed leaves neither a key nor a file of its own, also after it was mended', async () => {

@@ -4,12 +4,14 @@ import type { Config } from '../../config/resolve-config.js'
 import { settingNamed } from '../../config/settings.js'
 import { jsonBytesMaxOf } from '../../http/write-decoder.js'
 import { bytesText, countOf, countText } from '../../number-text.js'
+import { isRdb } from '../../rdb/rdb-format.js'
 import type { Command, CommandContext } from '../command-context.js'
-import { CliError, ConnectionError, exitCode } from '../exit-code.js'
+import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
 import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { printable } from '../terminal-text.js'
 import { BatchSender, RefusedError } from './batch-sender.js'
+import { type Piece, storePiece } from './collection-import.js'
 import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
 import { jsonRecords } from './json-records.js'
@@ -18,6 +20,8 @@ import { LostRecords } from './lost-records.js'
 import { type NodeFacts, nodeFacts } from './node-facts.js'
 import { deleteOldCheckpoints, oldCheckpointKey } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessOf } from './progress-file.js'
+import { RedisError } from './redis-connection.js'
+import { RedisLink } from './redis-link.js'
 
 /** The node had the records up to `position` before it got the witness. So it has all of them, or lacks the witness. */
 interface ImportProgress {
@@ -44,7 +48,7 @@ function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   return !/json(?:l|lines)?(?:\.gz)?$/i.test(name) && !/^\s*[[{]/.test(head)
 }
 
-async function readerOf(text: InputText, format: string | undefined, rules: ImportRules): Promise<RecordReader> {
+async function readerOf(text: InputText, format: string | undefined, rules: ImportRules): Promise<RecordReader<Piece>> {
   if (isCsv(text, format)) return (await import('./csv-records.js')).csvRecords(text, rules)
   return jsonRecords(text, rules, format === undefined ? undefined : format === 'dynamodb')
 }
@@ -57,18 +61,21 @@ function keyFieldsOf(config: Config): string[] | undefined {
 }
 
 /** A dry run can do without a node. */
-async function factsOf(client: NodeClient, isDry: boolean, warn: (message: string) => void): Promise<NodeFacts> {
+async function factsOf({ config, err }: CommandContext, client: NodeClient): Promise<NodeFacts> {
   try {
     return await nodeFacts(client)
   } catch (error) {
-    if (!isDry || !(error instanceof ConnectionError)) throw error
-    warn(`no node answers at ${client.url.origin}, so values are checked against the default of value-bytes-max`)
+    if (!config.boolean('dry-run') || !(error instanceof ConnectionError)) throw error
+    err.write(
+      `warning: no node answers at ${client.url.origin}, so values are checked against the default of value-bytes-max\n`,
+    )
     const valueBytesMax = settingNamed.get('value-bytes-max')!.default as number
     return { place: '', clockMs: Date.now(), valueBytesMax, keysEstimate: 0, isOrdered: false }
   }
 }
 
-async function store({ config, err }: CommandContext, text: InputText, client: NodeClient): Promise<Outcome> {
+async function store(context: CommandContext, text: InputText, client: NodeClient): Promise<Outcome> {
+  const { config, err } = context
   const isDry = config.boolean('dry-run')
   const skips = config.boolean('skip-bad-lines')
   const format = config.optionalText('format')
@@ -77,7 +84,7 @@ async function store({ config, err }: CommandContext, text: InputText, client: N
   const warn = (message: string) => void say(`warning: ${printable(message)}`)
   const keyFields = keyFieldsOf(config)
   const keyPrefix = config.optionalText('key-prefix') ?? ''
-  const facts = await factsOf(client, isDry, warn)
+  const facts = await factsOf(context, client)
   const { valueBytesMax = storeValueBytesMax } = facts
   // Up to 64 MiB an export writes text with escapes, which can make it six times as long.
   const recordBytesMax = Math.max(64 << 20, jsonBytesMaxOf(valueBytesMax)) + (1 << 20)
@@ -119,10 +126,36 @@ async function store({ config, err }: CommandContext, text: InputText, client: N
   const clock = () => performance.now()
   const progress = await createProgress(isDry ? 'checking' : 'importing', err, config.boolean('progress'), clock)
 
+  const link = new RedisLink(config, client)
+  let before = start.records
+  /** The key that the line before has stored a piece of. */
+  let unfinished: Buffer | undefined
+  let collections = 0
+
+  /** Pieces are not counted in the progress. An import that is resumed begins with the first line of a collection. */
+  async function take(piece: Piece, isAfterOwn: boolean): Promise<BadLine | undefined> {
+    const bad = (cause: string) => ({ line: piece.line, column: '1', cause })
+    if (piece.isMore && !isAfterOwn) return bad('a line with "more" must follow a good line of the same key')
+    if (before <= 0) {
+      // An earlier line may have the same key.
+      if (!isDry) await sender.finish()
+      const refusal = isDry ? undefined : await storePiece(link, piece).catch(refusalIn)
+      if (refusal !== undefined) return bad(refusal)
+      collections += Number(!piece.isMore)
+      outcome.records += Number(!piece.isMore)
+      outcome.bytes += piece.bytes.length + 1
+    }
+    unfinished = piece.key
+    return undefined
+  }
+
   try {
-    let before = start.records
     for await (const records of reader) {
-      for (const record of records) {
+      for (const found of records) {
+        const keyBefore = unfinished
+        unfinished = undefined
+        const record = 'isMore' in found ? await take(found, keyBefore?.equals(found.key) === true) : found
+        if (record === undefined) continue
         if ('cause' in record) {
           if (record.isFatal || !(skips || isDry)) throw new RefusedError(badText(record))
           list(record)
@@ -149,13 +182,20 @@ async function store({ config, err }: CommandContext, text: InputText, client: N
       (failure: unknown) => failure,
     )
     if (first instanceof RefusedError) saved?.remove()
-    throw interrupted(first, text, isDry ? undefined : sender.acknowledged.records - refused)
+    throw interrupted(first, text, isDry ? undefined : sender.acknowledged.records + collections - refused)
   } finally {
     saved?.close()
+    link.close()
     progress.stop()
     for (const warning of lost.warnings()) warn(warning)
   }
   return { ...outcome, records: outcome.records - refused, expired: lost.expired }
+}
+
+/** What the node says of a line. Other errors, such as TRYAGAIN, are not the fault of the line. */
+function refusalIn(error: unknown): string {
+  if (error instanceof RedisError && /^(ERR|WRONG\w+|BUSYGROUP|NOGROUP) /.test(error.message)) return error.message
+  throw error
 }
 
 function interrupted(error: unknown, { name, stamp }: InputText, stored: number | undefined): CliError {
@@ -169,10 +209,32 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
   return new CliError(code, `${reason}\n${countOf(stored, 'record')} ${stored === 1 ? 'is' : 'are'} stored; ${advice}`)
 }
 
+/** `text`: an RDB file. Without one, the source is a server. */
+async function importRedis(context: CommandContext, text?: InputText): Promise<ExitCode> {
+  const client = await NodeClient.from(context.config)
+  try {
+    const { valueBytesMax = storeValueBytesMax } = await factsOf(context, client)
+    if (text !== undefined)
+      return await (await import('../move-in/import-rdb.js')).importRdb(context, client, valueBytesMax, text)
+    return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
+  } finally {
+    text?.close()
+    client.close()
+  }
+}
+
 export const importFile: Command = async (context) => {
   const { config, args, out, input } = context
   const started = performance.now()
-  const text = await openText(args[0]!, input)
+  const [path] = args
+  if (path === undefined && (config.has('from') || config.boolean('finish'))) return importRedis(context)
+  const isFlag = (name: 'from' | 'follow' | 'finish') => config.resolved.get(name)?.source === 'flag'
+  if (path === undefined || isFlag('from') || isFlag('follow') || isFlag('finish'))
+    throw new CliError(exitCode.usage, 'import takes either a file, or --from redis://HOST with or without --follow')
+  if (/^(?:redis|valkey)s?:\/\//.test(path))
+    throw new CliError(exitCode.usage, 'write --from before the address of a server')
+  const text = await openText(path, input)
+  if (isRdb(text.head) || config.optionalText('format') === 'rdb') return importRedis(context, text)
   let client: NodeClient | undefined
   try {
     client = await NodeClient.from(config, config.number('in-flight'))

@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { pipeline, type Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
+import { appendOnlyAdvice } from '../../rdb/rdb-format.js'
 import { CliError, exitCode } from '../exit-code.js'
 
 /** The text of a file as UTF-8, without a byte order mark. Bytes that are no text are passed on. */
@@ -71,13 +72,10 @@ async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): 
 /** How a file begins, as latin1, and what it is then. */
 const otherFiles: readonly (readonly [RegExp, string])[] = [
   [
-    /^(?:REDIS\d{4}|VALKEY\d{3})/,
-    'a dump of Redis (RDB), which import does not read: start redis-server with it, and copy the keys from there',
-  ],
-  [
     /^(?:#TS:\d+\r\n)?\*\d+\r?\n\$\d+\r?\n/,
-    'a file of Redis commands (AOF): send it to the Redis port with "redis-cli -p 7379 --pipe < FILE"',
+    `a file of Redis commands (AOF): ${appendOnlyAdvice}. Plain commands can also go to the Redis port with "redis-cli -p 7379 --pipe < FILE"`,
   ],
+  [/^file \S+\.aof\.\d+\.(?:base|incr)\./, `the manifest of an append-only file (AOF): ${appendOnlyAdvice}`],
   [/^PK[^ -~]{2}/, 'a workbook or another ZIP archive: save the sheet as "CSV UTF-8", or unpack the archive'],
   [/^\xd0\xcf.\xe0\xa1\xb1/s, 'an Excel workbook: save the sheet as "CSV UTF-8"'],
   [/^SQLite format 3\0/, 'a database of SQLite: write a table as CSV with "sqlite3 -header -csv"'],
@@ -106,7 +104,13 @@ export async function openText(path: string, input: NodeJS.ReadableStream): Prom
   const name = path === '-' ? 'standard input' : path
   const unreadable = (error: Error) => new CliError(exitCode.usage, `cannot read ${name}: ${error.message}`)
   const found = path === '-' ? undefined : await stat(path).catch((error) => Promise.reject(unreadable(error)))
-  if (found?.isDirectory()) throw new CliError(exitCode.usage, `${path} is not a file: import its files one by one`)
+  if (found?.isDirectory()) {
+    const isAppendOnly = (await readdir(path)).some((file) => file.endsWith('.aof.manifest'))
+    const what = isAppendOnly
+      ? `has an append-only file (AOF): ${appendOnlyAdvice}`
+      : 'is not a file: import its files one by one'
+    throw new CliError(exitCode.usage, `${path} ${what}`)
+  }
   const file = found && createReadStream(path, { highWaterMark: chunkBytes })
   const stream = file ?? (input as Readable)
   try {

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { operationMembers, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
+import { type Piece, pieceOf } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
 import type { InputText } from './input-text.js'
 import { itemSplitter, type JsonItem, withoutBlanks } from './json-items.js'
@@ -64,8 +65,7 @@ function siblingsJson(json: string): string {
   return `[${siblings.join()}]`
 }
 
-function recordMembers(bytes: Buffer): Member[] {
-  const members = membersOf(bytes)
+function recordMembers(members: readonly Member[]): Member[] {
   const unknown = members.find(({ name }) => !operationMembers.includes(name) && !answerMembers.has(name))
   if (unknown !== undefined)
     throw new Fault(
@@ -163,21 +163,27 @@ function badLine({ bytes, line, column }: JsonItem, lineEnd: number, at: number,
 }
 
 /** `isDynamo`: `undefined` if the first item is to show it. */
-export async function* jsonRecords(text: InputText, rules: ImportRules, isDynamo: boolean | undefined): RecordReader {
+export async function* jsonRecords(
+  text: InputText,
+  rules: ImportRules,
+  isDynamo: boolean | undefined,
+): RecordReader<Piece> {
   const splitter = itemSplitter(text.head, rules.recordBytesMax)
   const { keyFields } = rules
 
-  function read(item: JsonItem): Write {
+  function read(item: JsonItem): Write | Piece {
     const { bytes, line } = item
     if (!isUtf8(bytes)) throw new Fault(firstNotUtf8(bytes), notUtf8)
     isDynamo ??= isDynamoItem(membersOf(bytes)) && !keyFields?.[0]?.startsWith('Item.')
     if (isDynamo) return writeOf(line, dynamoMembers(bytes, keyFields), rules)
     if (keyFields !== undefined) return writeOf(line, documentMembers(bytes, keyFields), rules)
     const write = bytes.includes(splitter.lineEnd) ? undefined : unchanged(item, rules)
-    return write ?? writeOf(line, recordMembers(bytes), rules)
+    if (write !== undefined) return write
+    const members = membersOf(bytes)
+    return pieceOf(line, bytes, members, rules) ?? writeOf(line, recordMembers(members), rules)
   }
 
-  function* records(items: Iterable<JsonItem | BadLine>): Generator<Write | BadLine> {
+  function* records(items: Iterable<JsonItem | BadLine>): Generator<Write | Piece | BadLine> {
     for (const item of items) {
       if ('cause' in item) return yield item
       try {

@@ -34,7 +34,7 @@ export interface BadLine {
 }
 
 /** Yields the records of each piece of a file. */
-export type RecordReader = AsyncIterable<Iterable<Write | BadLine>>
+export type RecordReader<Other = never> = AsyncIterable<Iterable<Write | BadLine | Other>>
 
 /** What is wrong with a record. `at`: a byte of its JSON, or a cell of its row. */
 export class Fault extends Error {

@@ -32,6 +32,10 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
     { bug: ['operations.js', 'watched.some(', '[].some('] },
     /FAILED +Transactions/,
   ],
+  'a part of a transaction is not in the history': [
+    { bug: ['transaction-steps.js', 'view.record(writes)', ''], history: true },
+    /FAILED +All readers/,
+  ],
   'a quorum read of a multi-master bucket asks one owner': [
     { bug: ['get-coordinator.js', 'Math.min(read.r || bucket.r, bucket.n)', '1'], cuts: true, multiMaster: true },
     /FAILED +Multi-master.*\n +(stale-reads|backward-reads|resurrections|write-order)/,
@@ -43,5 +47,5 @@ test.for(Object.entries(bugs))('the clients find over TCP: %s', async ([, [run, 
 })
 
 test('without a bug, they find nothing in the same faults', async ({ expect }) => {
-  expect(await verdictOf({ cuts: true, multiMaster: true, roundsMax: 1 })).not.toContain('FAILED')
+  expect(await verdictOf({ cuts: true, multiMaster: true, history: true, roundsMax: 1 })).not.toContain('FAILED')
 })

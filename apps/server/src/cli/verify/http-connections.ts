@@ -1,5 +1,6 @@
 import { addressText } from '@caskade/cluster'
 import { ConnectionError } from '../exit-code.js'
+import { urlAt } from '../node-address.js'
 import { type Answer, type Ask, NodeClient } from '../node-client.js'
 import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
 
@@ -31,11 +32,18 @@ export class HttpConnections {
 
   of({ http }: TargetNode): NodeClient {
     const { target } = this.#context
-    const url = `http://${addressText(http)}`
+    const address = addressText(http)
     const client =
-      this.#clients.get(url) ??
-      new NodeClient({ url: new URL(url), timeoutMs: answerMsMax(target), password: target.password, connections: 256 })
-    this.#clients.set(url, client)
+      this.#clients.get(address) ??
+      new NodeClient({
+        url: urlAt(address, target.tls),
+        tls: target.tls,
+        timeoutMs: answerMsMax(target),
+        user: target.user,
+        password: target.password,
+        connections: 256,
+      })
+    this.#clients.set(address, client)
     return client
   }
 

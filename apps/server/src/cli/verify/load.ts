@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Address } from '@caskade/cluster'
 import type { Random } from '@caskade/loadgen'
+import type { Pems } from '../../config/pem-files.js'
 import type { Pace } from './pace.js'
 
 export interface TargetNode {
@@ -14,7 +15,10 @@ export interface Target {
   /** Those that clients may try at present: at least one. */
   nodes(): readonly TargetNode[]
   readonly partitions: number
+  readonly user?: string | undefined
   readonly password?: string | undefined
+  /** Present: the addresses of the nodes are those with TLS. */
+  readonly tls?: Pems | undefined
   /** The setting `request-timeout-ms` of the nodes. */
   readonly requestTimeoutMs: number
   /** Their setting `repair-interval-seconds`. Absent: the default. */

@@ -1,4 +1,5 @@
 import { encodeCommand, RespClient } from '@caskade/loadgen'
+import { authCommand } from '../node-address.js'
 import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
 
 export interface Connection {
@@ -67,11 +68,12 @@ export class RespConnections {
   }
 
   async #open(node: TargetNode): Promise<Connection | undefined> {
-    const { password } = this.#context.target
-    const client = await RespClient.connect(node.resp.port, node.resp.host, connectMsMax).catch(() => undefined)
+    const { user, password, tls } = this.#context.target
+    const client = await RespClient.connect(node.resp.port, node.resp.host, connectMsMax, tls).catch(() => undefined)
     if (client === undefined) return undefined
     const connection = { node, client }
-    if (password === undefined || (await this.send(connection, [['AUTH', password]])).length > 0) return connection
+    const auth = authCommand({ user, password })
+    if (auth === undefined || (await this.send(connection, [auth])).length > 0) return connection
     return undefined
   }
 }

@@ -1,5 +1,6 @@
 import { Random } from '@caskade/loadgen'
 import { CliError, exitCode } from '../exit-code.js'
+import { ChangeStreamLoad } from './change-stream-load.js'
 import { HotKeyLoad } from './hot-key-load.js'
 import { HttpConnections } from './http-connections.js'
 import { sendOverResp } from './key-commands.js'
@@ -55,6 +56,7 @@ export class Verification {
   readonly #http: HttpConnections
   /** Their prefixes. */
   readonly #buckets: string[] = []
+  #changeStream: ChangeStreamLoad | undefined
   #stopped: Promise<unknown> | undefined
 
   constructor(target: Target, { seed, speed = 1 }: VerificationOptions) {
@@ -89,6 +91,25 @@ export class Verification {
     this.#loads.push(this.multiMaster)
   }
 
+  /** Starts readers of the change stream, if history is on. `switchesOn`: only for a cluster that exists to be tested. */
+  async addChangeStream({ switchesOn = false } = {}): Promise<void> {
+    const { random, target } = this.context
+    const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{}' } as const
+    await succeedsWithin(recoveryMsMax, async () => {
+      const answer = await this.#http.ask(random.pick(target.nodes()), {
+        path: '/api/v1/history',
+        ...(switchesOn && put),
+      })
+      if (answer === 'uncertain' || answer.status >= 500) return false
+      if (answer.status === 200 && JSON.parse(answer.body.toString()).isOn) {
+        this.#changeStream = new ChangeStreamLoad(this.context, this.#http)
+        this.#loads.push(this.#changeStream)
+      }
+      return true
+    })
+    if (switchesOn && this.#changeStream === undefined) throw new Error('history could not be switched on')
+  }
+
   /** Resolves when no request is under way. */
   async stop(): Promise<void> {
     this.#stopped ??= Promise.all(this.#loads.map((load) => load.stop()))
@@ -121,6 +142,8 @@ export class Verification {
   /** Deletes all keys and buckets of the clients. False: some are left. */
   async deleteAll(): Promise<boolean> {
     await this.stop()
+    // Clients that have left in the middle of a transaction may still write. This waits for their locks.
+    await this.transactions.canReadAll()
     const all = this.#loads.flatMap(({ keys }) => keys).map((key) => ({ key, command: { kind: 'delete' } }) as const)
     while (all.length > 0) {
       const deletions = all.splice(0, deletesPerPipeline)
@@ -136,6 +159,7 @@ export class Verification {
 
   async close(): Promise<void> {
     await this.stop()
+    await this.#changeStream?.close()
     this.#resp.close()
     this.#http.close()
   }

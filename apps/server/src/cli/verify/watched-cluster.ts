@@ -1,37 +1,43 @@
 import { addressFrom, addressText } from '@caskade/cluster'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
+import type { Pems } from '../../config/pem-files.js'
 import type { Config } from '../../config/resolve-config.js'
+import { portsFor } from '../../routing/client-ports.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { nodeAccess } from '../node-address.js'
+import { type NodeAccess, nodeAccess, urlAt } from '../node-address.js'
 import { NodeClient } from '../node-client.js'
 import { answerMsMax, type Target, type TargetNode } from './load.js'
 
-const urlOf = ({ http }: TargetNode) => new URL(`http://${addressText(http)}`)
-
 /** A running cluster, as its nodes describe it. */
 export class WatchedCluster implements Target {
+  readonly user: string | undefined
   readonly password: string | undefined
+  readonly tls: Pems | undefined
   readonly requestTimeoutMs: number
   readonly repairIntervalSeconds: number
   partitions = 0
   /** All nodes are alive, and each partition has a leader and all its copies. */
   isComplete = false
+  readonly #access: NodeAccess
   readonly #nodes = new Map<number, TargetNode>()
 
-  private constructor(password: string | undefined, requestTimeoutMs: number, repairIntervalSeconds: number) {
-    this.password = password
+  private constructor(access: NodeAccess, requestTimeoutMs: number, repairIntervalSeconds: number) {
+    this.#access = access
+    this.user = access.user
+    this.password = access.password
+    this.tls = access.tls
     this.requestTimeoutMs = requestTimeoutMs
     this.repairIntervalSeconds = repairIntervalSeconds
   }
 
   static async from(config: Config): Promise<WatchedCluster> {
-    const { url, password } = await nodeAccess(config)
+    const access = await nodeAccess(config)
     const cluster = new WatchedCluster(
-      password,
+      access,
       config.number('request-timeout-ms'),
       config.number('repair-interval-seconds'),
     )
-    await cluster.#askAt(url)
+    await cluster.#askAt(access.url)
     return cluster
   }
 
@@ -45,7 +51,7 @@ export class WatchedCluster implements Target {
     this.isComplete = false
     for (const node of this.nodes()) {
       try {
-        await this.#askAt(urlOf(node))
+        await this.#askAt(this.#urlOf(node))
         break
       } catch (error) {
         if (!(error instanceof CliError)) throw error
@@ -55,7 +61,11 @@ export class WatchedCluster implements Target {
   }
 
   async pidOf(node: TargetNode): Promise<number> {
-    return (await this.#get<{ pid: number }>(urlOf(node), '/api/v1/status')).pid
+    return (await this.#get<{ pid: number }>(this.#urlOf(node), '/api/v1/status')).pid
+  }
+
+  #urlOf({ http }: TargetNode): URL {
+    return urlAt(addressText(http), this.tls)
   }
 
   async #askAt(url: URL): Promise<void> {
@@ -63,15 +73,18 @@ export class WatchedCluster implements Target {
     if (nodes.length === 0) throw new CliError(exitCode.failed, `${url.origin} has not joined its cluster yet`)
     for (const number of this.#nodes.keys()) if (!nodes.some(({ node }) => node === number)) this.#nodes.delete(number)
     for (const node of nodes) {
-      const [resp, http] = [addressFrom(node.resp ?? ''), addressFrom(node.http ?? '')]
+      const ports = portsFor(node, this.tls !== undefined)
+      const [resp, http] = [addressFrom(ports?.resp ?? ''), addressFrom(ports?.http ?? '')]
       if (resp !== undefined && http !== undefined) this.#nodes.set(node.node, { number: node.node, resp, http })
     }
+    if (this.#nodes.size === 0)
+      throw new CliError(exitCode.failed, `no node has told ports ${this.tls ? 'with' : 'without'} TLS`)
     this.partitions = partitions
     this.isComplete = withoutLeader + withFewerCopies === 0 && nodes.every(({ state }) => state === 'alive')
   }
 
   async #get<Body>(url: URL, path: string): Promise<Body> {
-    const client = new NodeClient({ url, timeoutMs: answerMsMax(this), password: this.password })
+    const client = new NodeClient({ ...this.#access, url, timeoutMs: answerMsMax(this) })
     const { body } = await client.ask({ path }).finally(() => client.close())
     return JSON.parse(body.toString())
   }

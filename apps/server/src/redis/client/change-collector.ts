@@ -1,4 +1,4 @@
-import { type Change, isChangeUnder } from '@caskade/engine'
+import { type Change, isChangeUnder, isDerivedChange, isOfCollection, versionMin } from '@caskade/engine'
 import { keyProblem } from '../../keyspace/keys.js'
 import type { Session } from '../session.js'
 
@@ -17,18 +17,23 @@ const lookEveryMs = 250
  */
 export class ChangeCollector {
   endReason: string | undefined
+  readonly prefix: Uint8Array
   readonly #session: Session
   readonly #stop = new AbortController()
   readonly #timer = setInterval(() => this.#look(), lookEveryMs).unref()
   readonly #terms: number
   /** For each partition that this node leads: the version of its latest write. */
   readonly #versions = new Map<number, number>()
+  /** The same of a node alone. */
+  #latest: number
   #epoch: number | undefined
   #collected: VersionedChange[] = []
   #wake: (() => void) | undefined
 
   constructor(session: Session, prefix: Uint8Array) {
     this.#session = session
+    this.prefix = prefix
+    this.#latest = session.node.store.catalog?.latest ?? 0
     this.#terms = this.#sumOfTerms()
     const { topology, strong } = session.node.partitions?.node ?? {}
     for (const [partition, rows] of topology?.rows.entries() ?? [])
@@ -64,9 +69,10 @@ export class ChangeCollector {
 
   #add(change: VersionedChange): void {
     const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Of another database, or hidden.
-    if (keyProblem(0, key, 0, key.length) !== undefined) return
-    this.#collected.push(change)
+    // Of another database, or hidden. A deleted range that keeps the history goes on behind it.
+    if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
+    const isHead = change.type === 'put' && isOfCollection(change.tag)
+    this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
     const bytes = changeBytes + key.length + (change.type === 'put' ? change.value.length : 0)
     this.#session.gather(this.#session.gatheredBytes + bytes)
     this.#wakeSoon()
@@ -74,14 +80,19 @@ export class ChangeCollector {
 
   /** `undefined`: another node tells this change. */
   #versionOf(change: Change, beginsBatch: boolean): number | undefined {
-    if (this.#terms === 0) return change.type === 'put' ? change.version : change.sequence
+    if (isDerivedChange(change)) return undefined
+    if (this.#terms === 0) {
+      const guessed = this.#latest < versionMin ? change.sequence : this.#latest + Number(beginsBatch)
+      this.#latest = change.type === 'put' ? change.version : guessed
+      return this.#latest
+    }
     if (change.type === 'deleteRange') return undefined
     const partition = this.#session.node.partitions!.of(change.key, 0, change.key.length)
     const latest = this.#versions.get(partition)
     if (latest === undefined) return undefined
     // The store keeps no version of a deletion. This one lies between those of earlier and of later entries.
     const version = change.type === 'put' ? change.version : latest + Number(beginsBatch)
-    this.#versions.set(partition, version)
+    this.#versions.set(partition, Math.max(latest, version))
     return version
   }
 

@@ -1,11 +1,12 @@
 import { addressFrom } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { asSeenAt } from '../../routing/advertised-addresses.js'
+import { portsFor } from '../../routing/client-ports.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
 
 /** CASKADE.HELLO epoch */
-export function hello({ node, link }: Session, args: CommandArguments, out: ReplyWriter): void {
+export function hello({ node, link, isTls }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { topology, strong } = node.partitions?.node ?? {}
   const { epoch = 0, members = [], rows = [] } = (strong && topology) ?? {}
   const ownersOf = ({ leader, owners }: (typeof rows)[number][number]) => [...new Set([leader, ...owners])]
@@ -20,7 +21,7 @@ export function hello({ node, link }: Session, args: CommandArguments, out: Repl
         number,
         id,
         zone,
-        address: clientAddresses && asSeenAt(host, clientAddresses).resp,
+        address: clientAddresses && portsFor(asSeenAt(host, clientAddresses), isTls)?.resp,
       })),
     owners: args.is(1, String(epoch)) ? undefined : rows.map((latest) => ownersOf(latest.at(-1)!)),
   }

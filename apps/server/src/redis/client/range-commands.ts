@@ -1,10 +1,13 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { compareBytes, type Entry, keyBytesMax, keysWithin } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { type KeyRange, visibleRanges } from '../../keyspace/keys.js'
 import { pageBytesMax } from '../../routing/answer-limits.js'
+import type { EntryPage } from '../../routing/buckets/bucket-listing.js'
 import type { Reply } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
+import type { Use } from '../users/uses.js'
 import { failureReply } from './failure-reply.js'
 import { checkDatabase, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
@@ -28,11 +31,19 @@ function rangesOf(args: CommandArguments): KeyRange[] {
   })
 }
 
+/** The range in the first two arguments. */
+export const rangeUsed =
+  (right: number) =>
+  (args: CommandArguments): Use[] => [
+    { kind: 'range', name: args.view(1), lt: args.length(2) > 0 ? args.view(2) : undefined, right },
+  ]
+
 /** CASKADE.SCAN gte lt after limit forward|reverse keys|values */
 export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.scan', error))
 
-async function nextPage({ node, database }: Session, args: CommandArguments): Promise<Reply> {
+async function nextPage(session: Session, args: CommandArguments): Promise<Reply> {
+  const { node, database, user } = session
   checkDatabase(database)
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
@@ -45,9 +56,17 @@ async function nextPage({ node, database }: Session, args: CommandArguments): Pr
   let last: Uint8Array | undefined
   for (let i = first; i < ranges.length && last === undefined; i++) {
     const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
-    const page = await node.router.list({ ...range, bytesMax: pageBytesMax })
+    let page = await node.router.list({ ...range, bytesMax: pageBytesMax })
+    // The end of a page must not show a user a key outside of the range.
+    const endsOutside = ({ last }: EntryPage) =>
+      user.isRestricted && last !== undefined && (isBefore(last, ranges[i]!.gte) || !isBefore(last, ranges[i]!.lt))
+    while (endsOutside(page) && page.entries.length === 0) {
+      if (session.closed) throw new RangeError('the connection is closed')
+      await nextTurn()
+      page = await node.router.list({ ...range, after: page.last, bytesMax: pageBytesMax })
+    }
     entries.push(...page.entries)
-    last = page.last
+    last = endsOutside(page) ? page.entries.at(-1)!.key : page.last
   }
   return (out) => {
     out.array(1 + entries.length)

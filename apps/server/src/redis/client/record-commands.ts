@@ -1,10 +1,10 @@
-import { type BorrowedRecord, versionOf } from '@caskade/engine'
+import { type BorrowedRecord, collectionTypeOf, versionOf, withMembers, withoutHead } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { databaseOf } from '../../keyspace/key-view.js'
+import { databaseOf, hiddenIn } from '../../keyspace/key-view.js'
 import { applyWrites, failedConditions } from '../../keyspace/operations.js'
 import type { BucketEntry } from '../../routing/buckets/multi-master.js'
 import type { CommandContext } from '../command.js'
-import { lookupString } from '../command-replies.js'
+import { lookup } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { checkDatabase, readTail, tail, WriteArguments, writeTail } from './record-arguments.js'
 import { runOnce } from './write-lanes.js'
@@ -17,7 +17,11 @@ export function read(context: CommandContext, args: CommandArguments, out: Reply
   checkDatabase(databaseOf(context.store))
   const keys = args.count - 1 - readTail
   out.array(keys)
-  for (let i = 1; i <= keys; i++) writeBorrowed(out, lookupString(context, args, i))
+  for (let i = 1; i <= keys; i++) {
+    const record = lookup(context, args, i)
+    const isHead = record !== undefined && collectionTypeOf(record.tag) !== undefined
+    writeBorrowed(out, isHead ? withMembers(hiddenIn(context.store), args.view(i), record) : record)
+  }
 }
 
 function writeBorrowed(out: ReplyWriter, record: BorrowedRecord | undefined): void {
@@ -35,7 +39,7 @@ export function writeRecord(out: ReplyWriter, record: BucketEntry): void {
   out.integer(record.version)
   out.integer(record.expiresAt)
   out.integer(record.tag)
-  out.bulkBytes(record.value)
+  out.bulkBytes(withoutHead(record).value)
   if (context !== undefined) out.bulkBytes(context)
   if (siblings === undefined) return
   out.array(siblings.length)

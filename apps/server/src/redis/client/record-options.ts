@@ -1,6 +1,7 @@
 import type { Level } from '@caskade/cluster'
 import { type MultiMasterBucket, needsStrong } from '../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { loadOperations } from '../../keyspace/key-loading.js'
 import { applyWrites } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { entryOf, type ReadOptions } from '../../routing/buckets/multi-master.js'
@@ -21,6 +22,7 @@ import { writeRecord } from './record-commands.js'
 
 const levels: readonly Level[] = ['one', 'quorum', 'all', 'eventual']
 const contextMark = 0x40
+const loaded = new WriteArguments()
 
 /** A command for one key of a multi-master bucket. */
 interface BucketCommand {
@@ -53,6 +55,14 @@ export const writeOptions: RecordOptions = {
     return false
   },
   versionNeeded: () => undefined,
+  load(loader, args) {
+    try {
+      return loadOperations(loader, loaded.of(args))
+    } catch {
+      // The command itself reports what is wrong with its arguments.
+      return undefined
+    }
+  },
   tellsVersion: (args) => args.length(args.count - writeTail + tail.since) > 0,
   atQuorum: forOneKey(write),
 }

@@ -4,6 +4,7 @@ import type { Reply } from '../command.js'
 import { latin1Of } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
+import { keysUnder, type Use } from '../users/uses.js'
 import { ChangeCollector } from './change-collector.js'
 import { checkDatabase } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
@@ -24,6 +25,11 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
     collectors.set(session, new ChangeCollector(session, Uint8Array.from(args.view(1))))
     out.ok()
   }
+}
+
+export function watchedKeys(_: CommandArguments, session: Session): Use[] {
+  const collector = collectors.get(session)
+  return collector === undefined ? [] : [keysUnder(collector.prefix)]
 }
 
 /** CASKADE.CHANGES */

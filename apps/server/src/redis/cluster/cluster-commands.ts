@@ -7,6 +7,7 @@ import { helpReply, integerArgument } from '../command-replies.js'
 import { countKeys, findKeys, type KeySearch } from '../key-search.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
+import { readsAllKeys } from '../users/uses.js'
 import { type WriteSlotMap, writeInfo, writeMyId, writeNodes, writeShards, writeSlots } from './slot-replies.js'
 
 /** Of COUNTKEYSINSLOT, and with a limit of GETKEYSINSLOT. `undefined` after an error reply. */
@@ -59,7 +60,7 @@ const showing = (name: string, summary: string, write: WriteSlotMap): SessionCom
   since,
   complexity: 'O(N) where N is the number of partitions.',
   summary,
-  run: (session, _, out) => write(out, session.node.slotMap(), session),
+  run: (session, _, out) => write(out, session.node.slotMap(session.isTls), session),
 })
 
 const searching = {
@@ -88,7 +89,7 @@ const subcommands: readonly SessionCommandSpec[] = [
     run: (_, args, out) => out.integer(slotOfKey(args.bytes, args.start(2), args.end(2))),
   },
   { ...searching, name: 'countkeysinslot', arity: 3, summary: 'Count the keys of a slot' },
-  { ...searching, name: 'getkeysinslot', arity: 4, summary: 'List keys of a slot', tips },
+  { ...searching, name: 'getkeysinslot', arity: 4, summary: 'List keys of a slot', tips, uses: readsAllKeys },
 ]
 
 const parameters: Record<string, string> = {

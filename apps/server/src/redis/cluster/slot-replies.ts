@@ -41,7 +41,8 @@ export const writeShards: WriteSlotMap = (out, { nodes }, session) => {
     const { host, port } = endpointOf(node, session)
     const fields = Object.entries({
       id: idOf(node),
-      port,
+      // As in Redis, which names a port by its kind.
+      [session.isTls ? 'tls-port' : 'port']: port,
       ip: host,
       endpoint: host,
       role: 'master',

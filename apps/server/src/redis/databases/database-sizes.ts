@@ -1,4 +1,4 @@
-import { CorruptionError, databaseKeys, databaseOfKey, databasePrefixes, type Store } from '@caskade/engine'
+import { CorruptionError, databaseKeys, databaseOfKey, databasePrefixes, pageKeys, type Store } from '@caskade/engine'
 import { databaseRecords, isHidden } from '../../keyspace/keys.js'
 
 /** So many keys are counted, in each database of an ordered store, or in all of an unordered one. */
@@ -23,12 +23,14 @@ function countedSizes(store: Store, keysEstimate: number): number[] {
     for (const _ of databaseRecords(store, database, { keysOnly: true })) if (++count === countedMax) break
     return count
   })
-  // The large databases share the keys that were not counted, by their bytes.
+  // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = databasePrefixes.map((prefix, database) => {
     if (counts[database]! < countedMax) return 0
     return store.approximateSize({ prefix }) - (database === 0 ? store.approximateSize(databaseKeys) : 0)
   })
-  const keysPerByte = (keysEstimate - sum(counts.filter((count) => count < countedMax))) / (sum(bytes) || 1)
+  const keysPerByte =
+    (keysEstimate - sum(counts.filter((count) => count < countedMax))) /
+    (sum(bytes) + store.approximateSize(pageKeys) || 1)
   return counts.map((count, database) => Math.max(count, bytes[database]! * keysPerByte))
 }
 

@@ -1,4 +1,4 @@
-import { databaseOfKey, databasePrefixes, slotOfKey, valueTag } from '@caskade/engine'
+import { databaseOfKey, databasePrefixes, slotOfKey } from '@caskade/engine'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { storedKey } from '../../keyspace/keys.js'
 import type { Node } from '../../node.js'
@@ -127,7 +127,7 @@ test('INFO estimates the keys of large databases', async () => {
 test('string commands refuse a record of another type', async () => {
   const { node } = await testNode()
   const { all, last } = await redisClient(node)
-  node.store.putSync(Buffer.from('h'), Buffer.from('1'), { tag: valueTag.hash })
+  await last('HSET h field 1')
   for (const reply of await all('GET h', 'INCR h', 'APPEND h x', 'GETSET h x', 'SET h x GET', 'BITOP OR s h'))
     expect(reply).toMatch(/^-WRONGTYPE /)
   expect(await last('SET s 1', 'MGET h s')).toBe('*2 $-1 1')

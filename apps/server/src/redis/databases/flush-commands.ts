@@ -4,6 +4,7 @@ import type { CommandSpec, Reply } from '../command.js'
 import { syntaxError } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { type RespNode, type Session, writeState } from '../session.js'
+import { writesAllKeys } from '../users/uses.js'
 
 /** A database. `undefined`: all of them. */
 type Flushed = number | undefined
@@ -47,6 +48,8 @@ const flushing = (name: string, summary: string, flushedBy: (session: Session) =
     out.ok()
   },
   usesStore: true,
+  uses: writesAllKeys,
+  isAudited: true,
   runSliced: (session, args, out) => (areValid(args, out) ? flush(session, flushedBy(session)) : undefined),
 })
 

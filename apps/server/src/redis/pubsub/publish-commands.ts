@@ -4,6 +4,7 @@ import type { CommandSpec } from '../command.js'
 import type { PartitionReplies } from '../partition-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../session.js'
+import { channelsIn } from '../users/uses.js'
 
 /** It bounds the time of matching a pattern. */
 const channelBytesMax = 65_535
@@ -55,6 +56,7 @@ const shared = {
   arity: 3,
   flags: 'pubsub loading stale fast',
   publishes: true,
+  uses: (args: CommandArguments) => channelsIn(args, 'channel', 1),
   differs:
     'a client gets its own message after the reply, not before it. [In a cluster](publish-subscribe.md), it ' +
     'counts the receivers at all nodes',

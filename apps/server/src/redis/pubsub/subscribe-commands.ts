@@ -3,6 +3,7 @@ import type { Command, CommandSpec } from '../command.js'
 import { Glob } from '../glob.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
+import { channelsIn } from '../users/uses.js'
 import { Subscriber, type SubscriptionKind, subscriptionBytes } from './subscriber.js'
 
 /** In RESP2 a client could not tell the replies of other commands from messages. */
@@ -71,6 +72,7 @@ function commandsOf(kind: SubscriptionKind, letter: string, since: string, what:
       ...shared,
       name: `${letter}subscribe`,
       arity: -2,
+      uses: (args) => channelsIn(args, kind === 'pattern' ? 'pattern' : 'channel'),
       summary: `Receive the messages of ${what}`,
       run: (session, args, out) => subscribe(kind, session, args, out),
     },

@@ -1,12 +1,14 @@
+import { protocolOf } from '@caskade/cluster'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
+import { encodeRedisCommand, hasUserFlag } from '../../keyspace/passed-command-format.js'
 import { type Command, scriptKeyCount } from '../command.js'
-import type { QueuedCommand, RespNode } from '../session.js'
+import type { QueuedCommand, RespNode, Session } from '../session.js'
 import { type Script, scriptOf } from './script-cache.js'
 import type { Scripts } from './scripts.js'
 
 /*
- * A leader gets the source with each command, so it need not know the script. The node of the client must: nodes tell each other
- * of new scripts, and one that has missed a script asks the others.
+ * Nodes tell each other of new scripts, and one that has missed a script asks the others: first the node of the client, then the
+ * leader. With protocol 5, and in an EXEC, the leader gets the source with each command instead.
  */
 
 /** What one node asks the others. Sources are in base64. */
@@ -59,6 +61,40 @@ export async function fetchScripts(node: RespNode, commands: readonly QueuedComm
   }
 }
 
+/** So long the answer of all nodes counts that none has a script. */
+const unknownMs = 1000
+
+/** Gets the scripts that a leader is asked to run by their SHA, and does not know. */
+export class ScriptFetches {
+  readonly #node: RespNode
+  readonly #states = new Map<string, 'asked' | 'unknown'>()
+
+  constructor(node: RespNode) {
+    this.#node = node
+  }
+
+  /** True: the command must be postponed. */
+  mustWait(command: Command, args: CommandArguments): boolean {
+    if (!lacksScript(this.#node, command, args)) return false
+    const sha = shaOf(args)
+    if (!this.#states.has(sha)) void this.#fetch(sha)
+    return this.#states.get(sha) === 'asked'
+  }
+
+  async #fetch(sha: string): Promise<void> {
+    const node = this.#node
+    this.#states.set(sha, 'asked')
+    const [source] = await askOthers<string>(node, { to: 'send', sha })
+    if (source !== undefined) node.scripts.cache.add(scriptIn(source), false)
+    // A node that is slow to answer may be the only one that has it.
+    const answers = source === undefined ? await askOthers<string[]>(node, { to: 'find', shas: [sha] }) : undefined
+    if (answers?.length !== node.partitions!.livingOthers.length || answers.flat().length > 0)
+      return void this.#states.delete(sha)
+    this.#states.set(sha, 'unknown')
+    setTimeout(() => this.#states.delete(sha), unknownMs).unref()
+  }
+}
+
 function remember(node: RespNode, source: string): void {
   if (node.scripts.cache.bySource.has(source)) return
   try {
@@ -69,8 +105,27 @@ function remember(node: RespNode, source: string): void {
   }
 }
 
-/** The arguments of a command as its leader gets them: EVALSHA becomes EVAL. */
-export function withSource(node: RespNode, command: Command, args: CommandArguments): CommandArguments {
+/** A command as its leader gets it. The leader checks the commands of a script, so it must know a user that lacks rights. */
+export function encodeForLeader(
+  { node, protocol, user }: Session,
+  { command, args, database }: QueuedCommand,
+  isInExec = false,
+): Buffer {
+  if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
+  const { topology } = node.partitions!.node
+  // In an EXEC, a NOSCRIPT after SCRIPT FLUSH would leave the other commands done.
+  const takesSha = command.script.bySha && !isInExec && topology !== undefined && protocolOf(topology) >= 6
+  const passed = takesSha ? args : withSource(node, command, args)
+  if (!user.isRestricted) return encodeRedisCommand(protocol, database, passed)
+  const named = passed.own()
+  const { length } = named.bytes
+  named.bytes = Buffer.concat([named.bytes, Buffer.from(user.name, 'latin1')])
+  named.add(length, named.bytes.length)
+  return encodeRedisCommand(protocol, database | hasUserFlag, named)
+}
+
+/** EVALSHA becomes EVAL. */
+function withSource(node: RespNode, command: Command, args: CommandArguments): CommandArguments {
   if (command.script?.bySha === false && scriptKeyCount(args) >= 0) remember(node, args.text(1))
   const script = command.script?.bySha ? node.scripts.cache.bySha.get(shaOf(args)) : undefined
   if (script === undefined) return args

@@ -9,6 +9,7 @@ import { lineOf, ResultWriter } from './lua-replies.js'
 import { redisLibrary } from './redis-library.js'
 import type { Script } from './script-cache.js'
 import { ScriptClient, type ScriptRequest } from './script-client.js'
+import { undeclaredKey } from './undeclared-keys.js'
 
 /** Between scripts, the stack has the handler of errors and the table of the globals. */
 const stack = { handler: 1, globals: 2 }
@@ -46,6 +47,10 @@ export class Interpreter {
     return 1024 * this.#lua.c.lua_gc(this.#lua.state, countKilobytes, 0)
   }
 
+  hasCompiled({ sha }: Script): boolean {
+    return this.#functions.has(sha)
+  }
+
   /** A syntax error is a `RangeError`. */
   compile({ sha, body }: Script): number {
     const lua = this.#lua
@@ -81,6 +86,7 @@ export class Interpreter {
     }
     client.out.clear()
     this.#isRunning = false
+    if (client.needsTransaction) throw undeclaredKey()
   }
 
   #setList(name: string, args: CommandArguments, first: number, count: number): void {

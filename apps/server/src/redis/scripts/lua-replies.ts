@@ -30,6 +30,11 @@ export function pushReply(lua: Lua, bytes: Buffer, start: number): number {
     if (type === '-') lua.setFields({ ignore_error_stats_update: true })
     return next
   }
+  if (type === ',') {
+    lua.pushTable()
+    lua.setFields({ double: Number(bytes.toString('latin1', start + 1, lineEnd).replace('inf', 'Infinity')) })
+    return next
+  }
   const number = integerIn(bytes, start + 1, lineEnd)
   if (type === ':') lua.push(number)
   else if (type === '_') lua.push(undefined)

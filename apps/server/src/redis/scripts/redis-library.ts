@@ -91,11 +91,11 @@ export function redisLibrary(client: ScriptClient): Library {
       node.onEvent(level === logLevels.LOG_WARNING ? 'warn' : 'info', 'message of a script', { text })
       return 0
     },
-    // The only user may run all commands.
     acl_check_cmd(lua) {
       const problem = readArguments(lua, args)
-      if (problem === undefined && findCommand(node, args) !== undefined) return lua.push(true)
-      return raise(lua, problem ?? 'Invalid command passed to redis.acl_check_cmd()')
+      if (problem !== undefined) raise(lua, problem)
+      const command = findCommand(node, args) ?? raise(lua, 'Invalid command passed to redis.acl_check_cmd()')
+      return lua.push(client.mayRun(command, args))
     },
     // All writes are replicated, whatever a script asks for.
     replicate_commands: (lua) => lua.push(true),

@@ -40,6 +40,8 @@ export function scriptOf(source: string): Script {
 export class ScriptCache {
   readonly bySha = new Map<string, Script>()
   readonly bySource = new Map<string, Script>()
+  /** Those that have used keys of several partitions without declaring them. */
+  readonly spanning = new Set<Script>()
   bytes = 0
   readonly #notLoaded = new Set<Script>()
 
@@ -55,6 +57,7 @@ export class ScriptCache {
       this.bySha.delete(oldest!.sha)
       this.bySource.delete(oldest!.source)
       this.#notLoaded.delete(oldest!)
+      this.spanning.delete(oldest!)
       this.bytes -= oldest!.source.length
     }
     this.bySha.set(script.sha, script)

@@ -1,26 +1,22 @@
+import { type PartitionStore, protocolOf } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { counting, databaseOf, inDatabase } from '../../keyspace/key-view.js'
+import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
 import { LimitError, luaBytesMax } from '../../lua/lua.js'
 import { type Command, type CommandContext, firstScriptKey, hasArity, keyIndexes } from '../command.js'
-import { findCommand, refuse, refused, runCommand, runOnKeys } from '../command-run.js'
+import { findCommand, listsAtLeader, refuse, refused, runCommand, runOnKeys } from '../command-run.js'
+import { listAtLeader } from '../leader-listing.js'
 import { ReplyWriter } from '../reply-writer.js'
-import { type RespNode, Session, type SessionLink } from '../session.js'
+import { noConnection, type RespNode, Session } from '../session.js'
+import { denialOf } from '../users/session-rights.js'
+import type { User } from '../users/user.js'
 
 /** An EVAL or a similar command. */
 export interface ScriptRequest {
   readonly context: CommandContext
+  readonly user: User
   readonly args: CommandArguments
   readonly keyCount: number
   readonly mayWrite: boolean
-}
-
-const noConnection: SessionLink = {
-  address: 'lua',
-  localAddress: '',
-  kill() {},
-  sendMessages() {},
-  figures: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
-  bytes: () => 0,
 }
 
 /** The limits of a client's command. That of Lua's memory is not enough: a script can pass one string thousands of times. */
@@ -41,6 +37,8 @@ export class ScriptClient {
   readonly node: RespNode
   /** Has the reply to the latest command. */
   readonly out = new ReplyWriter(luaBytesMax / 2)
+  /** The script has reached for a key that only a transaction can fetch. */
+  needsTransaction = false
   readonly #session: Session
   #request!: ScriptRequest
   #context!: CommandContext
@@ -58,13 +56,15 @@ export class ScriptClient {
 
   /** A script begins. All its commands run at the time `now`. */
   begin(request: ScriptRequest, now: number): void {
-    const { valueBytesMax, counters, scripts, partition } = request.context
+    const { valueBytesMax, counters, scripts, collections, partition } = request.context
     const store = counting(inDatabase(request.context.store, 0), this.#counter)
     this.#counter.writtenBytes = 0
     const clock = this.#clock
     this.#request = request
-    this.#context = { store, clock, now, valueBytesMax, counters, scripts, partition }
+    this.#context = { store, clock, now, valueBytesMax, counters, scripts, collections, partition }
     this.#declaredKeys = undefined
+    this.needsTransaction = false
+    this.#session.user = request.user
     this.#session.database = databaseOf(request.context.store)
     this.out.protocol = 2
   }
@@ -76,10 +76,19 @@ export class ScriptClient {
     out.clear()
     node.counters.commands++
     if (refusal !== undefined) refuse(this.#session, command?.name === 'exec' ? undefined : command, refusal, out)
+    else if (command!.usesStore === true && this.#context.partition !== undefined)
+      listAtLeader(node, command!, this.#session.database, args, out)
     else if (command!.runOnKeys === undefined) runCommand(this.#session, command!, args, out)
     else runOnKeys(node, command!, this.#context, this.#session.database, args, out)
     const bytesMax = node.limits.transactionBytesMax
     if (this.#counter.writtenBytes > bytesMax) throw new LimitError(`it writes more than ${bytesMax} bytes`)
+  }
+
+  /** Whether the user of the script has the rights for a command. */
+  mayRun(command: Command, args: CommandArguments): boolean {
+    const { user } = this.#session
+    if (!user.isRestricted) return true
+    return hasArity(command, args.count) && denialOf(user, this.#session, command, args) === undefined
   }
 
   #refused(command: Command, args: CommandArguments): string | undefined {
@@ -89,17 +98,23 @@ export class ScriptClient {
       return 'ERR Write commands are not allowed from read-only scripts.'
     const refusal = tooLarge(this.node, args) ?? refused(this.#session, command, args)
     if (refusal !== undefined || this.#context.partition === undefined) return refusal
-    if (command.usesStore === true)
+    if (command.usesStore === true && !listsAtLeader(this.node, command))
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes`
-    for (const index of keyIndexes(command, args))
-      if (!this.#hasKey(command, args, index))
-        return `ERR Script attempted to access a non local key in a cluster node: pass '${args.shown(index, 128)}' in KEYS`
-    return undefined
+    const { count, node } = this.node.partitions!
+    if (count === 1) return undefined
+    // Nodes of the release before cannot fetch a key for a script.
+    const fetchesKeys = protocolOf(node.topology!) >= 6
+    if (fetchesKeys && (storeBelow(this.#context.store) as PartitionStore).isSpanning === true) return undefined
+    const missing = keyIndexes(command, args).find((index) => !this.#hasKey(command, args, index))
+    if (missing === undefined && command.usesOtherKeys?.(args) !== true) return undefined
+    this.needsTransaction = fetchesKeys
+    return `ERR Script attempted to access a non local key in a cluster node: pass '${args.shown(missing ?? 1, 128)}' in KEYS`
   }
 
-  /** Whether the store of a script in a cluster has the key. */
+  /** Whether the store of a script in a cluster has the key without fetching it. */
   #hasKey(command: Command, called: CommandArguments, index: number): boolean {
     const { context, args, keyCount } = this.#request
+    if (this.node.partitionCount === 1) return true
     if (keyCount === 0) return false
     if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
       return true

@@ -1,11 +1,10 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { encodeRedisCommand } from '../../keyspace/passed-command-format.js'
 import { type CommandContext, type CommandSpec, firstScriptKey, type Reply, type ScriptKind } from '../command.js'
 import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
-import { askOthers, fetchScripts, shaLength, shareScript, withSource } from './cluster-scripts.js'
+import { askOthers, encodeForLeader, fetchScripts, shaLength, shareScript } from './cluster-scripts.js'
 
 const noScript = 'NOSCRIPT No matching script. Please use EVAL.'
 /** So many fit into one question to other nodes. */
@@ -19,6 +18,7 @@ function evaluate({ bySha, writes }: ScriptKind, context: CommandContext, args: 
     return out.error("ERR Number of keys can't be greater than number of args")
   if (keyCount < 0) return out.error("ERR Number of keys can't be negative")
   const { scripts } = context
+  const user = scripts.takeCaller()
   const script = bySha ? scripts.cache.bySha.get(args.text(1).toLowerCase()) : scripts.add(args.text(1), false)
   if (script === undefined) return out.error(noScript)
   const onlyReads = script.flags?.includes('no-writes')
@@ -26,19 +26,20 @@ function evaluate({ bySha, writes }: ScriptKind, context: CommandContext, args: 
     return out.error('ERR Can not execute a script with write flag using *_ro command.')
   if (context.partition !== undefined && script.flags?.includes('no-cluster'))
     return out.error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
-  scripts.run(script, { context, args, keyCount, mayWrite: writes && !onlyReads }, out)
+  scripts.run(script, { context, user, args, keyCount, mayWrite: writes && !onlyReads }, out)
 }
 
 /** EVALSHA of a script that this node of a cluster does not know. */
 async function fetchAndEvaluate(session: Session, args: CommandArguments): Promise<Reply> {
-  const { node, protocol, database, lastCommand } = session
+  const { node, database, lastCommand } = session
   const command = lastCommand!
   await fetchScripts(node, [{ command, args, database }])
   const keys = lockedKeys([{ command, args, database }])
   if (command.isWrite) session.noteWritten(keys)
   const { reply } = await node.router.strong!.transact({
     keys,
-    command: encodeRedisCommand(protocol, database, withSource(node, command, args)),
+    hasOtherKeys: true,
+    command: encodeForLeader(session, { command, args, database }),
     writes: command.isWrite,
   })
   return (out) => out.raw(reply)
@@ -155,6 +156,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '2.6.0',
         complexity: 'O(1)',
         summary: 'Forget all scripts',
+        isAudited: true,
         ...atAllNodes(flush),
       },
       {
@@ -165,6 +167,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '2.6.0',
         complexity: 'O(1)',
         summary: 'End the scripts that take long',
+        isAudited: true,
         ...atAllNodes(kill),
       },
       {

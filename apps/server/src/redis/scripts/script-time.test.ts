@@ -6,9 +6,11 @@ import { ScriptTime } from './script-time.js'
 /** Runs turns of 5 ms, in which each command tries to run until it has ended. A command is the times that its scripts need. */
 function simulate(commands: number[][]) {
   let now = 0
+  let attempts = 0
   let endTurn = () => {}
   const time = new ScriptTime({
     monotonic: () => now,
+    processorMs: () => now,
     afterTurn: (callback) => (endTurn = callback),
     firstAttemptMs: () => 50,
     limitMs: () => 200,
@@ -19,6 +21,7 @@ function simulate(commands: number[][]) {
     args.add(0, 1)
     try {
       time.run(commands[command]!, args, () => {
+        attempts++
         for (const end = now + neededMs; now++ < end; ) time.check()
       })
       return true
@@ -44,7 +47,7 @@ function simulate(commands: number[][]) {
     firstTurn ??= [...ended.keys()]
     endTurn()
   }
-  return { ended, longestTurnMs, firstTurn }
+  return { ended, longestTurnMs, firstTurn, attempts }
 }
 
 const endless = Number.POSITIVE_INFINITY
@@ -64,11 +67,42 @@ test('a short script runs in its first turn, also behind many endless ones', () 
   expect(simulate([...Array(15).fill([endless]), [1]]).firstTurn).toEqual([15])
 })
 
+test('in a burst of short scripts none is stopped', () => {
+  expect(simulate(Array.from({ length: 200 }, () => [4])).attempts).toBe(200)
+})
+
+test('the time in which the process does not run is given back to a script, but not for ever', () => {
+  let now = 0
+  let ranMs = 0
+  const time = new ScriptTime({
+    monotonic: () => now,
+    processorMs: () => ranMs,
+    afterTurn: () => {},
+    firstAttemptMs: () => 50,
+    limitMs: () => 200,
+  })
+  const step = (waitedMs: number) => {
+    now += waitedMs + 1
+    ranMs++
+    time.check()
+  }
+  time.together(() => time.run({}, new CommandArguments(), () => [0, 500, 0, 0].forEach(step)))
+  expect(ranMs).toBe(4)
+
+  const start = now
+  const starved = () => {
+    for (;;) step(99)
+  }
+  expect(() => time.runOnce(starved)).toThrow('did not end within')
+  expect(now - start).toBeLessThan(1000)
+})
+
 test('the scripts that are compiled in one turn share the time limit', () => {
   let now = 0
   let endTurn = () => {}
   const time = new ScriptTime({
     monotonic: () => now,
+    processorMs: () => now,
     afterTurn: (callback) => (endTurn = callback),
     firstAttemptMs: () => 50,
     limitMs: () => 200,

@@ -5,6 +5,8 @@ import { postponed } from '../command.js'
 
 export interface ScriptTimeOptions {
   readonly monotonic: () => number
+  /** The processor time of the process. */
+  readonly processorMs: () => number
   /** Calls back when the event loop has served others. */
   readonly afterTurn: (callback: () => void) => void
   readonly firstAttemptMs: () => number
@@ -19,15 +21,17 @@ interface Unfinished {
   isKilled: boolean
 }
 
-/** When scripts have taken so long in a turn of the event loop, long ones wait. */
+/** When scripts have taken so long in a turn of the event loop, the others wait. */
 const turnMsMax = 50
-/** Short ones then still have so much time together, and each of them `shortMs`. */
+/** If long ones have used that time, short ones still have so much together, and each of them `shortMs`. */
 const reserveMs = 20
 const shortMs = 2
 /** Each attempt has so many times as long as the one before. */
 const growth = 4
 /** So many scripts of an EXEC still begin after its time: the process may only have waited for a processor. */
 const lateScriptsMax = 10
+/** So often an attempt gets back the time in which the process has waited for a processor. */
+const extensionsMax = 2
 const timeIsOver = Symbol('the time of the attempt is over')
 
 /**
@@ -40,6 +44,8 @@ export class ScriptTime {
   readonly #unfinished = new Map<string, Unfinished>()
   #turnMs = 0
   #usedReserveMs = 0
+  /** One script has taken half of this turn, or more. */
+  #hasLongScript = false
   #compilingMs = 0
   /** Scripts that were stopped, and have not been short since. */
   readonly #long = new WeakSet<object>()
@@ -48,6 +54,10 @@ export class ScriptTime {
   /** Until then, only first attempts run. */
   #pauseEndsAt = 0
   #deadline = 0
+  #extensions = 0
+  /** When the processor time was read, and what it was. */
+  #readAt = Number.NEGATIVE_INFINITY
+  #processorMs = 0
   #isInExec = false
   #exec: { readonly deadline: number; lateScripts: number } | undefined
 
@@ -57,7 +67,19 @@ export class ScriptTime {
 
   /** The script must call it regularly. */
   readonly check = (): void => {
-    if (this.#options.monotonic() > this.#deadline) throw timeIsOver
+    const now = this.#options.monotonic()
+    if (now <= this.#deadline) return
+    this.#deadline += this.#waitedMs(now)
+    if (now > this.#deadline || ++this.#extensions > extensionsMax) throw timeIsOver
+  }
+
+  /** For how long the process has not run since the last call. */
+  #waitedMs(now: number): number {
+    const processorMs = this.#options.processorMs()
+    const waitedMs = now - this.#readAt - (processorMs - this.#processorMs)
+    this.#readAt = now
+    this.#processorMs = processorMs
+    return Math.max(0, waitedMs)
   }
 
   /** `attempt` runs the script of the command, and has no effect if it throws. This may throw `postponed`. */
@@ -67,7 +89,8 @@ export class ScriptTime {
       return
     }
     if (this.#turnMs >= turnMsMax) {
-      if (this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
+      // In a burst of short scripts none is stopped: that would cost the interpreter, with all that it has compiled.
+      if (!this.#hasLongScript || this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
       if (this.#endsWithin(shortMs, attempt)) return
       this.#long.add(script)
       throw postponed
@@ -91,6 +114,14 @@ export class ScriptTime {
     } finally {
       this.#compilingMs += this.#latestMs
     }
+  }
+
+  /** Compiles a script that is about to run. This may throw `postponed`. */
+  prepare(compile: () => void): void {
+    if (this.#isInExec) this.#runInExec(compile)
+    else if (this.#compilingMs >= turnMsMax) throw postponed
+    else if (!this.#endsWithin(this.#options.limitMs(), compile)) throw this.#tooLong()
+    this.#compilingMs += this.#latestMs
   }
 
   /** Returns how long the last attempt of the command was, or 0. */
@@ -119,6 +150,9 @@ export class ScriptTime {
     const { monotonic } = this.#options
     const start = monotonic()
     this.#deadline = start + allowedMs
+    this.#extensions = 0
+    // A system call for each short script would cost too much.
+    if (start - this.#readAt > 1) this.#waitedMs(start)
     try {
       attempt()
       return true
@@ -130,6 +164,7 @@ export class ScriptTime {
       const usedMs = end - start
       this.#latestMs = usedMs
       this.count(usedMs)
+      this.#hasLongScript ||= usedMs >= turnMsMax / 2
       if (usedMs >= turnMsMax) this.#pauseEndsAt = Math.max(this.#pauseEndsAt, end + Math.min(usedMs, allowedMs))
     }
   }
@@ -144,6 +179,7 @@ export class ScriptTime {
   readonly #endTurn = () => {
     this.#turnMs = 0
     this.#usedReserveMs = 0
+    this.#hasLongScript = false
     this.#compilingMs = 0
   }
 

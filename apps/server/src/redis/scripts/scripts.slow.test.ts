@@ -67,7 +67,7 @@ describe('limits', () => {
 
   test('unpack refuses a range whose length overflows', async () => {
     const client = await alone()
-    for (const range of ['0, 2^31 - 1', '-2^31', 'nil, 2^31 - 1', '2^40, 1'])
+    for (const range of ['0, 2^31 - 1', '-2^31', 'nil, 2^31 - 1', '2^40 + 2^31, 1'])
       expect(await client.call('EVAL', `unpack({1}, ${range})`, '0'), range).toContain('too many results to unpack')
     expect(await client.call('EVAL', 'return {unpack({1, 2}, 2)}', '0')).toBe('*1\r\n:2\r\n')
   })
@@ -211,12 +211,25 @@ describe('in a cluster', () => {
     expect(replies.at(-1)).toMatch(/^-ERR in a cluster, a command/)
   })
 
-  test('a key that is not declared must be in the partition of the declared ones', async () => {
-    const [, , client] = await clients()
-    const set = "return redis.call('set', ARGV[1], 1)"
-    expect(await client.call('EVAL', set, '1', 'a', '{a}other')).toBe('+OK\r\n')
-    expect(await client.call('EVAL', set, '1', 'a', 'b')).toContain("pass 'b' in KEYS")
-    expect(await client.call('EVAL', set, '0', 'b')).toContain("pass 'b' in KEYS")
+  test('keys that are not declared may be in any partition', async () => {
+    const all = await clients()
+    const [, , client] = all
+    const add = "local key = 'job:' .. redis.call('incr', ARGV[1]) redis.call('set', key, 1) return key"
+    const runs = all.flatMap((each, i) =>
+      pipeline(each, ...Array(10).fill(['EVAL', add, ...(i === 0 ? ['0'] : ['1', 'id']), 'id'])),
+    )
+    const keys = Array.from({ length: 30 }, (_, i) => `job:${i + 1}`)
+    expect(
+      (await Promise.all(runs))
+        .flat()
+        .map((reply) => reply.split('\r\n')[1])
+        .sort(),
+    ).toEqual(keys.sort())
+    expect(await client.call('EXISTS', ...keys)).toBe(':30\r\n')
+    expect((await pipeline(client, ['MULTI'], ['EVAL', add, '1', 'id', 'id'], ['EXEC']))[2]).toContain('job:31')
+    const many = "for i = 1, 200 do redis.call('del', 'job:' .. i) end"
+    expect(await client.call('EVAL', many, '1', 'id')).toContain('{hash tag}')
+    expect(await client.call('EXISTS', ...keys)).toBe(':30\r\n')
     expect(await client.call('EVAL', "redis.call('flushall')", '0')).toContain('FLUSHALL uses all keys')
   })
 
@@ -230,7 +243,7 @@ describe('in a cluster', () => {
     expect(replies).toEqual([expect.stringMatching(tooLong), ':0\r\n'])
   })
 
-  test('a script runs in the database of its client, and may select others only in one partition', async () => {
+  test('a script runs in the database of its client, and may select others', async () => {
     const [other, , client] = await clients()
     await client.call('SELECT', '5')
     expect(await client.call('EVAL', move, '2', '{a}5', '{b}5')).toBe(':0\r\n')
@@ -238,8 +251,9 @@ describe('in a cluster', () => {
     expect(await other.call('EXISTS', '{a}5', '{b}5')).toBe(':0\r\n')
     expect(await client.call('EVAL', `redis.call('select', 0) ${move}`, '2', '{a}0', '{a}1')).toBe(':0\r\n')
     expect(await other.call('EXISTS', '{a}0', '{a}1')).toBe(':2\r\n')
-    for (const source of [`redis.call('select', 6) ${move}`, "for i = 1, 2 do redis.call('move', KEYS[i], 7) end"])
-      expect(await client.call('EVAL', source, '2', '{a}5', '{b}5')).toContain('non local key')
+    await client.call('EVAL', "for i = 1, 2 do redis.call('move', KEYS[i], 7) end", '2', '{a}5', '{b}5')
+    await other.call('SELECT', '7')
+    expect(await other.call('EXISTS', '{a}5', '{b}5')).toBe(':2\r\n')
   })
 
   test('SCRIPT KILL ends a script at another node', async () => {

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespNode } from '../session.js'
+import type { User } from '../users/user.js'
 import type { Interpreter } from './interpreter.js'
 import { type Script, ScriptCache, scriptOf } from './script-cache.js'
 import type { ScriptRequest } from './script-client.js'
@@ -21,6 +22,8 @@ if (!('require_module' in process.features && process.features.require_module))
 export class Scripts {
   cache = new ScriptCache()
   readonly time: ScriptTime
+  /** Set it before a command that runs a script. */
+  caller: User | undefined
   readonly #node: () => RespNode
   readonly #storeClock: StoreClock
   /** Made when a script needs it. */
@@ -31,6 +34,10 @@ export class Scripts {
     this.#storeClock = storeClock
     this.time = new ScriptTime({
       monotonic: () => node().monotonic(),
+      processorMs() {
+        const { user, system } = process.cpuUsage()
+        return (user + system) / 1000
+      },
       afterTurn: setImmediate,
       firstAttemptMs: () => node().limits.scriptAttemptMs,
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
@@ -40,6 +47,14 @@ export class Scripts {
   /** Memory of the values and functions of Lua. */
   get usedBytes(): number {
     return this.#interpreter?.usedBytes ?? 0
+  }
+
+  /** Only once, so that no script runs with the rights of an earlier one. */
+  takeCaller(): User {
+    const { caller } = this
+    if (caller === undefined) throw new Error('a script has no user')
+    this.caller = undefined
+    return caller
   }
 
   /** Adds a script to the cache. Throws a `RangeError` if it is not valid. `isLoaded`: by SCRIPT LOAD. */
@@ -63,6 +78,8 @@ export class Scripts {
     this.#storeClock.stoppedAt = now
     try {
       this.#use((interpreter) => {
+        // Compiling does not count for the attempt, which may be short.
+        if (!interpreter.hasCompiled(script)) this.time.prepare(() => interpreter.compile(script))
         const run = () => interpreter.run(script, request, now, out)
         const attempt = mayWrite ? () => context.store.atomic(run) : run
         this.time.run(script, args, () => this.#node().effects.atomic(attempt))

@@ -6,6 +6,7 @@ import {
   type KeyBucket,
   type MultiMasterBucket,
   nameOf,
+  prefixesOverlap,
 } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/passed-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
@@ -98,10 +99,26 @@ export class BucketChanges {
 
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
     const options = replicationOf(settings, this.#replicas)
-    if (options !== undefined) await this.#refuseStrongKeys(prefix)
+    if (options !== undefined) {
+      this.#refuseIndexed(prefix)
+      await this.#refuseStrongKeys(prefix)
+    }
+    const { aloneReason } = this.#partitions.node
+    if (aloneReason !== undefined)
+      throw new RequestError('CASKADE_BAD_REQUEST', `a bucket makes this node a cluster, and ${aloneReason}`)
     await this.#partitions.node.beginCluster()
     await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
     await this.#settled(prefix)
+  }
+
+  #refuseIndexed(prefix: string): void {
+    const { topology, records } = this.#partitions.node
+    const index = (topology ?? records).catalog?.value?.indexes?.find((each) => prefixesOverlap(each.prefix, prefix))
+    if (index === undefined) return
+    throw new RequestError(
+      'CASKADE_WRONG_BUCKET_KIND',
+      `the index ${index.name} is for keys of this prefix, and a multi-master bucket cannot have one: drop the index first`,
+    )
   }
 
   async #alter(bucket: KeyBucket, wanted: BucketSettings): Promise<void> {
@@ -129,7 +146,7 @@ export class BucketChanges {
     const { prefix, since } = bucket
     const isNew = bucket.state === 'creating'
     try {
-      if (isNew) await this.#fenceLeaders(since).then(() => this.#refuseStrongKeys(prefix))
+      if (isNew) await this.fenceLeaders(since).then(() => this.#refuseStrongKeys(prefix))
       else await this.#fenceMembers(bucket).then(() => this.#refuseMultiMasterKeys(bucket, false))
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
@@ -142,7 +159,7 @@ export class BucketChanges {
   }
 
   /** Afterwards all leaders know the topology, and what they had accepted before is committed. */
-  #fenceLeaders(epoch: number): Promise<void> {
+  fenceLeaders(epoch: number): Promise<void> {
     const partitions = this.#partitions
     const command = encodeFence(epoch)
     const missing = new Set(Array(partitions.count).keys())

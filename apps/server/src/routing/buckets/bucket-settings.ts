@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import type { BucketOptions } from '@caskade/cluster'
 import { type KeyBucket, nameOf } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -22,6 +23,14 @@ export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket)
 }
 
 const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
+
+const prefixBytesMax = 255
+
+/** Returns it as text. */
+export function checkPrefix(bytes: Buffer): string {
+  if (bytes.length > 0 && bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
+  throw refusal(`the prefix of a bucket is text of 1 to ${prefixBytesMax} bytes that does not begin with a zero byte`)
+}
 
 /** The settings of a bucket after a request. What the request does not name stays as it is. */
 export function changedSettings(bucket: KeyBucket, wanted: BucketSettings): BucketSettings {

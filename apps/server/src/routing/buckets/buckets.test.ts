@@ -111,10 +111,6 @@ describe('over HTTP', () => {
     await a.ask('POST', '/api/v1/kv/batch/write?atomic=false', text, { 'content-type': 'application/x-ndjson' })
     expect(valuesOf(await b.get('s:export'))).toEqual([{ n: 2 }, 'one'])
   })
-
-  test('a backup names the buckets that it lacks', async () => {
-    expect((await a.ask('POST', '/api/v1/checkpoint', '{}')).body.omittedBuckets).toEqual(['l:', 's:', 'u:'])
-  })
 })
 
 describe('on the Redis port', () => {

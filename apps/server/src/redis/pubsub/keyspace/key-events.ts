@@ -14,12 +14,15 @@ export interface Cause {
 export function keyEvents(uses: readonly KeyUse[], cause: Cause | undefined): KeyEvent[] {
   const event = cause?.command.event
   const isRead = cause?.command.isWrite === false || cause?.command.tellsMiss === true
+  if (event === 'restore') return restoreEvents(uses)
   const events: KeyEvent[] = []
   for (const [i, use] of uses.entries()) {
     const { key, kind } = use
     if (kind === 'create') events.push(['n', 'new', key])
     if (kind === 'miss') {
       if (isRead) events.push(['m', 'keymiss', key])
+    } else if (cause?.command.namesEvents === true) {
+      if (use.event !== undefined) events.push([...use.event, key])
     } else if (event === 'rename' || event === 'move') {
       // The put of the new key comes just before the deletion of the old one.
       if (kind === 'delete') events.push(['g', `${event}_from`, key], ['g', `${event}_to`, uses[i - 1]!.key])
@@ -27,6 +30,16 @@ export function keyEvents(uses: readonly KeyUse[], cause: Cause | undefined): Ke
     else events.push(...putEvents(cause, use))
   }
   return events
+}
+
+/** RESTORE runs other commands, of which only the outcome is told. With a time in the past, the key is gone. */
+function restoreEvents(uses: readonly KeyUse[]): KeyEvent[] {
+  const writes = uses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
+  const last = writes.at(-1)
+  if (last === undefined) return []
+  if (last.kind === 'delete') return writes[0]!.kind === 'delete' ? [['g', 'del', last.key]] : []
+  const created: KeyEvent[] = writes.some(({ kind }) => kind === 'create') ? [['n', 'new', last.key]] : []
+  return [...created, ['g', 'restore', last.key]]
 }
 
 function putEvents(cause: Cause | undefined, { key, expiresAt }: KeyUse): KeyEvent[] {

@@ -82,7 +82,9 @@ export class KeyspaceNotifications {
     const events = keyEvents(uses, cause).filter(([letter]) => this.#wants(letter))
     // The times of writes that go through a journal are noted by each owner, when it applies them.
     const writes =
-      this.#expiries === undefined || storeBelow(store) !== own ? [] : uses.filter(({ kind }) => kind !== 'miss')
+      this.#expiries === undefined || storeBelow(store) !== own
+        ? []
+        : uses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
     if (events.length + writes.length === 0) return result
     const bytes = uses.reduce((sum, { key }) => sum + key.length + useBytes, 0)
     effects.add(() => {

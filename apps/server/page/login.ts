@@ -1,0 +1,8 @@
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
+import type { PageLogin } from '../src/admin/live/update.js'
+
+/** `undefined`: the node has not told it yet. */
+export const Login = createContext<PageLogin | undefined>(undefined)
+
+export const useMay = (what: 'mayWrite' | 'maySwitchHistory'): boolean => useContext(Login)?.[what] === true

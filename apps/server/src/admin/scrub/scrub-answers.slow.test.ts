@@ -1,0 +1,31 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { openStore } from '@caskade/engine'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Partitions } from '../../routing/partitions.js'
+import { ScrubAnswers } from './scrub-answers.js'
+
+test('a node whose clock was ahead says up to which time its records may have expired', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'caskade-scrub-'))
+  let nowMs = Date.UTC(2030, 0)
+  const clock = () => nowMs
+  const records = await openStore(directory, { clock })
+  onTestFinished(async () => {
+    await records.close()
+    rmSync(directory, { recursive: true })
+  })
+  const expiresAt = nowMs + 600_000
+  await records.put(Buffer.from('key'), Buffer.from('value'), { expiresAt })
+  nowMs += 3_600_000
+  expect(await records.get(Buffer.from('key'))).toBeUndefined()
+  nowMs -= 3_600_000
+
+  const strong = { store: { records, partitionOf: () => 0 }, appliedEntry: () => ({ number: 1, time: 0 }) }
+  const partitions = { clock, node: { strong }, unlessDamaged: (read: () => unknown) => read() }
+  const answers = new ScrubAnswers(records, partitions as unknown as Partitions)
+  const marks = answers.marks({ range: { after: '', livesUntilMs: nowMs }, canWait: false, partitions: [0] })
+  const [, reading] = marks!.answer!.readings[0]!
+  expect(reading.marks).toEqual([])
+  expect(reading.livesUntilMs).toBeGreaterThanOrEqual(expiresAt)
+})

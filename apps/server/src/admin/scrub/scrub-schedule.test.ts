@@ -1,0 +1,24 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { forgetScrubbedKey, ScrubSchedule } from './scrub-schedule.js'
+
+test('beside encrypted files, the notes do not have the key up to which a scrub has come', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'caskade-scrub-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const path = join(directory, 'scrub.json')
+  const noted = async (notesKeys: boolean) => {
+    const schedule = new ScrubSchedule(path, 1000, notesKeys)
+    await schedule.keep(1)
+    schedule.compared('known-key')
+    await schedule.keep(2)
+    expect(schedule.after).toBe('known-key')
+    return readFileSync(path, 'utf8')
+  }
+  const withoutKey = await noted(false)
+  expect(withoutKey).not.toContain('known-key')
+  expect(await noted(true)).toContain('known-key')
+  await forgetScrubbedKey(path)
+  expect(readFileSync(path, 'utf8')).toBe(withoutKey)
+})

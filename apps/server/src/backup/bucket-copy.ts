@@ -1,0 +1,85 @@
+import { rename, rm } from 'node:fs/promises'
+import { decodeRecords, syncDirectory } from '@caskade/backup/node-side'
+import { presentMembers } from '@caskade/cluster'
+import type { AbortOptions } from '@caskade/engine'
+import { ConfigError } from '../config/config-error.js'
+import type { NodeConfig } from '../config/node-config.js'
+import type { Operation } from '../keyspace/operations.js'
+import type { Logger } from '../log.js'
+import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
+import type { Router } from '../routing/router.js'
+import { type BucketBlocks, bucketBlocksIn, bucketFileOf } from './bucket-file.js'
+import { bucketSettingsOf, encodeEntries, rawPage } from './raw-listing.js'
+import { loadRecords, putOf } from './raw-load.js'
+
+/* Buckets are not in the store of the records. So a backup lists them into a file, which the restored node loads. */
+
+/** Has every write that was acknowledged before. `undefined`: there is no bucket. */
+export function listBuckets(router: Router, { signal }: AbortOptions): BucketBlocks | undefined {
+  const buckets = bucketSettingsOf(router)
+  async function* blocks(): BucketBlocks {
+    yield Buffer.from(JSON.stringify(buckets))
+    for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
+      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+        signal?.throwIfAborted()
+        const { entries, last } = await rawPage(router, after, true, Buffer.from(prefix))
+        if (entries.length > 0) yield encodeEntries(entries)
+        after = last
+      }
+  }
+  return buckets.length === 0 ? undefined : blocks()
+}
+
+/**
+ * Creates the buckets of a restored directory, before the node serves clients. The file goes only when all is on disk, so after
+ * a crash the next start does the same again.
+ */
+export async function loadRestoredBuckets(
+  router: Router,
+  directory: string,
+  { join, encryption, signal }: Pick<NodeConfig, 'join' | 'encryption'> & AbortOptions,
+  log: Logger,
+): Promise<void> {
+  const blocks = bucketBlocksIn(directory, encryption)
+  if (blocks === undefined) return
+  const file = bucketFileOf(directory)
+  const node = router.partitions?.node
+  const warn = (where: string, reason: string) =>
+    log.warn({ event: 'buckets-not-restored', file: where }, `the buckets of the backup are missing: ${reason}`)
+  if (node === undefined) return warn(file, 'a start with a free peer port loads them')
+  if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
+    // A later start must not write them over newer values.
+    await rename(file, `${file}.unused`)
+    await syncDirectory(directory)
+    return warn(`${file}.unused`, 'restore it again, and start this node alone at first')
+  }
+  try {
+    await load(router, blocks, signal)
+  } catch (error) {
+    signal?.throwIfAborted()
+    throw new ConfigError(
+      `the buckets of the backup cannot be loaded: ${(error as Error).message}. To start without them, move ${file} away`,
+    )
+  }
+  await node.syncState()
+  await rm(file)
+  await syncDirectory(directory)
+}
+
+async function load(router: Router, blocks: BucketBlocks, signal: AbortSignal | undefined): Promise<void> {
+  const { bucketChanges } = router.partitions!
+  let buckets: (BucketSettings & { prefix: string })[] | undefined
+  for await (const block of blocks) {
+    signal?.throwIfAborted()
+    if (buckets !== undefined) {
+      const puts: Operation[] = []
+      for (const { key, value, tag, expiresAt } of decodeRecords(block)) puts.push(putOf(key, value, tag, expiresAt))
+      await loadRecords(router, puts)
+      continue
+    }
+    buckets = JSON.parse(Buffer.from(block).toString())
+    // Their expiry comes last: it would be given to the records that have none.
+    for (const { prefix, ...settings } of buckets!) await bucketChanges.put(prefix, { ...settings, ttlSeconds: 0 })
+  }
+  for (const { prefix, ...settings } of buckets ?? []) await bucketChanges.put(prefix, settings)
+}

@@ -1,0 +1,108 @@
+import { existsSync } from 'node:fs'
+import { open, rename, rm, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { syncDirectory } from '@caskade/backup/node-side'
+import {
+  CorruptionError,
+  decryptBlocks,
+  type EncryptionOptions,
+  encryptBlocks,
+  type FileKey,
+  keyIdOfBlocks,
+  type VerifyReport,
+} from '@caskade/engine'
+
+/*
+ * What a backup has besides its store: docs/operations/backup-formats.md#the-file-buckets
+ *
+ *   blocks of: CRC-32 of the rest u32 | length u32 | content. The last one is empty.
+ *
+ * With encryption, the contents are those that `encryptBlocks` gives.
+ */
+
+/** The settings of the buckets as JSON, and then lists of the records of the multi-master ones. None is empty. */
+export type BucketBlocks = AsyncIterable<Uint8Array>
+
+const headerBytes = 8
+const name = 'BUCKETS'
+
+type Keys = EncryptionOptions | undefined
+
+export const bucketFileOf = (directory: string): string => join(directory, name)
+
+/** Of a block with its header. */
+const checksumOf = (block: Buffer) => crc32(block.subarray(4))
+
+export const writeBucketFile = (directory: string, blocks: BucketBlocks, encryption?: Keys): Promise<void> =>
+  writeBlocks(bucketFileOf(directory), encryptBlocks(blocks, name, encryption))
+
+async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
+  await using file = await open(path, 'wx', 0o600)
+  const append = (content: Uint8Array) => {
+    const block = Buffer.concat([Buffer.alloc(headerBytes), content])
+    block.writeUInt32LE(content.length, 4)
+    block.writeUInt32LE(checksumOf(block))
+    return file.writeFile(block)
+  }
+  for await (const block of blocks) await append(block)
+  await append(new Uint8Array())
+  await file.sync()
+}
+
+/** `undefined`: the directory has no such file. Reading throws a `CorruptionError` at a block that is cut or changed. */
+export const bucketBlocksIn = (directory: string, encryption?: Keys): BucketBlocks | undefined =>
+  existsSync(bucketFileOf(directory)) ? plainBlocks(bucketFileOf(directory), encryption) : undefined
+
+const plainBlocks = (path: string, encryption: Keys): BucketBlocks =>
+  decryptBlocks(readBlocks(path), name, encryption, path)
+
+async function* readBlocks(path: string): BucketBlocks {
+  await using file = await open(path)
+  const { size } = await file.stat()
+  const read = async (offset: number, length: number) => {
+    if (offset + length > size) throw new CorruptionError(path, offset, 'the file ends too early')
+    return (await file.read(Buffer.alloc(length), 0, length, offset)).buffer
+  }
+  for (let offset = 0; ; ) {
+    const block = await read(offset, headerBytes + (await read(offset, headerBytes)).readUInt32LE(4))
+    if (block.readUInt32LE() !== checksumOf(block))
+      throw new CorruptionError(path, offset, 'a block does not match its checksum')
+    if (block.length === headerBytes) return
+    yield block.subarray(headerBytes)
+    offset += block.length
+  }
+}
+
+/** The first damage in the file, if the directory has one. */
+export async function bucketFileErrors(directory: string, encryption?: Keys): Promise<VerifyReport['errors']> {
+  try {
+    for await (const _ of bucketBlocksIn(directory, encryption) ?? []);
+    return []
+  } catch (error) {
+    if (error instanceof CorruptionError) return [{ file: error.file, offset: error.offset, message: error.message }]
+    throw error
+  }
+}
+
+/** The keys of the file, and of one that a node has set aside. */
+export async function bucketFileKeys(directory: string): Promise<FileKey[]> {
+  const files: FileKey[] = []
+  for (const path of [bucketFileOf(directory), `${bucketFileOf(directory)}.unused`].filter((each) => existsSync(each)))
+    for await (const first of readBlocks(path)) {
+      files.push({ path, bytes: (await stat(path)).size, keyId: keyIdOfBlocks(first) })
+      break
+    }
+  return files
+}
+
+/** Encrypts it with the first key. After a crash it is the old file or the new one. */
+export async function rewriteBucketFile(file: FileKey, encryption: EncryptionOptions): Promise<FileKey> {
+  const temporary = `${file.path}.tmp`
+  const blocks = plainBlocks(file.path, file.keyId === undefined ? undefined : encryption)
+  await rm(temporary, { force: true })
+  await writeBlocks(temporary, encryptBlocks(blocks, name, encryption))
+  await rename(temporary, file.path)
+  await syncDirectory(dirname(file.path))
+  return file
+}

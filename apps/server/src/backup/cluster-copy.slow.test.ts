@@ -1,0 +1,76 @@
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { foundTogether } from '@caskade/cluster'
+import { openStore } from '@caskade/engine'
+import { rounds } from '@caskade/engine/testing'
+import { RespClient } from '@caskade/loadgen/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
+
+type Founder = Parameters<typeof foundTogether>[0][number]
+
+const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
+
+/** By default it has not finished its upgrade, so it has no history. More of those with one: test/backup. */
+async function clusterOf(count: number, isUpgraded = false): Promise<TestNode[]> {
+  const backups = await temporaryDirectory()
+  const config = { peerPort: 0, partitions: 16, testCluster: { isFounder: true }, drainMs: 0 }
+  const start = (i: number) => testNode({ ...config, machine: `m${i}`, backupDir: join(backups, `${i}`) })
+  const nodes = await Promise.all(Array.from({ length: count }, (_, i) => start(i)))
+  const founders = nodes.map(({ node }): Founder => {
+    const { founder } = node.partitions!.node
+    if (isUpgraded) return founder
+    return { ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: undefined }) }
+  })
+  await foundTogether(founders, config.partitions)
+  await setAll(nodes[0]!, '1000')
+  return nodes
+}
+
+async function setAll({ url }: TestNode, value: string): Promise<void> {
+  const body = JSON.stringify({ operations: keys.map((key) => ({ key, value })) })
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+  const write = async () => (await fetch(`${url}/api/v1/kv/batch/write?atomic=false`, options)).status
+  await expect.poll(write, { timeout: 60_000 }).toBe(200)
+}
+
+async function clientOf({ node }: TestNode): Promise<RespClient> {
+  const client = await RespClient.connect(node.resp.port)
+  onTestFinished(() => client.close())
+  return client
+}
+
+async function backUp({ url }: TestNode) {
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
+  return (await (await fetch(`${url}/api/v1/checkpoint`, options)).json()) as { path: string; error?: { code: string } }
+}
+
+async function valuesIn(path: string): Promise<(string | undefined)[]> {
+  await using store = await openStore(path, { readOnly: true })
+  return keys.map((key) => store.getSync(Buffer.from(key))).map((value) => value && Buffer.from(value).toString())
+}
+
+test.for([false, true])('each of three members backs up every acknowledged write; upgraded: %s', async (isUpgraded) => {
+  const cluster = await clusterOf(3, isUpgraded)
+  for (let round = 0; round < rounds(9, 3); round++) {
+    await setAll(cluster[0]!, `${round}`)
+    const { path, error } = await backUp(cluster[round % 3]!)
+    expect(error).toBeUndefined()
+    expect(await valuesIn(path)).toEqual(keys.map(() => `${round}`))
+  }
+})
+
+test('a member that has only some partitions makes no backup of those', async () => {
+  const node = (await clusterOf(5))[1]!
+  expect((await backUp(node)).error?.code).toBe('CASKADE_UPGRADE_NEEDED')
+  expect(await (await clientOf(node)).call('SAVE')).toMatch(/^-.*caskade upgrade finish/)
+  expect(await readdir(node.node.config.backupDir!).catch(() => [])).toEqual([])
+})
+
+test.for([false, true])('a member that cannot reach all leaders makes no backup; upgraded: %s', async (isUpgraded) => {
+  const cluster = await clusterOf(3, isUpgraded)
+  await Promise.all(cluster.slice(1).map(({ node }) => node.halt()))
+  const node = cluster[0]!
+  expect((await backUp(node)).error?.code).toMatch(/^CASKADE_(UNAVAILABLE|UNCERTAIN)$/)
+  expect(await readdir(node.node.config.backupDir!).catch(() => [])).toEqual([])
+})

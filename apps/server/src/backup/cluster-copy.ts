@@ -1,0 +1,179 @@
+import { readdir } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { temporaryKeepMs } from '@caskade/backup/node-side'
+import { presentMembers } from '@caskade/cluster'
+import {
+  type AbortOptions,
+  cursorOf,
+  destroyStore,
+  type EncryptionOptions,
+  type Entry,
+  type HistoryChange,
+  type HistoryPage,
+  isOfCollection,
+  LockedError,
+  openStore,
+  type Store,
+} from '@caskade/engine'
+import { RequestError } from '../keyspace/request-error.js'
+import { admitCollections } from '../routing/collections/collection-gate.js'
+import type { Partitions } from '../routing/partitions.js'
+import type { Router } from '../routing/router.js'
+import { catchUpWithLeaders, checkOwnsAll } from './own-copy.js'
+import { rawPage } from './raw-listing.js'
+
+/** So many bytes of the listing become tables at a time. */
+const ingestBytes = 16 << 20
+const workSuffix = '.copying'
+
+const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
+
+/** Makes a store with the records of all strong partitions, as they were at one moment. */
+export class ClusterCopy {
+  readonly #router: Router
+  readonly #partitions: Partitions
+  readonly #encryption: EncryptionOptions | undefined
+  #needsHistory = false
+
+  constructor(router: Router, partitions: Partitions, encryption?: EncryptionOptions) {
+    this.#encryption = encryption
+    this.#router = router
+    this.#partitions = partitions
+    partitions.topics.set('backup-needs-history', () => this.#needsHistory)
+  }
+
+  /** As `Store.checkpoint`, which it is while this node has no others. */
+  async checkpoint(path: string, options: AbortOptions): Promise<void> {
+    const { store, route } = this.#router
+    if (route.epoch === undefined)
+      throw new RequestError('CASKADE_UNAVAILABLE', 'this node is joining its cluster: try again, or ask another one')
+    if (route.epoch === 0 || presentMembers(this.#partitions.node.topology!).size === 1)
+      return store.checkpoint(path, options)
+    try {
+      await this.#withHistory(() => this.#copy(path, options))
+    } catch (error) {
+      if (codeOf(error) !== 'CASKADE_UPGRADE_NEEDED') throw error
+      await this.#checkpointOwnCopy(path, options)
+    }
+  }
+
+  async #checkpointOwnCopy(path: string, options: AbortOptions): Promise<void> {
+    await catchUpWithLeaders(this.#router, options)
+    await this.#router.store.checkpoint(path, options)
+    try {
+      // A partition may have moved away meanwhile.
+      checkOwnsAll(this.#router)
+    } catch (error) {
+      await destroyStore(path)
+      throw error
+    }
+  }
+
+  /** History stays on while any node makes a backup. */
+  async #withHistory(copy: () => Promise<void>): Promise<void> {
+    const { history } = this.#router
+    const isTemporary = () => history.catalog?.history?.keepMs === temporaryKeepMs
+    const switchOn = () =>
+      history.set(history.catalog?.history === undefined || isTemporary() ? { keepMs: temporaryKeepMs } : {})
+    this.#needsHistory = true
+    try {
+      await switchOn()
+      await copy().catch(async (error: unknown) => {
+        // Another node has ended its backup just before it heard of this one.
+        if (codeOf(error) !== 'CASKADE_HISTORY_OFF' && codeOf(error) !== 'CASKADE_TOO_OLD') throw error
+        await switchOn()
+        await copy()
+      })
+    } finally {
+      this.#needsHistory = false
+      const isNeeded = async () => (await this.#partitions.askOthers({ about: 'backup-needs-history' })).includes(true)
+      // If this fails, the next backup switches it off.
+      if (isTemporary() && !(await isNeeded()) && isTemporary()) await history.set(false).catch(() => {})
+    }
+  }
+
+  async #copy(path: string, options: AbortOptions): Promise<void> {
+    await removeWork(dirname(path))
+    const work = join(dirname(path), `.${basename(path)}${workSuffix}`)
+    try {
+      await using store = await openStore(work, {
+        clock: this.#partitions.clock,
+        memtableBytes: 16 << 20,
+        encryption: this.#encryption,
+      })
+      await this.#fill(store, options)
+      await store.flush(options)
+      // They are built when the restored directory is opened.
+      for (const { name, prefix, paths } of this.#router.history.catalog?.indexes ?? [])
+        await store.catalog!.indexes.create(name, { prefix, paths })
+      const users = this.#router.history.catalog?.users ?? []
+      if (users.length > 0) await store.bareCatalog!.change((catalog) => ({ ...catalog, users }))
+      await store.checkpoint(path, options)
+    } finally {
+      await destroyStore(work).catch(() => {})
+    }
+  }
+
+  /**
+   * A listing is not of one moment. But each of its pages has all changes that were read before it, and all later ones are
+   * applied after it. So the store is right at any time from the latest version that was listed.
+   */
+  async #fill(store: Store, { signal }: AbortOptions): Promise<void> {
+    const { history } = this.#router
+    const endOf = ({ id, end }: HistoryPage) => cursorOf(id, end)
+    let since = endOf(await history.read({ signal }))
+    /** The last key that was listed. `undefined`: all were. */
+    let after: Uint8Array | undefined = new Uint8Array()
+    while (after !== undefined) {
+      const records: Entry[] = []
+      for (let bytes = 0; bytes < ingestBytes && after !== undefined; ) {
+        signal?.throwIfAborted()
+        const page = await rawPage(this.#router, after, false)
+        for (const entry of page.entries) {
+          bytes += entry.key.length + entry.value.length + 100
+          records.push(entry)
+        }
+        after = page.last
+      }
+      const ingested = records.map(({ key, value, tag, expiresAt, version }) => ({
+        key,
+        value,
+        tag,
+        expiresAt,
+        version,
+      }))
+      if (ingested.some(({ tag }) => isOfCollection(tag))) admitCollections({ store, partitions: undefined })
+      if (ingested.length > 0) await store.ingest(ingested, { signal })
+      const { latest } = await history.read({ signal })
+      for (let isThrough = false; !isThrough; ) {
+        const page = await history.read({ since, limit: 10_000, signal })
+        // Before the end, later changes do no harm.
+        for (const change of page.changes) if (after !== undefined || change.time <= latest) apply(store, change, after)
+        await store.backpressure()
+        since = endOf(page)
+        isThrough = page.end.time > latest || (page.end.time === latest && page.isNewest)
+      }
+    }
+  }
+}
+
+/** `listed`: keys after it are left out, since the listing will have them. */
+function apply(store: Store, change: HistoryChange, listed: Uint8Array | undefined): void {
+  const { type, key, value, tag, expiresAt, version } = change
+  if (type === 'reset')
+    throw new RequestError('CASKADE_UNAVAILABLE', 'the cluster may have lost writes during the backup: make it again')
+  if (type === 'put' && isOfCollection(tag)) admitCollections({ store, partitions: undefined })
+  if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
+  else if (listed !== undefined && Buffer.compare(key, listed) > 0) return
+  else if (type === 'put') store.putSync(key, value, { tag, expiresAt, version })
+  else store.deleteSync(key)
+}
+
+/** What a killed node has left. */
+async function removeWork(directory: string): Promise<void> {
+  for (const name of await readdir(directory).catch(() => []))
+    if (name.startsWith('.') && name.endsWith(workSuffix))
+      await destroyStore(join(directory, name)).catch((error: unknown) => {
+        if (!(error instanceof LockedError)) throw error
+      })
+}

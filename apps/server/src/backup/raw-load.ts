@@ -1,0 +1,39 @@
+import { isOfCollection, isPageKey, valueTag } from '@caskade/engine'
+import { type Operation, withoutValue } from '../keyspace/operations.js'
+import { admitCollections } from '../routing/collections/collection-gate.js'
+import type { SessionAsker } from '../routing/route.js'
+import type { Router } from '../routing/router.js'
+
+const nobody: SessionAsker = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
+
+/** With copies of the bytes. */
+export const putOf = (key: Uint8Array, value: Uint8Array, tag: number, expiresAt: number): Operation => ({
+  type: 'put',
+  key: Buffer.from(key),
+  value: Buffer.from(value),
+  tag,
+  expiresAt,
+  ttlMs: 0,
+  conditions: [],
+})
+
+/**
+ * Writes records with their stored keys. Puts of one key of a multi-master bucket that follow each other are its siblings, the
+ * latest first. They replace all that it has, so that the same call can be repeated.
+ */
+export async function loadRecords(router: Router, puts: readonly Operation[]): Promise<void> {
+  if (puts.some(({ tag }) => isOfCollection(tag))) admitCollections(router)
+  const operations: Operation[] = []
+  let siblings: Operation[] = []
+  for (const put of puts) {
+    if (put.tag === valueTag.page && !isPageKey(put.key)) throw new RangeError('this is not the key of a page')
+    if (router.multiMasterOf(put.key) === undefined) operations.push(put)
+    else if (isOfCollection(put.tag)) throw new RangeError('a multi-master bucket cannot have collections')
+    else if (siblings[0]?.key.equals(put.key)) siblings.push(put)
+    else {
+      siblings = [put]
+      operations.push(withoutValue('delete', put.key), { ...put, siblings })
+    }
+  }
+  await router.writeParts(operations, {}, nobody)
+}

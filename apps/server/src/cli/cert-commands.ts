@@ -1,0 +1,79 @@
+import { randomBytes, X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
+import { join } from 'node:path'
+import { readPems } from '../config/pem-files.js'
+import { createAuthority, issueCertificate, type Validity } from '../tls/certificate-authority.js'
+import type { Command } from './command-context.js'
+import { CliError, exitCode } from './exit-code.js'
+
+const dayMs = 24 * 3600_000
+/** For machines whose clocks are behind. */
+const earlierMs = 3600_000
+const [secretMode, publicMode] = [0o600, 0o644]
+
+const validFor = (days: number): Validity => ({
+  notBefore: new Date(Date.now() - earlierMs),
+  notAfter: new Date(Date.now() + days * dayMs),
+})
+
+const dayOf = (date: Date) => date.toISOString().slice(0, 10)
+
+export const init: Command = async ({ config, out }) => {
+  const directory = config.text('cert-dir')
+  const validity = validFor(config.optionalNumber('valid-days') ?? 3650)
+  const { key, cert } = await createAuthority(validity)
+  const files = [
+    ['ca.key', key, secretMode, 'signs certificates; keep it away from the nodes'],
+    ['ca.crt', cert, publicMode, `for --tls-ca-file and all clients; valid until ${dayOf(validity.notAfter)}`],
+    ['cluster-secret', `${randomBytes(32).toString('hex')}\n`, secretMode, 'for --cluster-secret-file of all nodes'],
+  ] as const
+  const existing = files.map(([name]) => join(directory, name)).find((path) => existsSync(path))
+  if (existing !== undefined)
+    throw new CliError(exitCode.failed, `${existing} exists already: for a new authority, name another --cert-dir`)
+  await mkdir(directory, { recursive: true })
+  for (const [name, text, mode, use] of files) {
+    await writeFile(join(directory, name), text, { mode, flag: 'wx', flush: true })
+    out.write(`${join(directory, name.padEnd(16))}${use}\n`)
+  }
+  return exitCode.ok
+}
+
+const isHostName = (text: string) => /^(\*\.)?([\w-]{1,63}\.)*[\w-]{1,63}$/.test(text) && !/^[\d.]+$/.test(text)
+
+export const issue: Command = async ({ config, args: [name = '', ...hosts], out }) => {
+  if (!/^\w[\w.-]{0,63}$/.test(name) || name.toLowerCase() === 'ca')
+    throw new CliError(exitCode.usage, `a name has up to 64 letters, digits and . _ -, and is not "ca"; not "${name}"`)
+  const wrong = hosts.find((host) => (isIP(host) ? /^(0\.0\.0\.0|::)$|%/.test(host) : !isHostName(host)))
+  if (wrong !== undefined)
+    throw new CliError(
+      exitCode.usage,
+      `a host is a name or an IP address that clients connect to, without a port; not "${wrong}"`,
+    )
+  const path = (file: string) => join(config.text('cert-dir'), file)
+  if (!existsSync(path('ca.key')) || !existsSync(path('ca.crt')))
+    throw new CliError(exitCode.failed, `${path('')} has no authority: run "caskade cert init", or name its --cert-dir`)
+  const { cert: caCert = '', key: caKey = '' } = readPems({ certFile: path('ca.crt'), keyFile: path('ca.key') })
+  const authority = new X509Certificate(caCert)
+  if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
+    throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)
+  const wanted = validFor(config.optionalNumber('valid-days') ?? 365)
+  // So that the node's warning comes in time.
+  const notAfter = new Date(Math.min(wanted.notAfter.getTime(), Date.parse(authority.validTo)))
+  if (notAfter.getTime() < Date.now())
+    throw new CliError(exitCode.failed, `${path('ca.crt')} has expired: make a new authority`)
+  const { key, cert } = await issueCertificate({ cert: caCert, key: caKey }, name, hosts, { ...wanted, notAfter })
+  await replace(path(`${name}.key`), key, secretMode)
+  await replace(path(`${name}.crt`), cert, publicMode)
+  const holder = hosts.length === 0 ? 'a client' : `a node at ${hosts.join(', ')}`
+  out.write(`${path(`${name}.crt`)} and ${path(`${name}.key`)}: for ${holder}, valid until ${dayOf(notAfter)}\n`)
+  return exitCode.ok
+}
+
+/** A running node never reads half a file. */
+async function replace(path: string, text: string, mode: number): Promise<void> {
+  await rm(`${path}.tmp`, { force: true })
+  await writeFile(`${path}.tmp`, text, { mode, flag: 'wx', flush: true })
+  await rename(`${path}.tmp`, path)
+}

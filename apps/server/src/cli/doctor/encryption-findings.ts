@@ -1,0 +1,14 @@
+import type { Checkup } from '../../admin/checkup.js'
+import { nodeNames } from '../../admin/cluster-summary.js'
+import type { Finding } from './findings.js'
+
+/** Every node has copies of records, so one with plain files shows what the others hide. */
+export function* ofEncryption(checkups: readonly Checkup[]): Generator<Finding> {
+  const plain = checkups.filter(({ isEncrypted }) => isEncrypted !== true).map(({ node }) => node)
+  if (plain.length > 0 && plain.length < checkups.length)
+    yield {
+      level: 'warning',
+      text: `The files of ${nodeNames(plain)} are not encrypted, while those of the others are.`,
+      advice: 'One node at a time: stop it, run "caskade key rewrite", and start it with --encryption-key-file.',
+    }
+}

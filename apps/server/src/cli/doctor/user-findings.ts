@@ -1,0 +1,26 @@
+import type { Checkup } from '../../admin/checkup.js'
+import { nodeNames } from '../../admin/cluster-summary.js'
+import type { UserRisk } from '../../redis/users/users.js'
+import type { Finding } from './findings.js'
+
+const warnings: Record<UserRisk, [text: string, advice: string]> = {
+  'open-default': [
+    'There are users, but a client without a login may do everything',
+    'Create an administrator, then run "caskade user put default off".',
+  ],
+  'shared-secret': [
+    'There are users, but whoever knows the password can join as a node',
+    'Start all nodes with --cluster-secret-file, and without --peer-tls optional.',
+  ],
+  'unlocked-default': [
+    'The user default may do everything, whatever its rules say,',
+    'When an administrator can log in again, start without --unlock-default-user.',
+  ],
+}
+
+/** The ways past the rights of users. */
+export const userFindings = (checkups: readonly Checkup[]): Finding[] =>
+  Object.entries(warnings).flatMap(([risk, [text, advice]]): Finding[] => {
+    const nodes = checkups.filter(({ userRisks }) => userRisks?.includes(risk as UserRisk)).map(({ node }) => node)
+    return nodes.length === 0 ? [] : [{ level: 'warning', text: `${text} at ${nodeNames(nodes)}.`, advice }]
+  })

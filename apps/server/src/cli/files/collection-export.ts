@@ -1,0 +1,155 @@
+// The lines of a hash, list, set, sorted set or stream in an export: docs/server/import-and-export.md#collections
+import type { CollectionType } from '@caskade/engine'
+import type { Config } from '../../config/resolve-config.js'
+import { keyJson } from '../../http/record-json.js'
+import type { Word } from '../../rdb/rdb-format.js'
+import { type Output, write } from '../command-context.js'
+import type { NodeClient } from '../node-client.js'
+import { type Answer, RedisError } from './redis-connection.js'
+import { RedisLink } from './redis-link.js'
+
+/** What a listing says of a collection. */
+export interface ListedCollection {
+  key: Buffer
+  type: CollectionType
+  expiresAt?: number | undefined
+}
+
+/** A line has about so many bytes of members, or one longer member. */
+const lineBytes = 1 << 20
+const membersAtOnce = 1000
+
+/** `undefined`: the line of the listing is of another record. */
+export function listedCollection(line: Buffer): ListedCollection | undefined {
+  // In the key, quotes are escaped. So the first of these follows it, and any later one is inside a value.
+  const at = line.indexOf(', "type": "')
+  if (at < 0 || line.subarray(0, at).includes(', "value": ')) return undefined
+  const { key, type, expiresAt } = JSON.parse(line.toString())
+  return { key: typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64'), type, expiresAt }
+}
+
+const json = (bytes: Answer) => keyJson(bytes as Buffer)
+const listJson = (texts: readonly string[]) => `[${texts.join(', ')}]`
+const pairsOf = (flat: Answer) =>
+  (flat as Answer[]).flatMap((each, i, all) => (i % 2 === 0 ? [[each, all[i + 1] as Answer] as const] : []))
+const fieldsOf = (flat: Answer) => Object.fromEntries(pairsOf(flat).map(([name, value]) => [String(name), value]))
+const scoreJson = (score: Answer) => (String(score).endsWith('inf') ? `"${score}"` : String(score))
+
+/** The name of a list in a line, and the JSON of some of its items. */
+type Part = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
+
+class Reader {
+  readonly #link: RedisLink
+  readonly #key: Uint8Array
+  #count = membersAtOnce
+
+  constructor(link: RedisLink, key: Uint8Array) {
+    this.#link = link
+    this.#key = key
+  }
+
+  /** Asks for fewer members if the reply would be too long. */
+  async #some(words: (count: number) => Word[]): Promise<Answer[]> {
+    for (;;)
+      try {
+        return (await this.#link.call(...words(this.#count))) as Answer[]
+      } catch (error) {
+        if (!(error instanceof RedisError) || !error.message.startsWith('ERR') || this.#count === 1) throw error
+        this.#count = Math.ceil(this.#count / 10)
+      }
+  }
+
+  async *#scanned(command: string, itemsOf: (found: Answer[]) => string[]): AsyncGenerator<Part> {
+    let cursor = '0'
+    do {
+      const [next, found] = await this.#some((count) => [command, this.#key, cursor, 'COUNT', `${count}`])
+      yield ['members', itemsOf(found as Answer[])]
+      cursor = String(next)
+    } while (cursor !== '0')
+  }
+
+  hash = () => this.#scanned('HSCAN', (found) => pairsOf(found).map((pair) => listJson(pair.map(json))))
+  set = () => this.#scanned('SSCAN', (found) => found.map(json))
+  zset = () =>
+    this.#scanned('ZSCAN', (found) => pairsOf(found).map(([name, score]) => listJson([json(name), scoreJson(score)])))
+
+  async *list(): AsyncGenerator<Part> {
+    for (let at = 0; ; at += this.#count) {
+      const found = await this.#some((count) => ['LRANGE', this.#key, `${at}`, `${at + count - 1}`])
+      yield ['members', found.map(json)]
+      if (found.length < this.#count) return
+    }
+  }
+
+  /** Each item of the replies begins with its id. */
+  async *#byId(words: (start: string, count: string) => Word[]): AsyncGenerator<Answer[][]> {
+    for (let start = '-'; ; ) {
+      const found = (await this.#some((count) => words(start, `${count}`))) as Answer[][]
+      yield found
+      if (found.length < this.#count) return
+      start = `(${found.at(-1)![0]}`
+    }
+  }
+
+  async *stream(): AsyncGenerator<Part> {
+    const [link, key] = [this.#link, this.#key]
+    for await (const found of this.#byId((start, count) => ['XRANGE', key, start, '+', 'COUNT', count]))
+      yield ['members', found.map(([id, fields]) => listJson([json(id!), listJson((fields as Answer[]).map(json))]))]
+    const info = fieldsOf(await link.call('XINFO', 'STREAM', key))
+    const groups = ((await link.call('XINFO', 'GROUPS', key)) as Answer[]).map(fieldsOf)
+    const items: string[] = []
+    for (const { name, 'last-delivered-id': lastId, 'entries-read': read } of groups) {
+      const consumers = (await link.call('XINFO', 'CONSUMERS', key, name as Buffer)) as Answer[]
+      const names = listJson(consumers.map((each) => json(fieldsOf(each).name!)))
+      items.push(listJson([json(name!), json(lastId!), `${read ?? -1}`, names]))
+    }
+    const ids = `"lastId": "${info['last-generated-id']}", "maxDeletedId": "${info['max-deleted-entry-id']}"`
+    yield ['groups', items, `, ${ids}, "entriesAdded": ${info['entries-added']}`]
+    for (const { name } of groups)
+      for await (const found of this.#byId((start, count) => ['XPENDING', key, name as Buffer, start, '+', count]))
+        yield [
+          'pending',
+          found.map(([id, consumer, idleMs, count]) =>
+            listJson([json(name!), json(id!), json(consumer!), `${idleMs}`, `${count}`]),
+          ),
+        ]
+  }
+}
+
+/** Each with its line feed. None, if the key has gone since it was listed. */
+export async function* collectionLines(
+  link: RedisLink,
+  { key, type, expiresAt }: ListedCollection,
+): AsyncGenerator<Buffer> {
+  const reader = new Reader(link, await link.select(key))
+  const start = `{"key": ${keyJson(key)}, "type": "${type}"`
+  const end = `${expiresAt === undefined ? '' : `, "expiresAt": ${expiresAt}`}}\n`
+  let more = ''
+  try {
+    for await (const [name, items, others = ''] of reader[type]())
+      for (let from = 0; from < items.length || (from === 0 && others !== ''); more = ', "more": true') {
+        let [to, bytes] = [from + 1, items[from]?.length ?? 0]
+        for (; to < items.length && bytes + items[to]!.length < lineBytes; to++) bytes += items[to]!.length
+        yield Buffer.from(`${start}${more}, "${name}": ${listJson(items.slice(from, to))}${others}${end}`)
+        from = to
+      }
+  } catch (error) {
+    // It was deleted or replaced meanwhile. An export is no snapshot.
+    if (!(error instanceof RedisError && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(error.message))) throw error
+  }
+}
+
+/** For `caskade get`. */
+export async function printCollection(
+  config: Config,
+  http: NodeClient,
+  collection: ListedCollection,
+  out: Output,
+): Promise<void> {
+  const link = new RedisLink(config, http)
+  try {
+    for await (const line of collectionLines(link, collection)) await write(out, line)
+  } finally {
+    link.close()
+  }
+}

@@ -1,0 +1,57 @@
+import { databaseOfKey } from '@caskade/engine'
+import type { RespClient } from '@caskade/loadgen'
+import type { Config } from '../../config/resolve-config.js'
+import { plainKey } from '../../keyspace/keys.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { connectionError, hostOf, type NodeAccess, nodeAccess } from '../node-address.js'
+import type { NodeClient } from '../node-client.js'
+import { RedisConnection } from './redis-connection.js'
+
+/** The Redis port of the node. */
+export class RedisLink extends RedisConnection {
+  readonly name = 'the Redis port'
+  readonly #config: Config
+  readonly #http: NodeClient
+  #access!: NodeAccess
+  #port = 0
+  #database = 0
+
+  constructor(config: Config, http: NodeClient) {
+    super(config.number('timeout-ms'))
+    this.#config = config
+    this.#http = http
+  }
+
+  /** Selects the database of a key of the store, and returns its name there. */
+  async select(stored: Buffer): Promise<Uint8Array> {
+    const database = Math.max(0, databaseOfKey(stored))
+    if (database !== this.#database) await this.call('SELECT', `${database}`)
+    this.#database = database
+    return plainKey(database, stored)
+  }
+
+  protected async open(): Promise<RespClient> {
+    const { RespClient } = await import('@caskade/loadgen')
+    this.#access = await nodeAccess(this.#config)
+    const { url, tls, respPort } = this.#access
+    this.#port = respPort ?? (await this.#http.respPort())
+    return RespClient.connect(this.#port, hostOf(url), this.#config.number('timeout-ms'), tls).catch((error) => {
+      throw connectionError(`caskade${tls ? 's' : ''}://${url.hostname}:${this.#port}`, error)
+    })
+  }
+
+  protected async begin(): Promise<void> {
+    const { user = 'default', password, respPort } = this.#access
+    // HTTP ignores a password that the node does not need. If it was wrong, HTTP has said so before.
+    if (password !== undefined) await this.answers([['AUTH', user, password]])
+    if (respPort !== undefined) return
+    // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
+    const { directory, pid } = await this.#http.json<{ directory: string; pid: number }>('/api/v1/status')
+    const info = String(await this.call('INFO'))
+    if (!info.includes(`\nprocess_id:${pid}\r`) || !info.includes(`\ndata_directory:${directory}\r`))
+      throw new CliError(
+        exitCode.failed,
+        `port ${this.#port} is of another node: name the Redis port with --url caskade://HOST:PORT`,
+      )
+  }
+}

@@ -1,0 +1,131 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { HistoryStatus } from '@caskade/engine'
+import { percentEncode } from '../keyspace/percent-bytes.js'
+import { clockText, historyText } from '../number-text.js'
+import type { Command, CommandContext } from './command-context.js'
+import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
+import { type Ask, NodeClient } from './node-client.js'
+import { recordText } from './record-text.js'
+import { printable } from './terminal-text.js'
+
+const path = '/api/v1/history'
+const unitMs = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const retryMs = 500
+
+/** Of `90s`, `10m`, `1.5h` or `7d`. */
+function durationOf(text: string): number | undefined {
+  const [, count, unit] = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text) ?? []
+  return unit === undefined ? undefined : Math.round(Number(count) * unitMs[unit as keyof typeof unitMs])
+}
+
+export const status: Command = (context) => show(context, { path })
+
+export const off: Command = (context) => show(context, { method: 'DELETE', path })
+
+export const on: Command = (context) => {
+  const { config } = context
+  const keep = config.optionalText('keep-for')
+  const keepMs = keep && durationOf(keep)
+  if (keep !== undefined && !keepMs)
+    throw new CliError(
+      exitCode.usage,
+      `--keep-for takes a time such as 90s, 10m, 12h or 7d, not ${JSON.stringify(keep)}`,
+    )
+  const body = JSON.stringify({ keepMs, bytesMax: config.optionalNumber('keep-bytes') })
+  return show(context, { method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
+}
+
+async function show({ config, out }: CommandContext, ask: Ask): Promise<ExitCode> {
+  const client = await NodeClient.from(config)
+  try {
+    const { body } = await client.ask(ask)
+    const found: HistoryStatus = JSON.parse(body.toString())
+    if (config.text('output') !== 'table') out.write(`${body}\n`)
+    else if (!found.isOn) out.write('history is off\n')
+    else
+      out.write(
+        `history is on: ${historyText(found)}\noldest cursor  ${found.oldest}\nnewest cursor  ${found.newest}\n`,
+      )
+    return exitCode.ok
+  } finally {
+    client.close()
+  }
+}
+
+/** What `--since` means to the node. */
+async function sinceOf({ config, err }: CommandContext, client: NodeClient): Promise<string | undefined> {
+  const given = config.optionalText('since')
+  if (given === undefined || /^(snapshot|\d{5,}(-\d+)?)$/.test(given)) return given
+  const agoMs = durationOf(given)
+  if (agoMs === undefined) {
+    if (/^\d{4}-\d\d-\d\d/.test(given) && Date.parse(given) > 0) return String(Date.parse(given))
+    throw new CliError(
+      exitCode.usage,
+      `--since takes a cursor, a time such as 10m, a date such as 2027-01-31T12:00Z, or snapshot, not ${JSON.stringify(given)}`,
+    )
+  }
+  const found = await client.json<HistoryStatus>(path)
+  if (!found.isOn) return undefined
+  if (agoMs < found.keptMs) return String(Number.parseInt(found.newest, 10) - agoMs)
+  err.write(`the history begins at ${new Date(Number.parseInt(found.oldest, 10)).toISOString()}\n`)
+  return found.oldest
+}
+
+interface Change {
+  type: string
+  cursor: string
+  gte?: unknown
+  lt?: unknown
+  collection?: string
+  error?: { code: string; message: string }
+}
+
+function changeText({ type, cursor, gte, lt, collection }: Change, line: string): string {
+  const start = `${cursor === 'snapshot' ? cursor : clockText(Number.parseInt(cursor, 10))}  ${type}`
+  if (type === 'reset') return `${start}  changes may be missing here: read all records again`
+  if (type === 'clear') return printable(`${start}  from ${JSON.stringify(gte)} to ${JSON.stringify(lt) ?? 'the end'}`)
+  const bytes = Buffer.from(line)
+  const { key, value, text, encoding } = recordText(bytes, { start: 0, end: bytes.length, kind: 'other' })
+  if (collection !== undefined) return printable(`${start}  ${key}  (${collection})`)
+  return printable(`${start}  ${key}${type === 'put' ? `  ${encoding ? `base64 ${text}` : (text ?? value)}` : ''}`)
+}
+
+/** When the connection ends, it goes on after the last change that it has printed. */
+export const watch: Command = async (context) => {
+  const { config, out, err } = context
+  const forPeople = config.text('output') === 'table'
+  const prefix = percentEncode(Buffer.from(config.optionalText('prefix') ?? ''))
+  let rest = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
+  const ending = new AbortController()
+  const client = await NodeClient.from(config)
+  try {
+    let since = await sinceOf(context, client)
+    let state = 'new' as 'new' | 'reading' | 'waiting'
+    const onLine = (line: string) => {
+      // The last line of a connection that was cut may be incomplete.
+      if (ending.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
+      const change: Change = JSON.parse(line)
+      const { type, cursor, error } = change
+      if (error !== undefined) return ending.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
+      ;[since, state] = [cursor, 'reading']
+      if (!forPeople) out.write(`${line}\n`)
+      else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
+      if (type !== 'progress' && --rest === 0) ending.abort()
+    }
+    while (rest > 0) {
+      const path = `/api/v1/changes?prefix=${prefix}${since === undefined ? '' : `&since=${since}`}`
+      await client.ask({ path, onLine, signal: ending.signal, accept: state === 'new' ? [] : [503] }).catch((error) => {
+        if (!ending.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
+      })
+      if (ending.signal.reason instanceof CliError) throw ending.signal.reason
+      if (rest === 0) break
+      if (since === 'snapshot') throw new ConnectionError('the connection has ended within the snapshot: begin again')
+      if (state === 'reading') err.write(`the connection has ended: trying to go on after ${since}\n`)
+      state = 'waiting'
+      await sleep(retryMs)
+    }
+    return exitCode.ok
+  } finally {
+    client.close()
+  }
+}

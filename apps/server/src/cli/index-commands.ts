@@ -1,0 +1,136 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { IndexStatus } from '@caskade/engine'
+import { asJson } from '../keyspace/json-word.js'
+import { countOf, countText } from '../number-text.js'
+import type { Command, CommandContext } from './command-context.js'
+import { CliError, type ExitCode, exitCode } from './exit-code.js'
+import { NodeClient } from './node-client.js'
+import { printRecords } from './scan.js'
+import { Table } from './table.js'
+import { printable } from './terminal-text.js'
+
+const pollMs = 200
+/** `index check` names so many keys of each kind. */
+const shownMax = 20
+const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
+
+function pathOf({ args: [name] }: CommandContext): string {
+  // Any other would have no route, or that of something else.
+  if (!/^[\w-][\w.-]*$/.test(name!))
+    throw new CliError(exitCode.usage, 'the name of an index has letters, digits, "_", "-" and ".", and no "." first')
+  return `/api/v1/indexes/${name}`
+}
+
+const withClient =
+  (run: (context: CommandContext, client: NodeClient) => Promise<ExitCode>): Command =>
+  async (context) => {
+    const client = await NodeClient.from(context.config)
+    return run(context, client).finally(() => client.close())
+  }
+
+function print({ config, out }: CommandContext, answer: object, forPeople: string): ExitCode {
+  out.write(config.text('output') === 'table' ? forPeople : `${JSON.stringify(answer)}\n`)
+  return exitCode.ok
+}
+
+/** One line on a terminal, which the next one replaces. */
+function showProgress({ err }: CommandContext, line: string): void {
+  if (err.isTTY === true) err.write(`\r${line}\x1b[K`)
+}
+
+function indexTable(indexes: readonly IndexStatus[]): string {
+  const columns = ['NAME', 'PREFIX', 'PATHS', 'STATE', 'SKIPPED'].map((title) => ({ title }))
+  const table = new Table(columns, Number.POSITIVE_INFINITY)
+  const rows = indexes.map(({ name, prefix, paths, isReady, scanned = 0, problem, skipped }) => [
+    name,
+    printable(prefix || '(all)'),
+    printable(paths.join(' ')),
+    isReady ? 'ready' : `building: ${problem?.message ?? countOf(scanned, 'record')}`,
+    Object.entries({
+      'long arrays': skipped.longArrays,
+      'two arrays': skipped.twoArrays,
+      'long keys': skipped.longKeys,
+    })
+      .filter(([, count]) => count > 0)
+      .map(([why, count]) => `${countText(count)} with ${why}`)
+      .join(', ') || '-',
+  ])
+  table.fit(rows)
+  return table.header() + table.rows(rows)
+}
+
+export const list: Command = withClient(async (context, client) => {
+  const answer = await client.json<{ indexes: IndexStatus[] }>('/api/v1/indexes')
+  return print(context, answer, indexTable(answer.indexes))
+})
+
+export const put: Command = withClient(async (context, client) => {
+  const path = pathOf(context)
+  const body = JSON.stringify({ prefix: context.config.optionalText('prefix'), paths: context.args.slice(1) })
+  const answer = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
+  let status: IndexStatus = JSON.parse(answer.body.toString())
+  while (!status.isReady) {
+    if (status.problem !== undefined)
+      throw new CliError(exitCode.failed, `${status.problem.message} (${status.problem.code}). The node goes on trying`)
+    showProgress(context, `${countOf(status.scanned ?? 0, 'record')} indexed. After Ctrl-C the node goes on.`)
+    await sleep(pollMs)
+    status = await client.json(path)
+  }
+  showProgress(context, '')
+  return print(context, status, indexTable([status]))
+})
+
+export const del: Command = withClient(async (context, client) => {
+  await client.ask({ method: 'DELETE', path: pathOf(context) })
+  return print(context, { success: true }, 'deleted\n')
+})
+
+interface CheckStep {
+  records: number
+  entries: number
+  missing: unknown[]
+  extra: unknown[]
+  cursor?: string
+}
+
+export const check: Command = withClient(async (context, client) => {
+  const all = { records: 0, entries: 0, missing: 0, extra: 0, missingKeys: [] as unknown[], extraKeys: [] as unknown[] }
+  for (let query: string | undefined = ''; query !== undefined; ) {
+    const step: CheckStep = await client.json(`${pathOf(context)}/check${query}`)
+    all.records += step.records
+    all.entries += step.entries
+    for (const kind of ['missing', 'extra'] as const) {
+      all[`${kind}Keys`].push(...step[kind].slice(0, Math.max(0, shownMax - all[kind])))
+      all[kind] += step[kind].length
+    }
+    showProgress(context, `${countText(all.records + all.entries)} records and entries compared`)
+    query = step.cursor && `?cursor=${step.cursor}`
+  }
+  showProgress(context, '')
+  const isSound = all.missing + all.extra === 0
+  const lines = [
+    `Records: ${countText(all.records)}. Entries: ${countText(all.entries)}.`,
+    ...all.missingKeys.map((key) => `lacks an entry: ${JSON.stringify(key)}`),
+    ...all.extraKeys.map((key) => `has a wrong entry: ${JSON.stringify(key)}`),
+    isSound
+      ? 'The index is sound.'
+      : `Missing entries: ${all.missing}. Wrong entries: ${all.extra}. Drop the index, and create it again.`,
+  ]
+  print(context, all, `${lines.join('\n')}\n`)
+  return isSound ? exitCode.ok : exitCode.failed
+})
+
+export const query: Command = (context) => {
+  const { config, args } = context
+  const parameters = new URLSearchParams({ eq: `[${args.slice(1).map(asJson)}]` })
+  for (const name of boundFlags) {
+    const bound = config.optionalText(name)
+    if (bound !== undefined) parameters.set(name, asJson(bound))
+  }
+  const start = config.optionalText('starts-with')
+  if (start !== undefined) parameters.set('startsWith', JSON.stringify(start))
+  if (config.boolean('reverse')) parameters.set('reverse', 'true')
+  const pagePath = (limit: number, cursor: string | undefined) =>
+    `${pathOf(context)}/records?${parameters}&limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
+  return printRecords(context, pagePath, false)
+}

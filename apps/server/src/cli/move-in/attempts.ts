@@ -1,0 +1,54 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ConnectionError } from '../exit-code.js'
+import { RedisError } from '../files/redis-connection.js'
+import { isNotReady } from './redis-source.js'
+
+const retryMs = 1000
+/** So often in a row it begins again without getting any further. */
+const retriesMax = 120
+
+const isPassing = (error: unknown): error is Error =>
+  error instanceof ConnectionError ||
+  (error instanceof RedisError &&
+    (isNotReady(error.message) || /^(?:TRYAGAIN|UNCERTAIN|CLUSTERDOWN)/.test(error.message)))
+
+/** Begins some work again when the node or the source has failed for a while. */
+export class Attempts {
+  /** Since the last progress. `undefined`: nothing has worked yet, so an address may be wrong. */
+  #failures: number | undefined
+  #open: { close(): void }[] = []
+  readonly #say: (message: string) => void
+
+  constructor(say: (message: string) => void) {
+    this.#say = say
+  }
+
+  async run<T>(attempt: () => Promise<T>): Promise<T> {
+    for (let told = ''; ; await sleep(retryMs)) {
+      try {
+        return await attempt()
+      } catch (error) {
+        if (!isPassing(error) || this.#failures === undefined || ++this.#failures > retriesMax) throw error
+        if (this.#failures === 1 || error.message !== told) this.#say(`${error.message}; trying again`)
+        told = error.message
+      } finally {
+        for (const each of this.#open.splice(0)) each.close()
+      }
+    }
+  }
+
+  /** It is closed when the attempt ends. */
+  keep<T extends { close(): void }>(opened: T): T {
+    this.#open.push(opened)
+    return opened
+  }
+
+  /** The node and the source have answered. */
+  noteContact(): void {
+    this.#failures ??= 0
+  }
+
+  noteProgress(): void {
+    this.#failures = 0
+  }
+}

@@ -1,0 +1,218 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Config } from '../../config/resolve-config.js'
+import { bytesText, countOf } from '../../number-text.js'
+import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
+import type { RedisConnection } from '../files/redis-connection.js'
+import { onStopSignal } from '../stop-signals.js'
+import type { Attempts } from './attempts.js'
+import { Follower, type Master } from './follower.js'
+import { releaseExpiry } from './held-expiry.js'
+import type { ImportReport } from './import-report.js'
+import { KeyLoader, type LoadCounts } from './key-loader.js'
+import { scanKeys } from './key-scan.js'
+import type { RedisSource } from './redis-source.js'
+import { NoReplication, Replica } from './replica.js'
+import { ending, incomplete, placeIn, placeKey, placeText } from './stream-place.js'
+
+const lookMs = 200
+const reportEveryMs = 5000
+const goOn =
+  'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
+
+interface FollowParts {
+  readonly config: Config
+  readonly report: ImportReport
+  readonly attempts: Attempts
+  openNode(): RedisConnection
+  /** All masters. */
+  openSources(): Promise<RedisSource[]>
+}
+
+/** `caskade import --follow`: docs/guides/move-from-redis.md */
+export class FollowRun {
+  readonly #parts: FollowParts
+  #counts: LoadCounts = { keys: 0, expired: 0, types: {} }
+  #applied = 0
+  /** The node has keys of this import, or of an earlier one. */
+  #hasBegun = false
+  #mustLoad: boolean
+  /** This run has begun to empty the node, so the places may be gone before other keys. */
+  #isEmptying = false
+  #stopped: Promise<void> | undefined
+  /** Ctrl-C was pressed while it followed. */
+  #isEnding = false
+
+  constructor(parts: FollowParts) {
+    this.#parts = parts
+    this.#mustLoad = parts.config.boolean('restart')
+  }
+
+  async run(): Promise<ExitCode> {
+    const { config, report, attempts } = this.#parts
+    try {
+      await attempts.run(() => (config.boolean('finish') ? this.#checkBegun() : this.#follow()))
+      await attempts.run(() => this.#finish())
+    } catch (error) {
+      throw this.#hasBegun && error instanceof CliError
+        ? new CliError(error.exitCode, `${error.message}\n${goOn}`)
+        : error
+    }
+    return report.end(this.#counts, this.#applied)
+  }
+
+  /** What the node has for each master. */
+  async #storedPlaces(node: RedisConnection): Promise<string[]> {
+    const stored: string[] = []
+    for (await node.call('SELECT', '0'); ; ) {
+      const text = await node.call('GET', placeKey(stored.length))
+      if (text === null) break
+      stored.push(`${text}`)
+    }
+    this.#hasBegun = stored.length > 0
+    return stored
+  }
+
+  async #checkBegun(): Promise<void> {
+    const stored = await this.#storedPlaces(this.#parts.openNode())
+    if (stored.length === 0)
+      throw new CliError(exitCode.failed, 'the node has no import with --follow that has not ended')
+    const lacking = stored.includes(incomplete)
+      ? 'keys of the source are missing'
+      : 'the last writes of the source may be missing'
+    if (stored[0] !== ending) this.#parts.report.say(`warning: ${lacking}`)
+  }
+
+  async #follow(): Promise<void> {
+    const { report, attempts, openNode, openSources } = this.#parts
+    const node = openNode()
+    const stored = await this.#storedPlaces(node)
+    if (stored[0] === ending) return
+    if (stored.length === 0 && !this.#isEmptying && !(await scanKeys(node).next()).done)
+      throw new CliError(
+        exitCode.failed,
+        '--follow needs an empty node, because it deletes all keys whenever it must load the source again',
+      )
+    const sources = await openSources()
+    attempts.noteContact()
+    let masters = await this.#join(sources, this.#mustLoad || stored.length !== sources.length ? [] : stored)
+    if (masters.some(({ replica }) => replica.isFull)) {
+      if (!masters.every(({ replica }) => replica.isFull)) {
+        for (const { replica } of masters) replica.stop()
+        masters = await this.#join(sources, [])
+      }
+      if (stored.length > 0) report.say('the import cannot go on where it was, so everything is loaded again')
+      await this.#load(masters, node)
+    } else report.say('going on where the import was')
+    this.#stopped ??= onStopSignal(() => process.exit(exitCode.failed)).then(() => {
+      this.#isEnding = true
+      report.say(
+        'ending when all writes so far are applied. A second signal breaks off, and the same command goes on later',
+      )
+    })
+    const followers = masters.map((master) => new Follower(master, openNode(), report.rules, masters.length === 1))
+    let isDone = false
+    const end = () => {
+      isDone = true
+    }
+    const runs = [this.#watch(masters, () => isDone), ...followers.map((follower) => follower.run(() => isDone))]
+    const results = await Promise.allSettled(runs.map((run) => run.finally(end)))
+    for (const { applied } of followers) this.#applied += applied
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+  }
+
+  #join(sources: readonly RedisSource[], stored: readonly string[]): Promise<Master[]> {
+    const join = async (source: RedisSource, number: number): Promise<Master> => {
+      const replica = this.#parts.attempts.keep(new Replica(source))
+      const master = { number, replica, slots: await source.slots(), stored: stored[number] ?? incomplete }
+      await replica.begin(placeIn(master.stored, master.slots)).catch((error: unknown) => {
+        if (!(error instanceof NoReplication)) throw error
+        const advice = 'Give its user +psync and +replconf, or stop the writers and leave out --follow'
+        throw new CliError(
+          exitCode.failed,
+          `${source.name} refuses PSYNC (${error.message}), which --follow needs. ${advice}`,
+        )
+      })
+      return master
+    }
+    return Promise.all(sources.map(join))
+  }
+
+  async #load(masters: readonly Master[], node: RedisConnection): Promise<void> {
+    const { report } = this.#parts
+    const receive = ({ replica }: Master) => replica.snapshot((done, total) => report.rules.onProgress(done, total, 0))
+    const files = await report.during('receiving', () => Promise.all(masters.map(receive)))
+    const checker = new KeyLoader(undefined, report.rules)
+    for (const file of files) await report.during('checking', () => checker.loadFile(file))
+    if (checker.counts.keys === 0 && this.#hasBegun && !this.#parts.config.boolean('restart'))
+      throw new CliError(
+        exitCode.failed,
+        'the source is empty now, so the node may have the only copy of its keys. --restart deletes them',
+      )
+    const note = () =>
+      node.pipeline([
+        ['SELECT', '0'],
+        ['MSET', ...masters.flatMap(({ number, stored }) => [placeKey(number), stored])],
+      ])
+    for (const master of masters) master.stored = incomplete
+    await note()
+    this.#hasBegun = this.#isEmptying = true
+    await node.call('FLUSHALL')
+    await note()
+    this.#isEmptying = this.#mustLoad = false
+    const loader = new KeyLoader(node, report.rulesAfterCheck)
+    for (const master of masters) {
+      const { replica, number, slots } = master
+      const database = await report.during('importing', () => loader.loadFile(files[number]!))
+      replica.place = { ...replica.place, database }
+      master.stored = placeText(replica.place, slots)
+    }
+    await note()
+    this.#counts = loader.counts
+    report.say(`loaded ${countOf(loader.counts.keys, 'key')}; following the source`)
+  }
+
+  async #offsetOf({ replica: { source }, slots }: Master): Promise<number> {
+    const offset = Number((await source.info('replication')).master_repl_offset)
+    if (Number.isNaN(offset))
+      throw new CliError(exitCode.failed, `${source.name} refuses INFO, which tells the lag: give its user +info`)
+    if ((await source.slots()) !== slots) throw new ConnectionError(`${source.name} has other slots now`)
+    return offset
+  }
+
+  /** Tells the lag. After a signal it resolves as soon as all writes up to then are applied. */
+  async #watch(masters: readonly Master[], isDone: () => boolean): Promise<void> {
+    const { report, attempts } = this.#parts
+    const appliedNow = () => masters.map(({ replica }) => replica.place.offset)
+    let [saidAtMs, wasLevel] = [performance.now(), false]
+    for (let last: number[] | undefined; !isDone(); ) {
+      const [isEnding, before] = [this.#isEnding, appliedNow()]
+      const offsets = last ?? (await Promise.all(masters.map((master) => this.#offsetOf(master))))
+      if (isEnding) last = offsets
+      await sleep(lookMs)
+      const applied = appliedNow()
+      const lag = offsets.reduce((sum, offset, i) => sum + Math.max(0, offset - applied[i]!), 0)
+      if (lag === 0 || `${applied}` !== `${before}`) attempts.noteProgress()
+      if (lag === 0 && isEnding) return
+      if (lag === 0 && !wasLevel)
+        report.say('in step with the source. To move the clients, stop their writes and press Ctrl-C here')
+      const isDue = performance.now() - saidAtMs > reportEveryMs
+      if (lag > 0 && isDue) report.say(`${bytesText(lag)} behind the source`)
+      if (lag === 0 || isDue) [saidAtMs, wasLevel] = [performance.now(), lag === 0]
+    }
+  }
+
+  /** From its first step on, no run of the import writes to the node again. */
+  async #finish(): Promise<void> {
+    const { report, openNode } = this.#parts
+    const node = openNode()
+    const stored = await this.#storedPlaces(node)
+    if (stored.length === 0) return
+    await node.call('SET', placeKey(0), ending)
+    report.say('the clients can move now. The keys get their times of expiry meanwhile')
+    await report.during('finishing', () => releaseExpiry(node, (keys) => report.rules.onProgress(0, 0, keys)))
+    await node.pipeline([
+      ['SELECT', '0'],
+      ['DEL', ...stored.map((_, number) => placeKey(number))],
+    ])
+  }
+}

@@ -1,0 +1,71 @@
+import type { Word } from '../../rdb/rdb-format.js'
+import type { RedisConnection } from '../files/redis-connection.js'
+import { scanKeys } from './key-scan.js'
+
+/*
+ * While an import follows its source, a key must not expire here: its renewal may still be on the way. The source sends a DEL when
+ * it expires there. So each time of expiry is moved 142,000 years ahead, and back when the import ends.
+ */
+
+export const heldMs = 2 ** 52
+
+/** While the node follows a source: the time that a key really has, from the answer to PEXPIRETIME. */
+export const realExpiry = (ms: number): number => (ms >= heldMs ? ms - heldMs : ms)
+
+const units: Record<string, [ms: number, isRelative: boolean]> = {
+  ex: [1000, true],
+  px: [1, true],
+  exat: [1000, false],
+  pxat: [1, false],
+}
+const unitOfCommand: Record<string, string> = {
+  expire: 'ex',
+  pexpire: 'px',
+  expireat: 'exat',
+  pexpireat: 'pxat',
+  setex: 'ex',
+  psetex: 'px',
+}
+const lower = (word: Word | undefined) =>
+  word === undefined || word.length > 20 ? '' : Buffer.from(word).toString().toLowerCase()
+
+function held(unit: string, amount: Word): string {
+  const [ms, isRelative] = units[unit]!
+  return `${heldMs + Math.max(0, ms * Number(lower(amount)) + (isRelative ? Date.now() : 0))}`
+}
+
+/** A command of the source, with its expiry held. The node refuses a time that is too late then. */
+export function withHeldExpiry(words: readonly Word[]): readonly Word[] {
+  const name = lower(words[0])
+  const [, key, second, ...rest] = words as [Word, Word, Word, ...Word[]]
+  const unit = unitOfCommand[name]
+  // The source has checked the conditions.
+  if (unit !== undefined)
+    return name.endsWith('setex')
+      ? ['SET', key, rest[0]!, 'PXAT', held(unit, second)]
+      : ['PEXPIREAT', key, held(unit, second)]
+  if (name === 'restore' && lower(second) !== '0') {
+    const isAbsolute = rest.some((word) => lower(word) === 'absttl')
+    return ['RESTORE', key, held(isAbsolute ? 'pxat' : 'px', second), ...rest, 'ABSTTL']
+  }
+  const at = name === 'set' ? words.findIndex((word, i) => i > 2 && Object.hasOwn(units, lower(word))) : -1
+  return at < 0 ? words : words.toSpliced(at, 2, 'PXAT', held(lower(words[at]), words[at + 1]!))
+}
+
+/** Clients may be writing already, so each key is looked at and changed in one step. */
+const release = `local ms = redis.call('pexpiretime', KEYS[1]) if ms >= ${heldMs} then redis.call('pexpireat', KEYS[1], string.format('%d', ms - ${heldMs})) end`
+
+/** Until a pass over the keys finds none: a client may rename one that the pass has not reached. */
+export async function releaseExpiry(node: RedisConnection, onKeys: (count: number) => void): Promise<void> {
+  for (let [count, hasFound] = [0, true]; hasFound; ) {
+    hasFound = false
+    for await (const { keys } of scanKeys(node)) {
+      const times = (await node.pipeline(keys.map((key) => ['PEXPIRETIME', key]))) as number[]
+      const held = keys.filter((_, i) => times[i]! >= heldMs)
+      await node.pipeline(held.map((key) => ['EVAL', release, '1', key]))
+      hasFound ||= held.length > 0
+      count += keys.length
+      onKeys(count)
+    }
+  }
+}

@@ -1,0 +1,134 @@
+import { RdbError } from '../../rdb/rdb-format.js'
+import { dumpedValue } from '../../rdb/rdb-reader.js'
+import { CommandTable } from '../../redis/command-table.js'
+import type { CommandContext } from '../command-context.js'
+import { ConnectionError, type ExitCode } from '../exit-code.js'
+import type { RedisConnection } from '../files/redis-connection.js'
+import { RedisLink } from '../files/redis-link.js'
+import type { NodeClient } from '../node-client.js'
+import { Attempts } from './attempts.js'
+import { FollowRun } from './follow-run.js'
+import { ImportReport } from './import-report.js'
+import { KeyLoader, type LoadCounts, type LoadRules, type RdbFile } from './key-loader.js'
+import { expiryTimes, keyLabel, scanKeys } from './key-scan.js'
+import { RedisSource } from './redis-source.js'
+import { NoReplication, Replica } from './replica.js'
+
+/* `caskade import --from`: docs/guides/move-from-redis.md */
+
+/** Commands of operators and replicas, which programs do not need. */
+const ofOperators =
+  /^(?:psync|sync|replconf|replicaof|slaveof|role|monitor|debug|shutdown|bgrewriteaof|cluster|config|latency|memory|module|client\|(?:un)?pause)(?:\||$)/
+/** So many values of a scan are in memory at once. */
+const dumpedAtOnce = 20
+
+async function checkCommands(sources: readonly RedisSource[], report: ImportReport): Promise<void> {
+  const table = new CommandTable()
+  const lacking = new Set<string>()
+  for (const source of sources) {
+    const fields = Object.entries(await source.info('commandstats'))
+    if (fields.length === 0)
+      report.say(`${source.name} does not tell which commands its clients use: give its user +info`)
+    for (const [field, value] of fields) {
+      const name = field.replace('cmdstat_', '').toLowerCase()
+      if (table.named(name) === undefined && !ofOperators.test(name) && !value.startsWith('calls=0,')) lacking.add(name)
+    }
+  }
+  for (const name of [...lacking].sort())
+    report.rules.onUnfit(
+      `the command ${name.replace('|', ' ').toUpperCase()}: clients of the source have used it, and Caskade lacks it`,
+    )
+}
+
+async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): Promise<void> {
+  for await (const { database, keys } of scanKeys(source)) {
+    const times = await expiryTimes(source, keys)
+    for (let at = 0; at < keys.length; at += dumpedAtOnce) {
+      const payloads = await source.pipeline(keys.slice(at, at + dumpedAtOnce).map((key) => ['DUMP', key]))
+      for (const [i, payload] of (payloads as (Buffer | null)[]).entries()) {
+        const [key, time] = [keys[at + i]!, times[at + i]!]
+        if (payload === null || time === -2) continue
+        try {
+          const value = dumpedValue(payload, key, rules.valueBytesMax)
+          if (value === undefined) throw new RdbError('its format is newer than this release knows')
+          await loader.load({ database, expiresAt: time < 0 ? undefined : time, value })
+        } catch (error) {
+          if (!(error instanceof RdbError)) throw error
+          rules.onUnfit(`the key ${keyLabel(database, key)}: ${error.message}`)
+        }
+      }
+    }
+    rules.onProgress(0, 0, loader.counts.keys)
+  }
+  await loader.finish()
+}
+
+/** `undefined`: the source gives none. */
+async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFile | undefined> {
+  try {
+    await replica.begin(undefined)
+    return await report.during('receiving', () =>
+      replica.snapshot((done, total) => report.rules.onProgress(done, total, 0)),
+    )
+  } catch (error) {
+    if (!(error instanceof NoReplication)) throw error
+    report.say(
+      `${replica.source.name} refuses PSYNC (${error.message}), so its keys are scanned: stop its writers, or their writes may be missed`,
+    )
+    return undefined
+  } finally {
+    replica.stop()
+  }
+}
+
+/** `node`: none for a dry run. */
+async function copy(
+  sources: readonly RedisSource[],
+  node: RedisConnection | undefined,
+  report: ImportReport,
+  attempts: Attempts,
+): Promise<LoadCounts> {
+  const slotsNow = async () => `${await Promise.all(sources.map((source) => source.slots()))}`
+  const slots = await slotsNow()
+  const files: (RdbFile | undefined)[] = []
+  for (const source of sources) files.push(await snapshotOf(attempts.keep(new Replica(source)), report))
+  const pass = async (verb: string, target: RedisConnection | undefined, rules: LoadRules, scans: boolean) => {
+    const loader = new KeyLoader(target, rules)
+    for (const [i, file] of files.entries())
+      if (file !== undefined) await report.during(verb, () => loader.loadFile(file))
+      else if (scans) await report.during('scanning', () => scan(sources[i]!, loader, rules))
+    return loader.counts
+  }
+  const checked = await pass('checking', undefined, report.rules, node === undefined)
+  if (node === undefined) return checked
+  const counts = await pass('importing', node, files.includes(undefined) ? report.rules : report.rulesAfterCheck, true)
+  if ((await slotsNow()) !== slots) throw new ConnectionError('the source has moved slots meanwhile')
+  return counts
+}
+
+export async function importFrom(
+  context: CommandContext,
+  client: NodeClient,
+  valueBytesMax: number,
+): Promise<ExitCode> {
+  const { config } = context
+  const follows = (config.boolean('follow') || config.boolean('finish')) && !config.boolean('dry-run')
+  const report = new ImportReport(context, valueBytesMax, follows)
+  const attempts = new Attempts((message) => report.say(message))
+  const openNode = () => attempts.keep(new RedisLink(config, client))
+  const openSources = async () =>
+    (await RedisSource.all(config.text('from'), config)).map((source) => attempts.keep(source))
+  if (follows) return new FollowRun({ config, report, attempts, openNode, openSources }).run()
+  const counts = await attempts.run(async () => {
+    const sources = await openSources()
+    if (report.isDry) {
+      await checkCommands(sources, report)
+      return copy(sources, undefined, report, attempts)
+    }
+    const node = openNode()
+    await node.call('SELECT', '0')
+    attempts.noteContact()
+    return copy(sources, node, report, attempts)
+  })
+  return report.end(counts)
+}

@@ -1,0 +1,56 @@
+import { closeSync, openSync, readSync } from 'node:fs'
+import { isRdb } from '../../rdb/rdb-format.js'
+import type { CommandContext } from '../command-context.js'
+import { CliError, type ExitCode, exitCode } from '../exit-code.js'
+import type { InputText } from '../files/input-text.js'
+import { RedisLink } from '../files/redis-link.js'
+import type { NodeClient } from '../node-client.js'
+import { ImportReport } from './import-report.js'
+import { KeyLoader, type RdbFile } from './key-loader.js'
+import { Spool } from './spool.js'
+
+/** What comes from a pipe or is compressed goes to a temporary file. */
+async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile> {
+  if (stamp !== undefined) {
+    const [descriptor, start] = [openSync(name, 'r'), Buffer.alloc(9)]
+    readSync(descriptor, start)
+    if (isRdb(start.toString('latin1'))) return { name, descriptor, size }
+    closeSync(descriptor)
+  }
+  const spool = new Spool()
+  try {
+    for await (const chunk of chunks) spool.add(chunk)
+  } catch (error) {
+    spool.close()
+    throw error
+  }
+  return { name, descriptor: spool.descriptor, size: spool.size }
+}
+
+/** The file is read twice, so that nothing is written if it is damaged, or has something that does not fit. */
+export async function importRdb(
+  context: CommandContext,
+  client: NodeClient,
+  valueBytesMax: number,
+  text: InputText,
+): Promise<ExitCode> {
+  const report = new ImportReport(context, valueBytesMax, false)
+  const file = await fileOf(text)
+  const node = new RedisLink(context.config, client)
+  try {
+    const checker = new KeyLoader(undefined, report.rules)
+    await report.during('checking', () => checker.loadFile(file))
+    if (report.isDry) return report.end(checker.counts)
+    const loader = new KeyLoader(node, report.rulesAfterCheck)
+    await report
+      .during('importing', () => loader.loadFile(file))
+      .catch((error: Error) => {
+        const advice = 'Some keys may be stored, one of them in part: run the same command again'
+        throw new CliError(error instanceof CliError ? error.exitCode : exitCode.failed, `${error.message}\n${advice}`)
+      })
+    return report.end(loader.counts)
+  } finally {
+    closeSync(file.descriptor)
+    node.close()
+  }
+}

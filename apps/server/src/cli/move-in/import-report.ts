@@ -1,0 +1,74 @@
+import { countOf, countText } from '../../number-text.js'
+import type { CommandContext } from '../command-context.js'
+import { CliError, type ExitCode, exitCode } from '../exit-code.js'
+import { createProgress, type Progress } from '../progress.js'
+import { printable } from '../terminal-text.js'
+import type { LoadCounts, LoadRules } from './key-loader.js'
+
+/** What an import from Redis tells its user. */
+export class ImportReport {
+  readonly isDry: boolean
+  readonly rules: LoadRules
+  /** For a file that was read before: what does not fit has been told. */
+  readonly rulesAfterCheck: LoadRules
+  #unfit = 0
+  #progress: Progress | undefined
+  readonly #context: CommandContext
+  readonly #startMs = performance.now()
+
+  constructor(context: CommandContext, valueBytesMax: number, holdsExpiry: boolean) {
+    this.#context = context
+    this.isDry = context.config.boolean('dry-run')
+    this.rules = {
+      valueBytesMax,
+      holdsExpiry,
+      onUnfit: (message) => this.#noteUnfit(message),
+      onProgress: (done, total, keys) => this.#progress?.update(done, total, keys),
+    }
+    this.rulesAfterCheck = { ...this.rules, onUnfit() {} }
+    if (context.config.resolved.get('format')?.source === 'flag' && context.config.text('format') !== 'rdb')
+      throw new CliError(exitCode.usage, 'this is data of Redis: leave out --format')
+    for (const flag of ['key', 'key-prefix'] as const)
+      if (context.config.resolved.get(flag)?.source === 'flag')
+        throw new CliError(exitCode.usage, `--${flag} is not for the data of Redis`)
+  }
+
+  /** On a terminal, the line takes the place of the bar. */
+  say(message: string): void {
+    const { err } = this.#context
+    err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${printable(message)}\n`)
+  }
+
+  /** Shows the progress of the work. */
+  async during<T>(verb: string, work: () => Promise<T>): Promise<T> {
+    const { err, config } = this.#context
+    this.#progress = await createProgress(verb, err, config.boolean('progress'), () => performance.now())
+    return work().finally(() => this.#progress?.stop())
+  }
+
+  #noteUnfit(message: string): void {
+    if (!this.isDry && !this.#context.config.boolean('skip'))
+      throw new CliError(
+        exitCode.failed,
+        `cannot keep ${printable(message)}\n--dry-run lists all that does not fit, and --skip leaves it out`,
+      )
+    this.#unfit++
+    this.say(`${this.isDry ? 'does not fit' : 'left out'}: ${message}`)
+  }
+
+  /** `commands`: those that were applied after the snapshot. */
+  end({ keys, expired, types }: LoadCounts, commands?: number): ExitCode {
+    const { config, out } = this.#context
+    const [seconds, unfit] = [(performance.now() - this.#startMs) / 1000, this.#unfit]
+    const byType = Object.entries(types).map(([type, count]) => `${countText(count)} ${type}`)
+    const parts = [
+      `${this.isDry ? 'would import' : 'imported'} ${countOf(keys, 'key')}${keys > 0 ? ` (${byType.sort().join(', ')})` : ''}`,
+      ...(commands === undefined ? [] : [`applied ${countOf(commands, 'command')}`]),
+      ...(expired > 0 ? [`${countText(expired)} had expired`] : []),
+      ...(unfit > 0 ? [`${countText(unfit)} ${this.isDry ? 'would not fit' : 'left out'}`] : []),
+    ]
+    const outcome = { keys, types, expired, unfit, commands, seconds, dryRun: this.isDry }
+    out.write(config.text('output') === 'table' ? `${parts.join('; ')}\n` : `${JSON.stringify(outcome)}\n`)
+    return this.isDry && unfit > 0 ? exitCode.failed : exitCode.ok
+  }
+}

@@ -1,0 +1,181 @@
+import { encodeStreamId, type StreamId } from '@caskade/engine'
+import { Crc64 } from '../../rdb/crc64.js'
+import {
+  encodeConsumer,
+  encodeDatabase,
+  encodeGroup,
+  encodeKey,
+  encodeLength,
+  encodePending,
+  encodeScore,
+  encodeStreamFacts,
+  encodeStreamNode,
+  encodeString,
+  fileEnd,
+  fileStart,
+  nodeEntries,
+  writtenTypes,
+} from '../../rdb/rdb-writer.js'
+import { idOf } from '../../redis/collections/stream-parts.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { type Answer, type RedisConnection, RedisError } from '../files/redis-connection.js'
+import { realExpiry } from './held-expiry.js'
+import { keyLabel, scanKeys } from './key-scan.js'
+import { isFollowing, isPlaceKey } from './stream-place.js'
+import { entryPages, factsIn, listPages, memberPages, pendingPages, scoreIn, sizeCommands } from './value-pages.js'
+
+/** A collection with more members is read in parts. */
+const dumpedMembersMax = 1000
+/** So many values are asked for at once. */
+const keysAtOnce = 50
+const dumpFooterBytes = 10
+const chunkBytes = 256 << 10
+
+type Parts = AsyncGenerator<Buffer, undefined>
+
+const idIn = (answer: Answer | undefined): StreamId => idOf(`${answer}`)
+
+class Changed extends Error {}
+
+/** The file has the count before the items, so it must still be right after them. */
+async function* counted<Item>(count: unknown, pages: AsyncIterable<Item[]>, encode: (page: Item[]) => Buffer[]): Parts {
+  let found = 0
+  for await (const page of pages) {
+    found += page.length
+    yield Buffer.concat(encode(page))
+  }
+  if (found !== count) throw new Changed()
+}
+
+async function* groupParts(node: RedisConnection, key: Buffer, group: Record<string, Answer>): Parts {
+  const [name, count] = [group.name as Buffer, group.pending as number]
+  yield encodeGroup(
+    name,
+    idIn(group['last-delivered-id']),
+    (group['entries-read'] as number | null) ?? undefined,
+    count,
+  )
+  // Redis refuses a file in which the consumers have other entries than their group.
+  let [ofGroup, ofConsumers] = [0n, 0n]
+  yield* counted(count, pendingPages(node, key, name), (page) =>
+    page.map(([id, , idleMs, deliveries]) => {
+      ofGroup += idIn(id)
+      return encodePending(idIn(id), Date.now() - idleMs, deliveries)
+    }),
+  )
+  const consumers = ((await node.call('XINFO', 'CONSUMERS', key, name)) as Answer[]).map(factsIn)
+  yield encodeLength(consumers.length)
+  for (const consumer of consumers) {
+    yield encodeConsumer(consumer.name as Buffer, Date.now() - (consumer.idle as number), consumer.pending as number)
+    yield* counted(consumer.pending, pendingPages(node, key, name, consumer.name as Buffer), (page) =>
+      page.map(([id]) => {
+        ofConsumers += idIn(id)
+        return encodeStreamId(idIn(id))
+      }),
+    )
+  }
+  if (ofGroup !== ofConsumers) throw new Changed()
+}
+
+async function* streamParts(node: RedisConnection, key: Buffer, size: number): Parts {
+  yield encodeLength(Math.ceil(size / nodeEntries))
+  yield* counted(size, entryPages(node, key), (page) => [
+    encodeStreamNode(page.map(([id, fields]) => ({ id: idIn(id), fields }))),
+  ])
+  const facts = factsIn(await node.call('XINFO', 'STREAM', key))
+  const ids = ['last-generated-id', 'recorded-first-entry-id', 'max-deleted-entry-id'].map((name) => idIn(facts[name]))
+  const groups = ((await node.call('XINFO', 'GROUPS', key)) as Answer[]).map(factsIn)
+  yield encodeStreamFacts(size, ids, facts['entries-added'] as number, groups.length)
+  for (const group of groups) yield* groupParts(node, key, group)
+}
+
+async function* valueParts(node: RedisConnection, key: Buffer, type: keyof typeof sizeCommands, size: number): Parts {
+  if (type === 'stream') return yield* streamParts(node, key, size)
+  yield encodeLength(size)
+  const pages = type === 'list' ? listPages(node, key) : memberPages(node, key, type)
+  yield* counted(type === 'hash' || type === 'zset' ? 2 * size : size, pages, (page) =>
+    page.map((element, i) => (type === 'zset' && i % 2 === 1 ? encodeScore(scoreIn(element)) : encodeString(element))),
+  )
+}
+
+/** The keys of a node as an RDB file. */
+export class RdbExport {
+  keys = 0
+  bytes = 0
+  readonly #node: RedisConnection
+  readonly #prefix: string | undefined
+
+  constructor(node: RedisConnection, prefix: string | undefined) {
+    this.#node = node
+    this.#prefix = prefix
+  }
+
+  async *chunks(onChunk: () => void): Parts {
+    const crc = new Crc64()
+    let [parts, taken] = [[] as Buffer[], 0]
+    const take = () => {
+      const chunk = Buffer.concat(parts)
+      crc.update(chunk)
+      ;[parts, taken] = [[], this.bytes]
+      onChunk()
+      return chunk
+    }
+    for await (const part of this.#parts()) {
+      parts.push(part)
+      this.bytes += part.length
+      if (this.bytes - taken >= chunkBytes) yield take()
+    }
+    yield take()
+    this.bytes += crc.bytes.length
+    yield crc.bytes
+  }
+
+  async *#parts(): Parts {
+    const isHeld = await isFollowing(this.#node)
+    yield fileStart
+    let selected = -1
+    for await (const { database, keys } of scanKeys(this.#node, this.#prefix)) {
+      if (database !== selected) yield encodeDatabase(database)
+      selected = database
+      const own = keys.filter((key) => !(isHeld && isPlaceKey(database, key)))
+      for (let at = 0; at < own.length; at += keysAtOnce)
+        yield* this.#keyParts(database, own.slice(at, at + keysAtOnce), isHeld)
+    }
+    yield fileEnd
+  }
+
+  async *#keyParts(database: number, keys: readonly Buffer[], isHeld: boolean): Parts {
+    const node = this.#node
+    const types = (await node.pipeline(keys.map((key) => ['TYPE', key]))).map(String) as (keyof typeof sizeCommands)[]
+    const sizes = (await node.pipeline(keys.map((key, i) => [sizeCommands[types[i]!] ?? 'EXISTS', key]))) as number[]
+    const answers = await node.answers(
+      keys.flatMap((key, i) => [
+        [sizes[i]! > dumpedMembersMax ? 'EXISTS' : 'DUMP', key],
+        ['PEXPIRETIME', key],
+      ]),
+    )
+    for (const [i, key] of keys.entries()) {
+      const [type, dumped, time] = [types[i]!, answers[2 * i], answers[2 * i + 1]]
+      if (typeof time !== 'number') throw time
+      if (dumped === null || time === -2) continue
+      this.keys++
+      const expiresAt = isHeld ? realExpiry(time) : time
+      if (Buffer.isBuffer(dumped)) {
+        yield Buffer.concat([encodeKey(key, dumped[0]!, expiresAt), dumped.subarray(1, -dumpFooterBytes)])
+        continue
+      }
+      // Few members may be too long for one reply too.
+      if (dumped instanceof RedisError && !(dumped.message.startsWith('ERR') && type in sizeCommands)) throw dumped
+      yield encodeKey(key, writtenTypes[type], expiresAt)
+      try {
+        yield* valueParts(node, key, type, sizes[i]!)
+      } catch (error) {
+        if (!(error instanceof Changed)) throw error
+        throw new CliError(
+          exitCode.failed,
+          `the key ${keyLabel(database, key)} has changed while it was read: stop its writers, and export again`,
+        )
+      }
+    }
+  }
+}

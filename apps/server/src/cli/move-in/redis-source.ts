@@ -1,0 +1,152 @@
+import { createHash } from 'node:crypto'
+import type { Socket } from 'node:net'
+import { RespClient } from '@caskade/loadgen'
+import { passwordFrom } from '../../config/load-config.js'
+import { type Pems, readPems } from '../../config/pem-files.js'
+import type { Config } from '../../config/resolve-config.js'
+import { connectTo, tlsFailureOf } from '../../tls/client-socket.js'
+import { CliError, ConnectionError, exitCode } from '../exit-code.js'
+import { type Answer, RedisConnection, RedisError } from '../files/redis-connection.js'
+import { authCommand, hostOf } from '../node-address.js'
+import { factsIn } from './value-pages.js'
+
+interface Access {
+  readonly user: string | undefined
+  readonly password: string | undefined
+  readonly tls: Pems | undefined
+  readonly timeoutMs: number
+}
+
+/** A Redis or Valkey server from which data comes. */
+export class RedisSource extends RedisConnection {
+  readonly name: string
+  readonly #isInCluster: boolean
+  readonly #host: string
+  readonly #port: number
+  readonly #access: Access
+
+  private constructor(host: string, port: number, access: Access, isInCluster = false) {
+    super(access.timeoutMs)
+    this.#host = host
+    this.#port = port
+    this.#access = access
+    this.#isInCluster = isInCluster
+    this.name = `the source ${host}:${port}`
+  }
+
+  /** The server at this URL, or all masters of its cluster. */
+  static async all(text: string, config: Config): Promise<RedisSource[]> {
+    const url = URL.canParse(text) ? new URL(text) : undefined
+    if (
+      url === undefined ||
+      !/^(?:redis|valkey)s?:$/.test(url.protocol) ||
+      url.hostname === '' ||
+      /[^/]/.test(url.pathname)
+    )
+      throw new CliError(
+        exitCode.usage,
+        'the source must be an address such as redis://HOST:6379 or rediss://USER:PASSWORD@HOST, without a database',
+      )
+    const [caFile, certFile, keyFile] = (['ca', 'cert', 'key'] as const).map((name) =>
+      config.optionalText(`from-${name}-file`),
+    )
+    const isTls = /(?:redis|valkey)s:/.test(url.protocol)
+    if (!isTls && (caFile ?? certFile ?? keyFile) !== undefined)
+      throw new CliError(exitCode.usage, 'files for TLS need a source that begins with rediss://')
+    const access = {
+      user: decoded(url.username) || undefined,
+      password: (await passwordFrom(config, 'from-password')) ?? (decoded(url.password) || undefined),
+      tls: isTls ? readPems({ caFile, certFile, keyFile }, '--from') : undefined,
+      timeoutMs: config.number('timeout-ms'),
+    }
+    const seed = new RedisSource(hostOf(url), Number(url.port || 6379), access)
+    try {
+      if (!(await seed.#hasCluster())) return [new RedisSource(seed.#host, seed.#port, access)]
+      const masters = new Map<string, RedisSource>()
+      const ranges = (await seed.call('CLUSTER', 'SLOTS')) as [number, number, [Buffer | null, number]][]
+      for (const [, , [host, port]] of ranges.sort(([a], [b]) => a - b)) {
+        const master = new RedisSource(host?.toString().replace('?', '') || seed.#host, port, access, true)
+        if (!masters.has(master.name)) masters.set(master.name, master)
+      }
+      if (masters.size === 0) throw new CliError(exitCode.failed, `${seed.name} is of a cluster that has no slots`)
+      return [...masters.values()]
+    } finally {
+      seed.close()
+    }
+  }
+
+  /** Every user may say HELLO. */
+  async #hasCluster(): Promise<boolean> {
+    const { cluster_enabled } = await this.info('cluster')
+    if (cluster_enabled !== undefined) return cluster_enabled === '1'
+    const [hello] = await this.answers([['HELLO', '2']])
+    return Array.isArray(hello) && `${factsIn(hello).mode}` === 'cluster'
+  }
+
+  /** A word that changes with the slots of a master. A key that moves to another one could be missed, or deleted after it has arrived. */
+  async slots(): Promise<string> {
+    if (!this.#isInCluster) return 'all'
+    const line = /^\S+ \S+ myself,.*/m.exec(`${await this.call('CLUSTER', 'NODES')}`)?.[0] ?? ''
+    const slots = line.split(' ').slice(8).join()
+    if (slots.includes('[')) throw new ConnectionError(`${this.name} is moving slots`)
+    return createHash('sha256').update(slots).digest('hex').slice(0, 16)
+  }
+
+  get auth(): string[] | undefined {
+    return authCommand(this.#access)
+  }
+
+  /** A connection of its own, on which nothing was sent yet. */
+  socket(): Socket {
+    return connectTo({ host: this.#host, port: this.#port }, this.#access.tls)
+  }
+
+  protected async open(): Promise<RespClient> {
+    const { timeoutMs, tls } = this.#access
+    return RespClient.connect(this.#port, this.#host, timeoutMs, tls).catch((error: Error) => {
+      const reason = tlsFailureOf(error)?.replaceAll('--tls-', '--from-') ?? error.message
+      throw new ConnectionError(`cannot reach ${this.name}: ${reason}`)
+    })
+  }
+
+  protected async begin(): Promise<void> {
+    const [answer] = await this.answers([this.auth ?? ['PING']])
+    this.#checkReady(answer!)
+    if (answer instanceof RedisError && !answer.message.startsWith('NOPERM'))
+      throw new CliError(
+        exitCode.failed,
+        `${this.name} answers: ${answer.message}. A login goes into its URL, or into --from-password-file`,
+      )
+  }
+
+  /** The fields of a section of INFO. None if it is forbidden. */
+  async info(section: string): Promise<Record<string, string>> {
+    const [answer] = await this.answers([['INFO', section]])
+    this.#checkReady(answer!)
+    return infoFields(answer!)
+  }
+
+  #checkReady(answer: Answer): void {
+    if (answer instanceof RedisError && isNotReady(answer.message))
+      throw new ConnectionError(`${this.name} answers: ${answer.message}`)
+  }
+}
+
+/** Of an error that Redis answers for a while. */
+export const isNotReady = (message: string): boolean => /^(?:LOADING|BUSY|NOMASTERLINK|MASTERDOWN) /.test(message)
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new CliError(exitCode.usage, 'a name or password in a URL is percent-encoded: write % as %25')
+  }
+}
+
+const infoFields = (answer: Answer): Record<string, string> =>
+  Object.fromEntries(
+    Array.from(
+      Buffer.isBuffer(answer) ? answer.toString().matchAll(/^([^#:\r\n]+):(.*)\r$/gm) : [],
+      ([, name, value]) => [name, value],
+    ),
+  )

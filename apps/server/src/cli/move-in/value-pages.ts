@@ -1,0 +1,62 @@
+import { sequenceMax } from '@caskade/engine'
+import type { Word } from '../../rdb/rdb-format.js'
+import { nodeEntries } from '../../rdb/rdb-writer.js'
+import type { Answer, RedisConnection } from '../files/redis-connection.js'
+import { scanPages } from './key-scan.js'
+
+/* Reads large collections in parts, with commands that Redis and Caskade both have. */
+
+export const sizeCommands = { list: 'LLEN', set: 'SCARD', zset: 'ZCARD', hash: 'HLEN', stream: 'XLEN' } as const
+const partMembers = nodeEntries
+
+type Entry = [id: Buffer, fields: Buffer[]]
+
+export async function* listPages(link: RedisConnection, key: Buffer): AsyncGenerator<Buffer[], undefined> {
+  for (let first = 0; ; first += partMembers) {
+    const elements = (await link.call('LRANGE', key, `${first}`, `${first + partMembers - 1}`)) as Buffer[]
+    if (elements.length === 0) return
+    yield elements
+  }
+}
+
+/** Of a hash or a sorted set, the names and values come in turn. */
+export const memberPages = (
+  link: RedisConnection,
+  key: Buffer,
+  type: 'set' | 'zset' | 'hash',
+): AsyncGenerator<Buffer[], undefined> => scanPages(link, [`${type[0]}SCAN`, key])
+
+/** Pages of `XRANGE` or `XPENDING`, whose items begin with an id. */
+async function* idPages<Item extends [Buffer, ...unknown[]]>(
+  link: RedisConnection,
+  words: (first: string, count: string) => Word[],
+): AsyncGenerator<Item[], undefined> {
+  for (let first = '-'; ; ) {
+    const items = (await link.call(...words(first, `${partMembers}`))) as unknown as Item[]
+    if (items.length > 0) yield items
+    if (items.length < partMembers) return
+    // Redis 5 has no exclusive ranges.
+    const [ms, sequence] = `${items.at(-1)![0]}`.split('-').map(BigInt) as [bigint, bigint]
+    if (ms === sequenceMax && sequence === sequenceMax) return
+    first = sequence === sequenceMax ? `${ms + 1n}-0` : `${ms}-${sequence + 1n}`
+  }
+}
+
+export const entryPages = (link: RedisConnection, key: Buffer): AsyncGenerator<Entry[], undefined> =>
+  idPages(link, (first, count) => ['XRANGE', key, first, '+', 'COUNT', count])
+
+type Pending = [id: Buffer, consumer: Buffer, idleMs: number, deliveries: number]
+
+export const pendingPages = (
+  link: RedisConnection,
+  key: Buffer,
+  group: Buffer,
+  ...consumer: Buffer[]
+): AsyncGenerator<Pending[], undefined> =>
+  idPages(link, (first, count) => ['XPENDING', key, group, first, '+', count, ...consumer])
+
+/** A reply of XINFO. */
+export const factsIn = (answer: Answer): Record<string, Answer> =>
+  Object.fromEntries((answer as Answer[]).flatMap((name, i, all) => (i % 2 === 0 ? [[`${name}`, all[i + 1]!]] : [])))
+
+export const scoreIn = (text: Answer): number => Number(`${text}`.replace('inf', 'Infinity'))

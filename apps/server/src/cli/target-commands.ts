@@ -1,0 +1,217 @@
+import { existsSync } from 'node:fs'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import {
+  type BackupEvent,
+  backup,
+  listBackup,
+  newKeys,
+  pruneBackup,
+  type RestoreProgress,
+  restore,
+  type TargetOptions,
+  verifyBackup,
+} from '@caskade/backup'
+import { type Client, connect } from '@caskade/client'
+import { encryptionFrom } from '../config/encryption-config.js'
+import type { Config } from '../config/resolve-config.js'
+import { countOf } from '../number-text.js'
+import type { Command, CommandContext } from './command-context.js'
+import { CliError, type ExitCode, exitCode } from './exit-code.js'
+import { nodeAccess } from './node-address.js'
+import { NodeClient } from './node-client.js'
+import { createProgress } from './progress.js'
+import { stopSignal } from './stop-signals.js'
+import { escapingOutput } from './terminal-text.js'
+
+/* The commands for a target of continuous backups: docs/operations/continuous-backup.md */
+
+const dayMs = 86_400_000
+const usage = (message: string) => new CliError(exitCode.usage, message)
+
+async function targetOptions(config: Config, stopped: string): Promise<TargetOptions & { signal: AbortSignal }> {
+  // It warns of its own later releases, which this program does not install.
+  process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
+  const path = config.optionalText('key-file')
+  const key =
+    path === undefined
+      ? undefined
+      : await readFile(path, 'utf8').catch((error: Error) => {
+          throw usage(`the key file cannot be read: ${error.message}`)
+        })
+  return { key, s3: { endpoint: config.optionalText('s3-endpoint') }, signal: stopSignal(stopped) }
+}
+
+/** Backups use the Redis port. */
+async function clientFrom(config: Config): Promise<Client> {
+  const access = await nodeAccess(config)
+  const http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
+  try {
+    const { user, password, tls } = access
+    const port = access.respPort ?? (await http.respPort())
+    return await connect(`caskade${tls ? 's' : ''}://${access.url.hostname}:${port}`, { user, password, tls })
+  } finally {
+    http.close()
+  }
+}
+
+function print({ config, out }: CommandContext, result: object, lines: readonly string[]): void {
+  out.write(
+    config.text('output') === 'table' ? lines.map((line) => `${line}\n`).join('') : `${JSON.stringify(result)}\n`,
+  )
+}
+
+async function withProgress<T>(
+  { config, err }: CommandContext,
+  verb: string,
+  work: (onProgress: (progress: RestoreProgress) => void) => Promise<T>,
+): Promise<T> {
+  const progress = await createProgress(verb, err, config.boolean('progress'), () => performance.now())
+  try {
+    return await work(({ done, total, records }) => progress.update(done, total, records))
+  } finally {
+    progress.stop()
+  }
+}
+
+function eventText(event: BackupEvent): string | undefined {
+  switch (event.type) {
+    case 'base':
+      return `a base of ${countOf(event.records, 'record')} is complete: moments from ${event.at.toISOString()} on can be restored`
+    case 'gap':
+      return `${event.reason}, so the moments until the next base cannot be restored`
+    case 'pruned':
+      return `removed ${countOf(event.objects, 'old object')}`
+    case 'failure':
+      return `${event.error.message}: trying again`
+    default:
+      return undefined
+  }
+}
+
+export const run: Command = async (context) => {
+  const { config, args, err } = context
+  const encryption = config.boolean('encryption')
+  if (config.has('key-file') !== encryption)
+    throw usage('give either --key-file with the write.key of "caskade key new --backup", or --no-encryption')
+  const options = await targetOptions(config, 'stopped before the base was complete: the same command goes on')
+  const keepDays = config.optionalNumber('keep-days')
+  // A bar would be in the way of the other lines.
+  const plain = Object.assign(Object.create(err) as typeof err, {
+    isTTY: false,
+    write: (text: string) => err.write(text),
+  })
+  await using client = await clientFrom(config)
+  await withProgress({ ...context, err: plain }, 'base', (onProgress) =>
+    backup(client, args[0]!, {
+      ...options,
+      encryption,
+      once: config.boolean('once'),
+      keepMs: keepDays === undefined ? undefined : keepDays * dayMs,
+      baseEveryMs: config.number('base-hours') * 3_600_000,
+      bytesPerSecond: config.optionalNumber('bytes-per-second'),
+      onEvent(event) {
+        if (event.type === 'progress') return onProgress({ done: 0, total: 0, records: event.records })
+        const text = eventText(event)
+        if (text === undefined) return
+        if (event.type === 'failure' || event.type === 'gap') escapingOutput(err).write(`warning: ${text}\n`)
+        else print(context, event, [text])
+      },
+    }),
+  )
+  return exitCode.ok
+}
+
+export const list: Command = async (context) => {
+  const found = await listBackup(context.args[0]!, await targetOptions(context.config, 'stopped'))
+  print(context, found, [
+    ...found.spans.map(({ from, to }) => `restorable from ${from.toISOString()} to ${to.toISOString()}`),
+    `${countOf(found.bases.length, 'base')}; last proven: ${found.provenAt?.toISOString() ?? 'never'}`,
+  ])
+  return found.spans.length > 0 ? exitCode.ok : exitCode.failed
+}
+
+export const prune: Command = async (context) => {
+  const { config, args } = context
+  if (!config.has('keep-days')) throw usage('say with --keep-days how many days must stay restorable')
+  const options = await targetOptions(config, 'stopped: the same command goes on')
+  const result = await pruneBackup(args[0]!, { ...options, keepMs: config.number('keep-days') * dayMs })
+  print(context, result, [`removed ${countOf(result.objects, 'old object')}`])
+  return exitCode.ok
+}
+
+export const verify: Command = async (context) => {
+  const { config, args } = context
+  const options = {
+    ...(await targetOptions(config, 'stopped')),
+    restore: config.boolean('restore'),
+    workDirectory: config.optionalText('work-dir'),
+  }
+  const result = await withProgress(context, 'verify', (onProgress) =>
+    verifyBackup(args[0]!, { ...options, onProgress }),
+  )
+  const { objects, problems, restored } = result
+  print(context, result, [
+    ...problems,
+    `${countOf(objects, 'object')}, ${problems.length === 0 ? 'all verified' : countOf(problems.length, 'problem')}`,
+    ...(restored
+      ? [`proven: ${restored.at.toISOString()} was restored, with ${countOf(restored.records, 'record')}`]
+      : []),
+  ])
+  return problems.length === 0 ? exitCode.ok : exitCode.corruption
+}
+
+/** A time without a zone would mean another moment on each machine. */
+function momentFrom(text: string): Date {
+  const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
+  const at = new Date(text.replace(' ', 'T'))
+  // `Date` would take the 30th of February for a day in March.
+  if (day !== undefined && !Number.isNaN(at.getTime()) && new Date(day).toISOString().startsWith(day)) return at
+  throw usage(
+    `--at takes a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, not ${text}`,
+  )
+}
+
+/** `caskade restore` of a target. */
+export async function restoreTarget(context: CommandContext): Promise<ExitCode> {
+  const { config, args, err } = context
+  // A variable or the config file may have both.
+  const isFlag = (name: 'url' | 'data-dir') => config.resolved.get(name)?.source === 'flag'
+  if (isFlag('url') && isFlag('data-dir')) throw usage('restore either to --data-dir or to --url')
+  const at = config.optionalText('at')
+  const options = {
+    at: at === undefined ? undefined : momentFrom(at),
+    ...(await targetOptions(config, 'stopped: the same command goes on')),
+    buckets: config.boolean('buckets'),
+    fileEncryption: await encryptionFrom(config),
+    bytesPerSecond: config.optionalNumber('bytes-per-second'),
+    workDirectory: config.optionalText('work-dir'),
+  }
+  await using client = isFlag('url') ? await clientFrom(config) : undefined
+  const directory = client === undefined ? resolve(config.text('data-dir')) : undefined
+  const result = await withProgress(context, 'restore', (onProgress) =>
+    restore(args[0]!, client ?? directory!, { ...options, onProgress }),
+  )
+  for (const prefix of result.omittedBuckets) escapingOutput(err).write(`warning: the bucket ${prefix} is left out\n`)
+  print(context, { ...result, directory }, [
+    `${result.at.toISOString()} is restored${directory ? ` in ${directory}` : ''}: ${countOf(result.records, 'record')}`,
+  ])
+  return exitCode.ok
+}
+
+export const newKey: Command = async (context) => {
+  const directory = context.args[0] ?? '.'
+  const paths = { writeKey: join(directory, 'write.key'), restoreKey: join(directory, 'restore.key') }
+  for (const path of Object.values(paths))
+    if (existsSync(path))
+      throw new CliError(exitCode.failed, `${path} is there already, and backups may need it: name another directory`)
+  const keys = newKeys()
+  await mkdir(directory, { recursive: true, mode: 0o700 })
+  for (const kind of ['restoreKey', 'writeKey'] as const)
+    await writeFile(paths[kind], keys[kind], { flag: 'wx', mode: 0o600, flush: true })
+  print(context, paths, [
+    `${paths.writeKey} makes backups, and cannot read them.`,
+    `${paths.restoreKey} restores them. Keep it on another machine: without it, nothing can be restored.`,
+  ])
+  return exitCode.ok
+}

@@ -1,0 +1,182 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { percentEncode } from '../../keyspace/percent-bytes.js'
+import { CliError } from '../exit-code.js'
+import { listPath, pageRecords } from '../record-pages.js'
+import type { HttpConnections } from './http-connections.js'
+import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin } from './load.js'
+
+interface Change {
+  readonly type: string
+  readonly key: string
+  readonly value?: string
+  readonly version: number
+  readonly timestamp?: number
+  readonly cursor: string
+  readonly last: boolean
+}
+
+/** The second reader goes back by at most so many changes, and reads at most a tenth of them. */
+const keptMax = 5000
+const violationsMax = 10
+
+/**
+ * One reader applies the change stream to a copy of the records, and changes its node all the time. Another reads parts of
+ * the stream again, from random cursors. History must be on.
+ */
+export class ChangeStreamLoad implements Load {
+  readonly keys = []
+  readonly #context: LoadContext
+  readonly #http: HttpConnections
+  readonly #prefix: string
+  readonly #copy = new Map<string, Change>()
+  /** The newest changes, as they came. */
+  #lines: string[] = []
+  #cursor = 'snapshot'
+  #sum = 0
+  #count = 0
+  /** After a reset, readers may have seen what is lost. */
+  #resets = 0
+  readonly #violations: string[] = []
+  readonly #differences: string[] = []
+  readonly #ending = new AbortController()
+  readonly #readers: Promise<unknown>
+
+  constructor(context: LoadContext, http: HttpConnections) {
+    this.#context = context
+    this.#http = http
+    this.#prefix = percentEncode(Buffer.from(context.prefix))
+    this.#readers = Promise.all([this.#follow(), this.#repeat()])
+  }
+
+  /** From a random node, until `onLine` returns false, or the connection ends. False: the node has refused for good. */
+  async #read(since: string, onLine: (line: string) => boolean): Promise<boolean> {
+    const { random, target } = this.#context
+    const ending = new AbortController()
+    const end = () => ending.abort()
+    this.#ending.signal.addEventListener('abort', end)
+    try {
+      const { status } = await this.#http.of(random.pick(target.nodes())).ask({
+        path: `/api/v1/changes?prefix=${this.#prefix}&since=${since}`,
+        signal: ending.signal,
+        accept: [410, 500, 503],
+        onLine: (line) => {
+          // It may be an error, or the part of a line.
+          if (!ending.signal.aborted && !(/,"last":(true|false)\}$/.test(line) && onLine(line))) end()
+        },
+      })
+      return status !== 410
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error
+      if (/CASKADE_BAD_CURSOR/.test(error.message)) this.#violations.push(`a node refuses the cursor ${since}`)
+      return true
+    } finally {
+      this.#ending.signal.removeEventListener('abort', end)
+    }
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#ending.signal.aborted) {
+      if (this.#cursor === 'snapshot') {
+        this.#copy.clear()
+        this.#lines = []
+        this.#sum = 0
+      }
+      let rest = 1 + this.#context.random.below(1000)
+      const isKept = await this.#read(
+        this.#cursor,
+        (line) => this.#apply(line) && (this.#cursor === 'snapshot' || --rest > 0),
+      )
+      if (!isKept) this.#cursor = 'snapshot'
+      await delay(20)
+    }
+  }
+
+  /** False: it must begin again. */
+  #apply(line: string): boolean {
+    const change: Change = JSON.parse(line)
+    const { type, key, value, version, cursor, last } = change
+    if (type === 'reset' || type === 'clear') {
+      this.#resets++
+      this.#cursor = 'snapshot'
+      return false
+    }
+    this.#cursor = cursor
+    if (type !== 'progress') {
+      this.#count++
+      const before = this.#copy.get(key)
+      if (cursor !== 'snapshot' && before !== undefined && before.cursor !== 'snapshot' && version < before.version)
+        this.#violations.push(`${key} goes back from version ${before.version} to ${version}, at ${cursor}`)
+      if (/:money\d+$/.test(key)) this.#sum += Number(value ?? 0) - Number(before?.value ?? 0)
+      this.#copy.set(key, change)
+      if (cursor !== 'snapshot' && this.#lines.push(line) > 2 * keptMax) this.#lines = this.#lines.slice(keptMax)
+    }
+    if (last && this.#sum !== 0) {
+      this.#violations.push(`after the commit that ends at ${cursor}, the sum of the money is ${this.#sum}`)
+      this.#sum = 0
+    }
+    return true
+  }
+
+  async #repeat(): Promise<void> {
+    for (; !this.#ending.signal.aborted; await delay(250)) {
+      const start = this.#context.random.below(this.#lines.length + 1)
+      const [first, ...wanted] = this.#lines.slice(start, start + keptMax / 10)
+      if (wanted.length === 0) continue
+      const { cursor }: Change = JSON.parse(first!)
+      await this.#read(cursor, (line) => {
+        if (line.startsWith('{"type":"progress"')) return true
+        this.#count++
+        const expected = wanted.shift()
+        if (line !== expected)
+          this.#differences.push(`after ${cursor}, one reader got\n${expected}\nand another\n${line}`)
+        return line === expected && wanted.length > 0
+      })
+    }
+  }
+
+  /** The readers go on until `check` or `close`. */
+  async stop(): Promise<void> {}
+
+  async close(): Promise<void> {
+    this.#ending.abort()
+    await this.#readers
+  }
+
+  /** How the copy differs from the records. */
+  async #difference(): Promise<string | undefined> {
+    const { random, target, prefix } = this.#context
+    const records: Change[] = []
+    let cursor: string | undefined
+    do {
+      const answer = await this.#http.ask(random.pick(target.nodes()), { path: listPath(prefix, pageRecords, cursor) })
+      if (answer === 'uncertain' || answer.status !== 200) return 'the records cannot be listed'
+      const page = JSON.parse(answer.body.toString())
+      records.push(...page.items)
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    // What a leader has written by a clock that was far ahead comes only when the other clocks have got there.
+    const due = records.filter(({ timestamp = 0 }) => timestamp < Date.now() + recoveryMsMax / 2)
+    const wrong = due.find(({ key, value }) => this.#copy.get(key)?.value !== value)
+    if (wrong !== undefined)
+      return `applying the stream gives ${JSON.stringify(this.#copy.get(wrong.key))}, but the record is ${JSON.stringify(wrong)}`
+    const count = [...this.#copy.values()].filter(({ type }) => type === 'put').length
+    if (due.length < records.length || count === records.length) return undefined
+    return `applying the stream gives ${count} records in place of ${records.length}`
+  }
+
+  async check(): Promise<Check> {
+    let difference: string | undefined
+    await succeedsWithin(recoveryMsMax, async () => {
+      difference = await this.#difference()
+      return difference === undefined
+    })
+    await this.close()
+    const violations = [...this.#violations, ...(this.#resets === 0 ? this.#differences : [])].slice(0, violationsMax)
+    return {
+      promise:
+        'All readers of a change stream get each write once, in the same order, and each transaction in one piece',
+      operations: this.#count,
+      violations: difference === undefined ? violations : [...violations, difference],
+    }
+  }
+}

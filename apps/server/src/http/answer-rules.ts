@@ -1,0 +1,58 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { entityTag } from '../keyspace/condition.js'
+import type { RequestErrorCode } from '../keyspace/request-error.js'
+import { kind } from '../routing/operation-kinds.js'
+import type { Traffic } from '../routing/traffic.js'
+import { errorAnswer, errorBody } from './http-error.js'
+import type { HttpPort } from './http-port.js'
+import { jsonType, type Reply } from './kv-context.js'
+
+/** Smaller answers are not counted in the budget. */
+const countedAnswerBytes = 64 * 1024
+
+/** Called for errors that the client did not cause. */
+export type OnFailure = (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
+
+/** What happens with every answer: its form if it is an error, the limits of the port, the log and the metrics. */
+export class AnswerRules {
+  readonly #port: HttpPort
+  readonly #traffic: Traffic
+  readonly #onFailure: OnFailure
+
+  constructor(port: HttpPort, traffic: Traffic, onFailure: OnFailure) {
+    this.#port = port
+    this.#traffic = traffic
+    this.#onFailure = onFailure
+  }
+
+  /** Sets the status and the headers, and returns the body. */
+  failed(error: unknown, { method = '', headers }: IncomingMessage, route: string, reply: Reply): string {
+    const answer = errorAnswer(error)
+    const { status, code, version } = answer
+    if (status >= 500 && code !== 'CASKADE_OVERLOADED' && code !== 'CASKADE_CLOSED')
+      this.#onFailure(error, code, { method, route })
+    if (code === 'CASKADE_OVERLOADED' || code === 'CASKADE_UNAVAILABLE') reply.header('retry-after', '1')
+    if (status === 415 && 'content-encoding' in headers) reply.header('accept-encoding', 'identity')
+    if (version !== undefined && version !== 0) reply.header('etag', entityTag(version))
+    reply.code(status)
+    reply.header('content-type', jsonType)
+    return errorBody(answer)
+  }
+
+  beforeSend(request: IncomingMessage, response: ServerResponse, reply: Reply, body: unknown): void {
+    // After a refused body, whose rest will not be read, and while the node stops.
+    if (this.#port.isClosing || !request.complete) reply.header('connection', 'close')
+    if (Buffer.isBuffer(body) && body.length >= countedAnswerBytes) this.#port.open.countAnswer(response, body.length)
+  }
+
+  sent(method: string, route: string, status: number, tookMs: number): void {
+    this.#port.counters.add(method, route, status, tookMs / 1000)
+    const traffic = this.#traffic
+    // The admin page counts only requests for records.
+    if (!traffic.isWatched || (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions')) return
+    const isRead = method === 'GET' || method === 'HEAD' || route === '/api/v1/kv/batch'
+    traffic.waits.add(isRead ? kind.httpRead : kind.httpWrite, tookMs * 1000)
+    // That a record is absent, or a condition fails, is no error.
+    if (status >= 400 && status !== 404 && status !== 412) traffic.httpErrors++
+  }
+}

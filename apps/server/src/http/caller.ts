@@ -1,0 +1,80 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { RecordOperation } from '../keyspace/operations.js'
+import { RequestError } from '../keyspace/request-error.js'
+import type { Origin } from '../redis/users/access-log.js'
+import { describeDenial, type User } from '../redis/users/user.js'
+import type { Users } from '../redis/users/users.js'
+import { allKeys, keyRight, noUses, type Use } from '../redis/users/uses.js'
+
+/** An operation needs the rights of this Redis command for its key. */
+const operationRights = {
+  get: ['get', keyRight.read],
+  check: ['exists', keyRight.any],
+  put: ['set', keyRight.write],
+  delete: ['del', keyRight.write],
+} as const
+
+export function originOf({ socket }: IncomingMessage): Origin {
+  const { remoteAddress: host = '', remotePort: port } = socket
+  const address = `${host.includes(':') ? `[${host}]` : host}:${port}`
+  return { context: 'http', address, describe: () => `addr=${address}` }
+}
+
+/** A key as the store has it. One that begins with a zero byte may be of another database, which no pattern names. */
+export const storedKeyUse = (name: Uint8Array, right: number): Use =>
+  name[0] === 0 ? allKeys(right) : { kind: 'key', name, right }
+
+/** The user of one request. Rights are named by Redis commands. */
+export class Caller {
+  readonly user: User
+  readonly #users: Users
+  readonly #request: IncomingMessage
+
+  constructor(users: Users, user: User, request: IncomingMessage) {
+    this.user = user
+    this.#users = users
+    this.#request = request
+  }
+
+  /** False: nothing needs a check. */
+  get isLimited(): boolean {
+    return this.user.isRestricted || !this.user.stored.isOn
+  }
+
+  may(command: string, uses: readonly Use[] = noUses): boolean {
+    return this.user.stored.isOn && this.user.denial(this.#users.commands.named(command)!, uses) === undefined
+  }
+
+  /** @throws RequestError */
+  check(command: string, uses: readonly Use[] = noUses): void {
+    const { user } = this
+    if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is switched off`)
+    const denial = user.denial(this.#users.commands.named(command)!, uses)
+    if (denial === undefined) return
+    this.#users.log.refused(user.name, denial, originOf(this.#request))
+    const message = `the user ${user.name} ${describeDenial(denial)}`
+    throw new RequestError('CASKADE_FORBIDDEN', Buffer.from(message, 'latin1').toString())
+  }
+
+  checkOperations(operations: readonly RecordOperation[]): void {
+    for (const { type, key } of operations) {
+      const [command, right] = operationRights[type]
+      this.check(command, [storedKeyUse(key, right)])
+    }
+  }
+
+  audit(action: string): void {
+    this.#users.log.action(this.user.name, action, originOf(this.#request).address)
+  }
+
+  /** Cuts an answer that does not end by itself, when the user loses this right. */
+  cutWithout(command: string, uses: readonly Use[], response: ServerResponse): void {
+    const { listeners } = this.#users
+    const look = () => {
+      if (!this.may(command, uses)) response.destroy()
+    }
+    if (response.closed) return
+    listeners.add(look)
+    response.once('close', () => listeners.delete(look))
+  }
+}

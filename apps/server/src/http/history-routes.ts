@@ -1,0 +1,205 @@
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { collectionTypeOf, followHistory, type ListedRecord, type StreamEvent } from '@caskade/engine'
+import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import type { RequestError } from '../keyspace/request-error.js'
+import { pageBytesMax } from '../routing/answer-limits.js'
+import type { EntryPage } from '../routing/buckets/bucket-listing.js'
+import type { Router } from '../routing/router.js'
+import { Type } from '../schema-type.js'
+import { preferredType } from './accept.js'
+import type { OnFailure } from './answer-rules.js'
+import { errorAnswer } from './http-error.js'
+import type { HttpPort } from './http-port.js'
+import { jsonBody, readJsonBody } from './json-body.js'
+import { jsonType, ndjsonType } from './kv-context.js'
+import { answers, NoQuery } from './kv-schema.js'
+import { keyJson, onOneLine, valueJson } from './record-json.js'
+
+const changesPath = '/api/v1/changes'
+const historyPath = '/api/v1/history'
+const eventsType = 'text/event-stream'
+
+const text = (description: string) => Type.Optional(Type.String({ description }))
+const whole = (minimum: number, description: string) =>
+  Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }))
+
+const settings = {
+  keepMs: whole(1000, 'Older changes are removed. At first one day.'),
+  bytesMax: whole(1 << 20, 'The oldest changes are removed when the history takes more of one disk. At first 4 GiB.'),
+}
+const HistorySettings = Type.Object(settings, { additionalProperties: false })
+const HistoryAnswer = Type.Object({
+  isOn: Type.Boolean(),
+  ...settings,
+  oldest: text('The oldest cursor from which changes can be read.'),
+  newest: text('The cursor from which only future changes come.'),
+  keptMs: whole(0, 'The span that is really kept.'),
+  bytes: whole(0, 'About so much disk space it takes at this node.'),
+})
+const ChangesQuery = Type.Object(
+  {
+    prefix: text('Only keys that start with these bytes, percent-encoded.'),
+    since: text('A cursor, milliseconds since the epoch, or "snapshot": all records first. Default: now.'),
+  },
+  { additionalProperties: false },
+)
+const ChangeLine = Type.Object(
+  {
+    type: Type.String({ description: 'put, del, clear, progress, reset or error.' }),
+    cursor: text('As "since", it goes on after this change.'),
+    last: Type.Optional(Type.Boolean({ description: 'It ends a commit.' })),
+  },
+  { description: 'Each line, or the data of each event. A put also has the members of a record.' },
+)
+
+interface HistoryRouteOptions {
+  readonly router: Router
+  readonly onFailure: OnFailure
+}
+
+/** `/api/v1/history` switches the history, and `/api/v1/changes` reads it. */
+export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: HttpPort): FastifyPluginAsyncTypebox {
+  const { history } = router
+  const status = async () => JSON.stringify(await history.status())
+  return async (app) => {
+    const schema = { querystring: NoQuery, response: answers(HistoryAnswer, [400, 503]) }
+    app.get(historyPath, { schema: { ...schema, summary: 'What the history keeps' } }, async (_request, reply) =>
+      reply.type(jsonType).send(await status()),
+    )
+    app.put(
+      historyPath,
+      {
+        schema: {
+          summary: 'Switch the history on, or change its settings',
+          description: 'What the body does not name stays.',
+          querystring: NoQuery,
+          body: jsonBody(HistorySettings),
+          response: answers(HistoryAnswer, [400, 409, 415, 503]),
+        },
+      },
+      async (request, reply) => {
+        await history.set(readJsonBody(request, HistorySettings))
+        return reply.type(jsonType).send(await status())
+      },
+    )
+    app.delete(
+      historyPath,
+      { schema: { ...schema, summary: 'Switch the history off, and remove it' } },
+      async (_request, reply) => {
+        await history.set(false)
+        return reply.type(jsonType).send(await status())
+      },
+    )
+
+    app.get(
+      changesPath,
+      {
+        exposeHeadRoute: false,
+        schema: {
+          summary: 'Follow all changes after a cursor',
+          description:
+            `The answer does not end. It has one change per line, or with "Accept: ${eventsType}" one per event. ` +
+            'The header Last-Event-ID takes the place of "since".',
+          querystring: ChangesQuery,
+          response: answers(ChangeLine, [400, 406, 409, 410]),
+        },
+      },
+      async (request, reply) => {
+        const isEvents = preferredType(request.headers.accept, ['application/x-ndjson', eventsType]) === eventsType
+        const since = (request.headers['last-event-id'] as string | undefined) || request.query.since
+        const prefix = Buffer.from(request.query.prefix ?? '', 'latin1')
+        const response = reply.raw
+        const ending = new AbortController()
+        const { signal } = ending
+        port.endless.add(ending)
+        response.once('close', () => {
+          port.endless.delete(ending)
+          ending.abort()
+        })
+        if (port.isClosing || response.destroyed) ending.abort()
+        const records = () => strongRecords(router, prefix)
+        const batches = followHistory(history, { since, prefix, database: 0, signal, records })
+        try {
+          // So a refusal has its status, and "now" is before the client sees the headers.
+          const first = since === undefined ? (await batches.next()).value : await check(router, since, prefix)
+          reply.hijack()
+          const type = isEvents ? eventsType : ndjsonType
+          // Without the last header, nginx holds changes back.
+          response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
+          response.flushHeaders()
+          if (first !== undefined) await send(port, response, bytesOf(first, isEvents), signal)
+          for await (const batch of batches) await send(port, response, bytesOf(batch, isEvents), signal)
+        } catch (error) {
+          if (!response.headersSent && !signal.aborted) throw error
+          if (!response.headersSent) reply.hijack().raw.destroy()
+          if (!signal.aborted) {
+            const { status, code, message } = errorAnswer(error)
+            if (status === 500) onFailure(error, code, { method: 'GET', route: changesPath })
+            const json = JSON.stringify({ type: 'error', error: { code, message } })
+            response.write(isEvents ? `data: ${json}\n\n` : `${json}\n`)
+          }
+        }
+        // A node that stops does not wait for a reader that has stalled.
+        if (signal.aborted && response.writableNeedDrain) response.destroy()
+        else response.end()
+      },
+    )
+  }
+}
+
+/** Throws if the stream cannot begin. It can while a partition has no leader, and waits then. */
+async function check({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
+  const request = { since: since === 'snapshot' ? undefined : since, prefix, limit: 1, waitMs: 1 }
+  await history.read(request).catch((error: RequestError) => {
+    if (error.code !== 'CASKADE_UNAVAILABLE') throw error
+  })
+}
+
+/** The history has nothing of multi-master buckets. */
+async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerator<ListedRecord[]> {
+  const range = {
+    ...(prefix.length > 0 && { prefix }),
+    database: 0,
+    keysOnly: false,
+    limit: 1000,
+    bytesMax: pageBytesMax,
+  }
+  let after: Uint8Array | undefined
+  do {
+    const { entries, last }: EntryPage = await router.list({ ...range, ...(after && { after }) })
+    yield entries.filter(({ key }) => router.partitions?.buckets?.multiMasterOf(key) === undefined)
+    after = last
+  } while (after !== undefined)
+}
+
+/** Resolves when there is room for more. Until then the bytes count as an unsent answer. */
+async function send(port: HttpPort, response: ServerResponse, bytes: Buffer, signal: AbortSignal): Promise<void> {
+  if (response.write(bytes)) return
+  const holding = { bytes: 0, since: 0, cut: () => void response.destroy() }
+  port.answers.take(holding, bytes.length)
+  await once(response, 'drain', { signal }).finally(() => port.answers.give(holding))
+}
+
+function bytesOf(events: readonly StreamEvent[], isEvents: boolean): Buffer {
+  const pieces: Buffer[] = []
+  let rest = ''
+  for (const { type, key, value, tag, version, expiresAt, cursor, last } of events) {
+    if (isEvents) rest += `id: ${cursor}\ndata: `
+    const collection = type === 'put' ? collectionTypeOf(tag) : undefined
+    if (collection !== undefined) {
+      rest += `{"type":"put","key":${keyJson(key)},"collection":"${collection}","version":${version}`
+      if (expiresAt !== 0) rest += `,"expiresAt":${expiresAt}`
+    } else if (type === 'put') {
+      const { json, encoding } = valueJson(value, tag)
+      pieces.push(Buffer.from(`${rest}{"type":"put","key":${keyJson(key)},"value":`), onOneLine(json))
+      rest = `${encoding ? `,"encoding":"${encoding}"` : ''},"version":${version}`
+      if (expiresAt !== 0) rest += `,"expiresAt":${expiresAt}`
+    } else if (type === 'delete') rest += `{"type":"del","key":${keyJson(key)},"version":${version}`
+    else if (type === 'deleteRange')
+      rest += `{"type":"clear","gte":${keyJson(key)}${value.length > 0 ? `,"lt":${keyJson(value)}` : ''},"version":${version}`
+    else rest += `{"type":"${type}"`
+    rest += `,"cursor":"${cursor}","last":${last}}${isEvents ? '\n\n' : '\n'}`
+  }
+  return Buffer.concat([...pieces, Buffer.from(rest)])
+}

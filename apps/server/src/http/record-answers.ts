@@ -1,0 +1,134 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import { collectionTypeOf, isOfCollection, valueTag } from '@caskade/engine'
+import { checkConditions, entityTag, headerConditions, holds } from '../keyspace/condition.js'
+import { JsonScanner } from '../keyspace/json-scanner.js'
+import { type Operation, withoutValue } from '../keyspace/operations.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { keyRight } from '../redis/users/uses.js'
+import type { Quorum, Written } from '../routing/multi-master-route.js'
+import { preferredType } from './accept.js'
+import { storedKeyUse } from './caller.js'
+import { askerOf, bytesType, jsonType, type KvContext, type Reply } from './kv-context.js'
+import { pastExpiryWarning } from './past-expiry.js'
+import { pushEndJson, recordJson } from './record-json.js'
+import { checkKey, checkValueLength, readOperation, ttlMsOf } from './write-decoder.js'
+
+/* The requests for one record. Each function sets the status and the headers of its answer, and returns the body. */
+
+const readTypes = ['application/json', bytesType] as const
+/** Made once: a stack trace takes longer than a read. */
+const notFound = new RequestError('CASKADE_NOT_FOUND', 'there is no record with this key')
+
+export async function getRecord(
+  { router }: KvContext,
+  key: Buffer,
+  quorum: Quorum,
+  reply: Reply,
+): Promise<string | Buffer | undefined> {
+  checkKey(key)
+  const { accept, 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = reply.request.headers
+  const type = preferredType(accept, readTypes)
+  let entry = await router.read(key, quorum, askerOf(reply))
+  if (entry !== undefined && type !== bytesType && isOfCollection(entry.tag)) entry = await router.readMembers(key)
+  if (entry === undefined) throw notFound
+  if (ifMatch !== undefined) checkConditions(headerConditions({ 'if-match': ifMatch }), entry.version)
+  const isOfBytes = type === bytesType && entry.siblings === undefined
+  const collection = isOfBytes ? collectionTypeOf(entry.tag) : undefined
+  if (collection !== undefined)
+    throw new RequestError(
+      'CASKADE_NOT_ACCEPTABLE',
+      `this key has a ${collection}, which is no bytes: accept application/json`,
+    )
+  reply.header('etag', entityTag(entry.version, isOfBytes))
+  reply.header('vary', 'accept')
+  if (ifNoneMatch !== undefined && !holds(headerConditions({ 'if-none-match': ifNoneMatch })[0]!, entry.version)) {
+    reply.code(304)
+    return undefined
+  }
+  if (isOfBytes) {
+    if (entry.expiresAt !== 0) reply.header('caskade-expires-at', entry.expiresAt)
+    if (entry.writtenAt !== 0) reply.header('caskade-timestamp', entry.writtenAt)
+    reply.header('content-type', bytesType)
+    reply.header('x-content-type-options', 'nosniff')
+    return Buffer.from(entry.value.buffer, entry.value.byteOffset, entry.value.length)
+  }
+  if (entry.siblings !== undefined) {
+    reply.code(300)
+    reply.header('cache-control', 'no-store')
+  }
+  reply.header('content-type', jsonType)
+  return recordJson(entry, key)
+}
+
+export async function putRecord(
+  { router, valueBytesMax }: KvContext,
+  key: Buffer,
+  query: Quorum & { readonly ttlSeconds?: number },
+  body: Buffer | undefined,
+  reply: Reply,
+): Promise<string | Buffer> {
+  checkKey(key)
+  const write = readPut(reply.request.headers, key, body, query.ttlSeconds, valueBytesMax)
+  const written = await router.write(write, query, askerOf(reply))
+  reply.header('content-type', jsonType)
+  reply.header('etag', entityTag(written.version))
+  return writtenJson(shownTo(reply, key, written), pastExpiryWarning([write]))
+}
+
+export async function deleteRecord(
+  { router }: KvContext,
+  key: Buffer,
+  quorum: Quorum,
+  reply: Reply,
+): Promise<string | Buffer> {
+  checkKey(key)
+  const conditions = headerConditions(reply.request.headers)
+  const written = await router.write(withoutValue('delete', key, conditions), quorum, askerOf(reply))
+  reply.header('content-type', jsonType)
+  return written.context === undefined ? '{"success":true}' : writtenJson(shownTo(reply, key, written))
+}
+
+function readPut(
+  headers: IncomingHttpHeaders,
+  key: Buffer,
+  body: Buffer | undefined,
+  ttlSeconds: number | undefined,
+  valueBytesMax: number,
+): Operation {
+  const conditions = headerConditions(headers)
+  const ttlMs = ttlSeconds === undefined ? 0 : ttlMsOf(ttlSeconds)
+  if (body === undefined)
+    throw new RequestError(
+      'CASKADE_UNSUPPORTED_MEDIA_TYPE',
+      `PUT takes a body of application/json such as {"value": "hello"}, or of ${bytesType}`,
+    )
+  const media = headers['content-type'] ?? ''
+  if (media.startsWith(bytesType)) {
+    checkValueLength(body.length, valueBytesMax)
+    return { type: 'put', key, value: body, tag: valueTag.binary, expiresAt: 0, ttlMs, conditions }
+  }
+  if (!media.startsWith('application/json'))
+    throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', `PUT takes application/json or ${bytesType}, not ${media}`)
+  const scanner = new JsonScanner(body)
+  const write = readOperation(scanner, valueBytesMax, ['put'], key)
+  scanner.finish()
+  if (ttlMs === 0 && conditions.length === 0) return write
+  if (ttlMs !== 0 && write.expiresAt + write.ttlMs !== 0)
+    throw new RequestError('CASKADE_BAD_REQUEST', 'give an expiry in the body or in the query, not in both')
+  return { ...write, ttlMs: ttlMs || write.ttlMs, conditions: [...conditions, ...write.conditions] }
+}
+
+/** Siblings are what others have written. */
+const shownTo = ({ request }: Reply, key: Buffer, written: Written): Written =>
+  written.siblings === undefined || request.caller!.may('get', [storedKeyUse(key, keyRight.read)])
+    ? written
+    : { ...written, siblings: undefined }
+
+function writtenJson(written: Written, warning?: string): string | Buffer {
+  const more = warning === undefined ? '' : `,"warning":${JSON.stringify(warning)}`
+  const start = `{"success":true,"version":${written.version}${more}`
+  if (written.context === undefined) return `${start}}`
+  const pieces = [Buffer.from(written.timestamp === undefined ? start : `${start},"timestamp":${written.timestamp}`)]
+  pushEndJson(pieces, written)
+  return Buffer.concat(pieces)
+}

@@ -1,0 +1,53 @@
+import type { IncomingMessage } from 'node:http'
+import { isLoopback } from '../config/loopback.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { isFromOtherSite, requestedHost } from './authorization.js'
+import { checkServes, type NodeProbes } from './node-routes.js'
+import { checkWriteHeaders } from './request-headers.js'
+
+export const recordRoute = '/api/v1/kv/:key'
+
+export interface CheckOptions {
+  /** Refuses requests for other names than `localhost` and loopback addresses, as protection against DNS rebinding. */
+  loopbackHostOnly: boolean
+  probes: NodeProbes
+}
+
+/** What every request must pass before its body is read. The checks throw `RequestError`, and have no other effect. */
+export class RequestChecks {
+  readonly #options: CheckOptions
+  readonly #port: { readonly isClosing: boolean }
+
+  constructor(options: CheckOptions, port: { readonly isClosing: boolean }) {
+    this.#options = options
+    this.#port = port
+  }
+
+  /** Whether this client may ask at all. `target`: as the request line has it. */
+  checkAccess(request: IncomingMessage, target: string, route: string): void {
+    if (this.#port.isClosing)
+      throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
+    const host = requestedHost(request, target)
+    if (host === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'an HTTP/1.1 request has one Host header')
+    if (this.#options.loopbackHostOnly && !isLoopback(host))
+      throw new RequestError(
+        'CASKADE_FORBIDDEN_HOST',
+        'without a password this node accepts only localhost and loopback addresses as its host name',
+      )
+    // Links to the admin page work.
+    if (isFromOtherSite(request) && route !== '/')
+      throw new RequestError('CASKADE_FORBIDDEN_ORIGIN', 'pages of other sites may not send requests to this node')
+  }
+
+  /** Whether the route can do what the headers ask for. */
+  checkUse({ method, headers }: IncomingMessage, route: string): void {
+    checkServes(this.#options.probes, route)
+    const { expect } = headers
+    if (expect !== undefined && expect.toLowerCase() !== '100-continue')
+      throw new RequestError(
+        'CASKADE_EXPECTATION_FAILED',
+        `"Expect" can be 100-continue, not ${JSON.stringify(expect)}`,
+      )
+    if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, route === recordRoute)
+  }
+}

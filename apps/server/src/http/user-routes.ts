@@ -1,0 +1,112 @@
+import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { revealKey } from '../keyspace/percent-bytes.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { describeRights } from '../redis/users/rules.js'
+import type { User } from '../redis/users/user.js'
+import type { Users } from '../redis/users/users.js'
+import { Type } from '../schema-type.js'
+import { jsonBody, readJsonBody } from './json-body.js'
+import { jsonType } from './kv-context.js'
+import { answers, NoQuery } from './kv-schema.js'
+
+const path = '/api/v1/users/:user'
+const params = Type.Object({ user: Type.String({ description: 'The name, percent-encoded.' }) })
+
+const UserBody = Type.Object(
+  {
+    rules: Type.String({ description: 'As for ACL SETUSER, with blanks between them: "~app:* +@read +@write".' }),
+    password: Type.Optional(Type.String({ description: 'It replaces all others. Absent: they stay.' })),
+  },
+  { additionalProperties: false },
+)
+
+const UserAnswer = Type.Object({
+  name: Type.String(),
+  isOn: Type.Boolean(),
+  passwords: Type.Integer({ description: 'How many it has.' }),
+  takesAnyPassword: Type.Boolean(),
+  rules: Type.String({ description: 'Its rights.' }),
+})
+
+const nameIn = (request: { params: { user: string } }) => revealKey(request.params.user).toString('latin1')
+const notFound = () => new RequestError('CASKADE_NOT_FOUND', 'there is no user with this name')
+
+function asBadRequest(error: unknown): never {
+  if (!(error instanceof RangeError)) throw error
+  throw new RequestError('CASKADE_BAD_REQUEST', Buffer.from(error.message, 'latin1').toString())
+}
+
+/** `/api/v1/users` */
+export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
+  function answerOf(user: User | undefined) {
+    if (user === undefined) throw notFound()
+    const { name, isOn, passwords } = user.stored
+    return {
+      name,
+      isOn,
+      passwords: user === users.default ? Number(users.hasPassword) : passwords.length,
+      takesAnyPassword: users.takesAnyPassword(user),
+      rules: Buffer.from(describeRights(user.stored), 'latin1').toString(),
+    }
+  }
+
+  return async (app) => {
+    const ofOne = { params, querystring: NoQuery }
+    app.get(
+      '/api/v1/users',
+      {
+        schema: {
+          summary: 'List the users',
+          querystring: NoQuery,
+          response: answers(Type.Object({ users: Type.Array(UserAnswer) }), [400]),
+        },
+      },
+      async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ users: users.all.map(answerOf) })),
+    )
+
+    app.get(
+      path,
+      { schema: { ...ofOne, summary: 'The rights of a user', response: answers(UserAnswer, [400, 404]) } },
+      async (request, reply) => reply.type(jsonType).send(JSON.stringify(answerOf(users.named(nameIn(request))))),
+    )
+
+    app.put(
+      path,
+      {
+        schema: {
+          ...ofOne,
+          summary: 'Create a user, or replace its rights',
+          description: 'The user is on, unless the rules have "off". Answers when all living nodes have the change.',
+          body: jsonBody(UserBody),
+          response: answers(UserAnswer, [400, 409, 415, 500, 503]),
+        },
+      },
+      async (request, reply) => {
+        const { rules, password } = readJsonBody(request, UserBody)
+        if (password === '') throw new RequestError('CASKADE_BAD_REQUEST', 'the password is empty')
+        const words = [
+          ...['on', 'resetkeys', 'resetchannels', 'nocommands', 'clearselectors'],
+          ...(password === undefined ? [] : ['resetpass', `>${password}`]),
+          ...rules.split(/[ \t\r\n]+/).filter(Boolean),
+        ].map((word) => Buffer.from(word).toString('latin1'))
+        await users.set(request.caller!.user, nameIn(request), words).catch(asBadRequest)
+        return reply.type(jsonType).send(JSON.stringify(answerOf(users.named(nameIn(request)))))
+      },
+    )
+
+    app.delete(
+      path,
+      {
+        schema: {
+          ...ofOne,
+          summary: 'Delete a user, and close its connections',
+          response: answers(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 500, 503]),
+        },
+      },
+      async (request, reply) => {
+        if ((await users.delete(request.caller!.user, [nameIn(request)]).catch(asBadRequest)) === 0) throw notFound()
+        return reply.type(jsonType).send('{"success":true}')
+      },
+    )
+  }
+}

@@ -1,0 +1,22 @@
+import type { PartitionStore } from '@caskade/cluster'
+import { CaskadeError, type Catalog, recordKeyOf, workOnIndex } from '@caskade/engine'
+import { loadKeys } from './key-loading.js'
+import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './passed-command-format.js'
+
+/** At a leader: a step of building, checking or removing an index. */
+export function runIndexWork(store: PartitionStore, command: Uint8Array, catalog: Catalog | undefined): Uint8Array {
+  const { action, number, keys } = decodeIndexWork(command)
+  if (action === 'remove') return encodeIndexWorkDone(workOnIndex(store, { action, keys }))
+  const index = catalog?.indexes?.find((each) => each.number === number)
+  if (index === undefined)
+    return encodeFailure({ code: 'CASKADE_UNAVAILABLE', message: 'a leader does not know this index: try again' })
+  // Then the command is postponed, and needs no reply.
+  if (loadKeys(store.loader, action === 'find-extra' ? keys.map(recordKeyOf) : keys) !== undefined)
+    return new Uint8Array()
+  try {
+    return encodeIndexWorkDone(store.atomic(() => workOnIndex(store, { action, index, keys })))
+  } catch (error) {
+    if (error instanceof CaskadeError) return encodeFailure(error)
+    throw error
+  }
+}

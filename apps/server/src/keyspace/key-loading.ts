@@ -1,0 +1,46 @@
+import type { RecordLoader } from '@caskade/engine'
+import type { OperationReader } from './operations.js'
+
+/*
+ * Before a request runs, the keys that it reads are loaded, so that the event loop never waits for the disk. These functions
+ * return `undefined` if the request can run now. Otherwise it must ask again when the promise has resolved.
+ */
+
+/** A request waits for so many keys at most. Their blocks must all be in memory at the same time. */
+const loadedKeysMax = 1000
+
+/** Begins the loads of all keys, so that the disk works on them together. `load` is for the key with this index. */
+export function loadEach(
+  count: number,
+  load: (index: number) => Promise<unknown> | undefined,
+): Promise<unknown> | undefined {
+  let loads: Promise<unknown>[] | undefined
+  for (let i = 0; i < Math.min(count, loadedKeysMax); i++) {
+    const loading = load(i)
+    if (loading === undefined) continue
+    loads ??= []
+    loads.push(loading)
+  }
+  return loads && Promise.all(loads)
+}
+
+/** For keys as the store has them. */
+export const loadKeys = (
+  loader: RecordLoader | undefined,
+  keys: readonly Uint8Array[],
+): Promise<unknown> | undefined =>
+  loader?.isNeeded === true ? loadEach(keys.length, (i) => loader.load(keys[i]!, 0, keys[i]!.length)) : undefined
+
+export function loadOperations(
+  loader: RecordLoader | undefined,
+  reader: OperationReader,
+): Promise<unknown> | undefined {
+  if (loader?.isNeeded !== true) return undefined
+  const isBlind = (i: number) =>
+    reader.typeOf(i) === 'put' && !reader.hasCondition(i) && reader.expiryOf(i, 0) !== undefined
+  return loadEach(reader.keyCount, (i) =>
+    isBlind(i) && !loader.isIndexed(reader.keyBytes(i), reader.keyStart(i), reader.keyEnd(i))
+      ? undefined
+      : loader.load(reader.keyBytes(i), reader.keyStart(i), reader.keyEnd(i)),
+  )
+}

@@ -1,0 +1,32 @@
+import type { NodeConfig } from './config/node-config.js'
+import { type PortNumbers, wantedPorts } from './config/tls-config.js'
+import type { HttpPort } from './http/http-port.js'
+import type { Logger } from './log.js'
+import { listenForClusterClients } from './resp/cluster-client-port.js'
+import type { RespServer } from './resp/resp-server.js'
+import type { OpenedPorts } from './routing/advertised-addresses.js'
+import type { NodeCertificate } from './tls/node-certificate.js'
+
+export interface PortParts {
+  readonly resp: RespServer
+  readonly http: HttpPort
+  readonly certificate: NodeCertificate | undefined
+  /** Called before the HTTP ports are opened. */
+  freeHttpPorts(): Promise<void>
+  readonly log: Logger
+}
+
+/** Opens the ports for clients. If the plain ones are closed, the result names those with TLS twice. */
+export async function openPorts(config: NodeConfig, parts: PortParts): Promise<OpenedPorts & { tls?: OpenedPorts }> {
+  const { resp, http, certificate, log } = parts
+  const open = async (ports: PortNumbers, tls?: NodeCertificate): Promise<OpenedPorts> => {
+    const { port: respPort } = await resp.listen(ports.respPort, config.respHost, tls)
+    await parts.freeHttpPorts()
+    const { port: httpPort } = await http.listen(ports.httpPort, config.httpHost, tls)
+    return { resp: respPort, http: httpPort, clusterClient: await listenForClusterClients(resp, ports, log, tls) }
+  }
+  const wanted = wantedPorts(config)
+  const plain = wanted.plain && (await open(wanted.plain))
+  const tls = wanted.tls && (await open(wanted.tls, certificate!))
+  return { ...(plain ?? tls!), ...(tls && { tls }) }
+}

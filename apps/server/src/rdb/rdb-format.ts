@@ -1,0 +1,62 @@
+/* docs/server/rdb-format.md */
+
+export const valueType = {
+  string: 0,
+  list: 1,
+  set: 2,
+  zsetOfTexts: 3,
+  hash: 4,
+  zset: 5,
+  module: 7,
+  hashZipmap: 9,
+  listZiplist: 10,
+  intset: 11,
+  zsetZiplist: 12,
+  hashZiplist: 13,
+  listOfZiplists: 14,
+  stream1: 15,
+  hashListpack: 16,
+  zsetListpack: 17,
+  listOfListpacks: 18,
+  stream2: 19,
+  setListpack: 20,
+  stream3: 21,
+} as const
+
+export const opcode = {
+  slotInfo: 244,
+  functions: 245,
+  moduleData: 247,
+  idle: 248,
+  frequency: 249,
+  field: 250,
+  sizes: 251,
+  expiryMs: 252,
+  expirySeconds: 253,
+  database: 254,
+  end: 255,
+} as const
+
+/** The version that is written. Redis 7.0 and later, and Valkey, read it. */
+export const writtenVersion = 10
+export const redisVersionMax = 12
+export const valkeyVersion = 80
+
+export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
+
+/** A word of a command. A string is UTF-8. */
+export type Word = string | Uint8Array
+
+export const isRdb = (start: string): boolean => /^(?:REDIS\d{4}|VALKEY\d{3})/.test(start)
+
+export const appendOnlyAdvice =
+  'start redis-server with it and --appendonly yes, then run "caskade import --from redis://127.0.0.1"'
+
+/** After an entry of a listpack, its length takes so many bytes. */
+export const backLengthBytes = (length: number): number =>
+  length <= 127 ? 1 : length < 16_383 ? 2 : length < 2_097_151 ? 3 : length < 268_435_455 ? 4 : 5
+
+/** The bytes are not what Redis writes. */
+export class RdbError extends Error {
+  override readonly name = 'RdbError'
+}

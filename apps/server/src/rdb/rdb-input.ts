@@ -1,0 +1,146 @@
+import { readSync } from 'node:fs'
+import { Crc64 } from './crc64.js'
+import { RdbError } from './rdb-format.js'
+
+const chunkBytes = 1 << 20
+const none = Buffer.alloc(0)
+/** With the longest references, LZF makes 264 bytes of three. */
+const lzfGrowthMax = 88
+
+function decompressLzf(packed: Buffer, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length)
+  let written = 0
+  for (let at = 0; at < packed.length; ) {
+    const control = packed[at++]!
+    if (control < 32) {
+      if (at + control >= packed.length || written + control >= length) break
+      written += packed.copy(bytes, written, at, at + control + 1)
+      at += control + 1
+    } else {
+      const end = written + 2 + (control >> 5) + (control >> 5 === 7 ? packed[at++]! : 0)
+      let from = written - 1 - ((control & 31) << 8) - packed[at++]!
+      if (!(from >= 0 && end <= length)) break
+      while (written < end) bytes[written++] = bytes[from++]!
+    }
+    if (at === packed.length && written === length) return bytes
+  }
+  throw new RdbError('a compressed string is damaged')
+}
+
+/** The numbers and strings of an RDB file, or of the value of a DUMP. What it returns stays valid. */
+export class RdbInput {
+  readonly size: number
+  /** A string that was longer than its limit, and was left out. */
+  skippedBytes = 0
+  readonly #file: number | undefined
+  readonly #crc = new Crc64()
+  #chunk: Buffer = none
+  #chunkOffset = 0
+  #at = 0
+
+  /** `source`: the bytes, or a file with `size` bytes. */
+  constructor(source: Buffer | number, size = (source as Buffer).length) {
+    this.size = size
+    if (typeof source === 'number') this.#file = source
+    else this.#chunk = source
+  }
+
+  get offset(): number {
+    return this.#chunkOffset + this.#at
+  }
+
+  /** Of all bytes so far. */
+  get checksum(): Buffer {
+    this.#forgetRead()
+    return this.#crc.bytes
+  }
+
+  #forgetRead(): void {
+    this.#crc.update(this.#chunk.subarray(0, this.#at))
+    this.#chunk = this.#chunk.subarray(this.#at)
+    this.#chunkOffset += this.#at
+    this.#at = 0
+  }
+
+  #expect(length: number): void {
+    if (length > this.size - this.offset) throw new RdbError('it ends too early, or a length is wrong')
+  }
+
+  /** Returns where in `#chunk` the next bytes are. */
+  #take(length: number): number {
+    if (this.#at + length > this.#chunk.length) {
+      this.#expect(length)
+      this.#forgetRead()
+      const chunk = Buffer.allocUnsafeSlow(Math.min(Math.max(length, chunkBytes), this.size - this.offset))
+      this.#chunk = this.#fill(chunk, this.#chunkOffset, this.#chunk.copy(chunk))
+    }
+    this.#at += length
+    return this.#at - length
+  }
+
+  #fill(chunk: Buffer, offset: number, filled: number): Buffer {
+    for (let at = filled; at < chunk.length; ) {
+      const read = readSync(this.#file!, chunk, at, chunk.length - at, offset + at)
+      if (read === 0) throw new RdbError('it has become shorter while it was read')
+      at += read
+    }
+    return chunk
+  }
+
+  /** Reads a part once more. */
+  again(start: number, end: number): RdbInput {
+    return new RdbInput(
+      this.#file === undefined
+        ? this.#chunk.subarray(start, end)
+        : this.#fill(Buffer.allocUnsafe(end - start), start, 0),
+    )
+  }
+
+  byte(): number {
+    const at = this.#take(1)
+    return this.#chunk[at]!
+  }
+
+  bytes(length: number): Buffer {
+    const at = this.#take(length)
+    return this.#chunk.subarray(at, at + length)
+  }
+
+  /** Milliseconds since 1970. */
+  time(): number {
+    return Number(this.bytes(8).readBigInt64LE())
+  }
+
+  length(first = this.byte()): number {
+    if (first < 0x40) return first
+    if (first < 0x80) return ((first & 0x3f) << 8) | this.byte()
+    return Number(this.number(first))
+  }
+
+  /** A length that may need all of its 64 bits. */
+  number(first = this.byte()): bigint {
+    if (first < 0x80) return BigInt(this.length(first))
+    if (first === 0x80) return BigInt(this.bytes(4).readUInt32BE())
+    if (first === 0x81) return this.bytes(8).readBigUInt64BE()
+    throw new RdbError('a length is damaged')
+  }
+
+  /** A longer one takes no memory: the result is empty then, and `skippedBytes` is its length. */
+  string(bytesMax: number): Buffer {
+    const first = this.byte()
+    if (first >= 0xc0 && first <= 0xc2) {
+      const width = 1 << (first - 0xc0)
+      return Buffer.from(`${this.bytes(width).readIntLE(0, width)}`)
+    }
+    const isPacked = first === 0xc3
+    const stored = this.length(isPacked ? undefined : first)
+    const length = isPacked ? this.length() : stored
+    this.#expect(stored)
+    if (isPacked && (length > lzfGrowthMax * stored || stored > 2 * length))
+      throw new RdbError('a compressed string has a wrong length')
+    if (length <= bytesMax) return isPacked ? decompressLzf(this.bytes(stored), length) : this.bytes(length)
+    for (let left = stored; left > 0; left -= chunkBytes) this.#take(Math.min(left, chunkBytes))
+    this.skippedBytes = length
+    return none
+  }
+}

@@ -1,0 +1,88 @@
+import { keyBytesMax, valueTag } from '@caskade/engine'
+import { bucketSettingsOf, encodeEntries, rawPage } from '../../backup/raw-listing.js'
+import { loadRecords, putOf } from '../../backup/raw-load.js'
+import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import type { Operation } from '../../keyspace/operations.js'
+import { BucketSettings } from '../../routing/buckets/bucket-schema.js'
+import { checkPrefix } from '../../routing/buckets/bucket-settings.js'
+import type { Router } from '../../routing/router.js'
+import type { Reply } from '../command.js'
+import type { Session } from '../session.js'
+import { failureReply } from './failure-reply.js'
+import { wholeNumber } from './record-arguments.js'
+
+/* The commands of `@caskade/backup`: docs/server/client-commands.md#backups */
+
+type Run = (session: Session, args: CommandArguments) => Promise<Reply>
+
+const answering =
+  (name: string, run: Run): Run =>
+  (session, args) =>
+    run(session, args).catch((error: unknown) => failureReply(session.node, name, error))
+
+const ok: Reply = (out) => out.ok()
+const copyOf = (args: CommandArguments, at: number) => Buffer.from(args.view(at))
+const timeAt = (args: CommandArguments, at: number) => wholeNumber(args, at, 'a time', Number.MAX_SAFE_INTEGER)
+
+/** CASKADE.DUMP after */
+export const dump = answering('caskade.dump', async ({ node }, args) => {
+  const after = copyOf(args, 1)
+  if (after.length > keyBytesMax) throw new RangeError('no page ends at this key')
+  const { entries, last } = await rawPage(node.router, after, true)
+  const records = encodeEntries(entries)
+  return (out) => {
+    out.array(2)
+    out.bulkBytes(last ?? new Uint8Array())
+    out.bulkBytes(records)
+  }
+})
+
+/** CASKADE.LOAD key value tag expires-at [key value tag expires-at ...] */
+export const load = answering('caskade.load', async ({ node }, args) => {
+  if (args.count % 4 !== 1) throw new RangeError('CASKADE.LOAD takes key, value, tag and expires-at for each record')
+  const puts: Operation[] = []
+  for (let at = 1; at < args.count; at += 4) {
+    const tag = wholeNumber(args, at + 2, 'the tag', valueTag.derived - 1)
+    puts.push(putOf(args.view(at), args.view(at + 1), tag, timeAt(args, at + 3)))
+  }
+  await loadRecords(node.router, puts)
+  return ok
+})
+
+/** CASKADE.BACKUP SETTINGS | BUCKET prefix json | REPORT restorable-at proven-at */
+export const backup = answering('caskade.backup', async ({ node, user, link }, args) => {
+  const is = (word: string, count: number) => args.is(1, word) && args.count === count
+  if (is('settings', 2)) {
+    // A continuous backup has no users, and whoever makes it need not see the hashes of their passwords.
+    const { catalog } = node.router.history
+    const withoutUsers = catalog && { ...catalog, users: undefined, userChanges: undefined }
+    const text = JSON.stringify({ catalog: withoutUsers, buckets: bucketSettingsOf(node.router) })
+    return (out) => out.bulkBytes(Buffer.from(text))
+  }
+  if (is('bucket', 4)) {
+    node.users.log.action(user.name, 'caskade.backup bucket', link.address)
+    await putBucket(node.router, checkPrefix(copyOf(args, 2)), copyOf(args, 3).toString())
+  } else if (is('report', 4))
+    await node.backups.target.report({ restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
+  else throw new RangeError('CASKADE.BACKUP takes SETTINGS, BUCKET prefix json or REPORT restorable-at proven-at')
+  return ok
+})
+
+function parsed(json: string): unknown {
+  try {
+    return JSON.parse(json)
+  } catch {
+    return undefined
+  }
+}
+
+async function putBucket({ partitions }: Router, prefix: string, json: string): Promise<void> {
+  if (partitions === undefined)
+    throw new RangeError(
+      'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
+    )
+  const settings = parsed(json)
+  const { Check } = await import('typebox/value')
+  if (!Check(BucketSettings, settings)) throw new RangeError('these are not the settings of a bucket')
+  await partitions.bucketChanges.put(prefix, settings)
+}

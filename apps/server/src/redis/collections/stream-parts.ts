@@ -1,0 +1,57 @@
+import { type Stream, type StreamEntry, type StreamId, sequenceMax, streamIdMax, streamIdText } from '@caskade/engine'
+import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import type { ReplyWriter } from '../reply-writer.js'
+import type { Call } from './call.js'
+
+/* Ids and entries in the arguments and replies of commands over streams. */
+
+const invalidId = () => new RangeError('Invalid stream ID specified as stream command argument')
+
+/** `undefined`: it is no id. Without a sequence number it has `sequence`. */
+export function readId(text: string, sequence = 0n): StreamId | undefined {
+  const [, ms, given] = (text.length < 128 && /^\s*\+?(\d+)(?:-\s*\+?(\d+))?$/.exec(text)) || []
+  if (ms === undefined) return undefined
+  const [high, low] = [BigInt(ms), BigInt(given ?? sequence)]
+  return high > sequenceMax || low > sequenceMax ? undefined : (high << 64n) | low
+}
+
+export function idOf(text: string, sequence = 0n): StreamId {
+  const id = readId(text, sequence)
+  if (id === undefined) throw invalidId()
+  return id
+}
+
+export const idAt = (args: CommandArguments, index: number): StreamId => idOf(args.text(index))
+
+/** It may also be `-` or `+`. */
+export const anyIdOf = (text: string, sequence = 0n): StreamId =>
+  text === '-' ? 0n : text === '+' ? streamIdMax : idOf(text, sequence)
+
+/** The first or the last id of a range. After `(`, the one that is named does not belong to it. */
+export function boundAt(args: CommandArguments, index: number, side: 'start' | 'end'): StreamId {
+  const text = args.text(index)
+  const sequence = side === 'start' ? 0n : sequenceMax
+  if (text.length < 2 || text[0] !== '(') return anyIdOf(text, sequence)
+  const id = idOf(text.slice(1), sequence) + (side === 'start' ? 1n : -1n)
+  if (id < 0n || id > streamIdMax) throw new RangeError(`invalid ${side} ID for the interval`)
+  return id
+}
+
+export const writeId = (out: ReplyWriter, id: StreamId): void => out.bulkText(streamIdText(id))
+
+export function writeEntry(out: ReplyWriter, { id, fields }: StreamEntry): void {
+  out.array(2)
+  writeId(out, id)
+  out.array(fields.length)
+  for (const field of fields) out.bulkBytes(field)
+}
+
+export function writeEntries(out: ReplyWriter, { count, entries }: ReturnType<Stream['range']>): void {
+  out.array(count)
+  for (const entry of entries) writeEntry(out, entry)
+}
+
+export function saveStream(call: Call, stream: Stream, ...events: string[]): void {
+  stream.store()
+  call.save(stream.collection, ...events)
+}

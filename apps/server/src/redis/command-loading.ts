@@ -1,0 +1,45 @@
+import { databasePrefixes, keyBytesMax, type RecordLoader } from '@caskade/engine'
+import type { CommandArguments } from '../keyspace/command-arguments.js'
+import { loadEach, loadKeys } from '../keyspace/key-loading.js'
+import { storedKey } from '../keyspace/keys.js'
+import { type Command, keyIndexes } from './command.js'
+import { overwrites } from './command-request.js'
+import type { Session } from './session.js'
+
+/** Loads the keys that a command reads: see `key-loading.ts`. Of a script, those that it declares. */
+export function loadCommand(
+  loader: RecordLoader,
+  command: Command,
+  database: number,
+  args: CommandArguments,
+): Promise<unknown> | undefined {
+  if (command.runOnKeys === undefined && command.name !== 'watch') return undefined
+  if (command.records?.load !== undefined) return command.records.load(loader, args)
+  const indexes = keyIndexes(command, args)
+  return loadEach(indexes.length, (i) => {
+    const index = indexes[i]!
+    const isIndexed = database === 0 && loader.isIndexed(args.bytes, args.start(index), args.end(index))
+    if (!isIndexed && overwrites(command, args, index)) return undefined
+    if (database === 0) return loader.load(args.bytes, args.start(index), args.end(index))
+    if (databasePrefixes[database]!.length + args.length(index) > keyBytesMax) return undefined
+    const key = storedKey(database, args.view(index))
+    return loader.load(key, 0, key.length)
+  })
+}
+
+/** The same for the next command of a connection to a node alone. That may be an EXEC. */
+export function loadNext(
+  loader: RecordLoader,
+  { transaction, watched, database }: Session,
+  command: Command,
+  args: CommandArguments,
+): Promise<unknown> | undefined {
+  if (command.name !== 'exec' || transaction === undefined) return loadCommand(loader, command, database, args)
+  const { queue } = transaction
+  return (
+    loadKeys(
+      loader,
+      Array.from(watched.keys(), (name) => Buffer.from(name, 'latin1')),
+    ) ?? loadEach(queue.length, (i) => loadCommand(loader, queue[i]!.command, queue[i]!.database, queue[i]!.args))
+  )
+}

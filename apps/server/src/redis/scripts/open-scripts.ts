@@ -1,0 +1,118 @@
+import type { Asker, CommandOutcome } from '@caskade/cluster'
+import { encodeLaneCommand, type LaneToken } from '../../keyspace/passed-command-format.js'
+import type { Partitions } from '../../routing/partitions.js'
+import { laneState } from '../../routing/reply-lanes.js'
+import { severalPartitions } from '../../routing/request.js'
+
+/*
+ * docs/server/scripts.md#when-a-leader-dies
+ *
+ * Libraries for job queues take an error of a script for a failure of the job. So if the leader of a script dies, its node asks
+ * the next one for the reply, and sends the script again if it has not run.
+ */
+
+interface OpenScript {
+  readonly asker: Asker
+  readonly place: number
+  readonly partition: number
+  readonly command: Uint8Array
+  readonly deadlineMs: number
+  token: LaneToken
+  /** `asked`: the leader is asked what has become of it. `unavailable`: it has not run. `over`: its asker has the answer. */
+  state: 'sent' | 'asked' | 'uncertain' | 'unavailable' | 'over'
+  /** A later command of the pipeline may have run in its partition, so it must not be sent again. */
+  isOvertaken: boolean
+}
+
+const noBytes = new Uint8Array()
+
+/** The scripts that may write, of the commands that a connection has submitted together. */
+export class OpenScripts implements Asker {
+  readonly client: number
+  readonly #partitions: Partitions
+  readonly #scripts: OpenScript[] = []
+  #missing = 0
+  /** Partitions in which a script was uncertain, since the scripts were last sent. */
+  readonly #interrupted = new Set<number>()
+
+  constructor(client: number, partitions: Partitions) {
+    this.client = client
+    this.#partitions = partitions
+  }
+
+  /** As `Partitions.submit`. */
+  submit(asker: Asker, place: number, partition: number, command: Uint8Array): void {
+    const partitions = this.#partitions
+    const token = partitions.lanes.take(partition)
+    const deadlineMs = performance.now() + partitions.timeoutMs
+    const script: OpenScript = {
+      asker,
+      place,
+      partition,
+      command,
+      deadlineMs,
+      token,
+      state: 'sent',
+      isOvertaken: false,
+    }
+    this.#missing++
+    partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
+  }
+
+  /** Another command follows the scripts, at this site. */
+  overtake(site: number): void {
+    for (const script of this.#scripts) script.isOvertaken ||= site === severalPartitions || script.partition === site
+  }
+
+  answered(index: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
+    const script = this.#scripts[index]!
+    if (script.state === 'sent') {
+      if (outcome === 'uncertain') this.#interrupted.add(script.partition)
+      if (outcome === 'uncertain' || outcome === 'unavailable') script.state = outcome
+      else this.#end(script, outcome, reply, version)
+    } else if (outcome === 'uncertain') script.state = 'uncertain'
+    else if (outcome !== 'ok' || reply[0] === laneState.unknown) this.#end(script, 'uncertain')
+    else if (reply[0] === laneState.notRun) script.state = 'unavailable'
+    else this.#end(script, 'ok', reply.subarray(1), version)
+    if (--this.#missing === 0 && this.#scripts.some(({ state }) => state !== 'over')) queueMicrotask(() => this.#goOn())
+  }
+
+  /** First it asks about all uncertain scripts. Then it sends those again that have not run, in their order. */
+  #goOn(): void {
+    if (this.#missing > 0) return
+    const scripts = this.#scripts
+    const nowMs = performance.now()
+    const hasTime = ({ deadlineMs }: OpenScript) => deadlineMs > nowMs && !this.#partitions.isClosed
+    for (const script of scripts) if (script.state === 'uncertain' && !hasTime(script)) this.#end(script, 'uncertain')
+    let next = scripts.filter(({ state }) => state === 'uncertain')
+    for (const script of next) script.state = 'asked'
+    if (next.length === 0) {
+      const passed = new Set<number>()
+      for (const script of scripts.toReversed()) {
+        const { state, partition } = script
+        if (state === 'over') passed.add(partition)
+        else if (script.isOvertaken || passed.has(partition) || !this.#interrupted.has(partition) || !hasTime(script))
+          this.#end(script, 'unavailable')
+      }
+      this.#interrupted.clear()
+      next = scripts.filter(({ state }) => state !== 'over')
+      for (const script of next) {
+        this.#partitions.lanes.release(script.partition, script.token)
+        script.token = this.#partitions.lanes.take(script.partition)
+        script.state = 'sent'
+      }
+    }
+    this.#missing = next.length
+    for (const script of next) {
+      const { token, state, command, partition, deadlineMs } = script
+      const bytes = encodeLaneCommand(token, state === 'sent' ? command : noBytes)
+      this.#partitions.node.submit(this, scripts.indexOf(script), partition, bytes, true, Math.ceil(deadlineMs - nowMs))
+    }
+  }
+
+  #end(script: OpenScript, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
+    script.state = 'over'
+    this.#partitions.lanes.release(script.partition, script.token)
+    script.asker.answered(script.place, outcome, reply, version)
+  }
+}

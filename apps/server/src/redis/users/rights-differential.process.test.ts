@@ -1,0 +1,26 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { shortestForm } from '../../testing/command-forms.js'
+import { redisClient } from '../../testing/redis-client.js'
+import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
+import { testNode } from '../../testing/test-node.js'
+import { CommandTable } from '../command-table.js'
+
+const users = ['%R~*', '%W~*', '%R~k* %W~k2', '~k1 (~k2 +@all)', '~* -@write', '~* -@dangerous', '~* -@slow']
+
+test.skipIf(redisMajor() !== 7)('each command with keys needs the same rights as in Redis', async () => {
+  const redis = await RedisProcess.start()
+  onTestFinished(() => redis.stop())
+  const [ours, theirs] = await Promise.all([redisClient((await testNode()).node), redisClient({ resp: redis })])
+  const lines = new CommandTable().numbered
+    .filter(({ keys, group }) => keys !== undefined && group !== 'caskade')
+    .map((command) => shortestForm(command, (place) => `k${place}`).words.join(' '))
+    .concat('eval return 2 k1 k2', 'set k1 v get', 'set k1 get')
+  for (const rules of users) {
+    const commands = [`ACL SETUSER ada reset +@all ${rules}`, ...lines.map((line) => `ACL DRYRUN ada ${line}`)]
+    const allowed = async (client: typeof ours) => {
+      const replies = await client.all(...commands)
+      return commands.filter((_, i) => replies[i] === '+OK')
+    }
+    expect(await allowed(ours), rules).toEqual(await allowed(theirs))
+  }
+})

@@ -1,0 +1,225 @@
+import { createHash } from 'node:crypto'
+import type { CatalogSelector, CatalogUser } from '@caskade/engine'
+import type { Command } from '../command.js'
+import type { CommandTable } from '../command-table.js'
+import { Glob } from '../glob.js'
+
+/* The language of ACL SETUSER, as pure functions over what the catalog keeps. All text is latin1. */
+
+/** Those of Redis 7. Some have no commands here. */
+export const categories = (
+  'keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking ' +
+  'dangerous connection transaction scripting'
+).split(' ')
+
+const passwordsMax = 8
+const nameBytesMax = 128
+const noRights: CatalogSelector = { keys: [], channels: [], commands: [] }
+const syntaxError = 'Syntax error'
+const unknownName = 'Unknown command or category name in ACL'
+
+/** Until a rule changes it. Its password is that of the node. */
+export const defaultUser: CatalogUser = {
+  name: 'default',
+  id: '',
+  isOn: true,
+  passwords: [],
+  selectors: [{ keys: ['~*'], channels: ['*'], commands: ['+@all'] }],
+}
+
+export function newUser(name: string, id: string): CatalogUser {
+  if (/[\s\0]/.test(name)) throw new RangeError("Usernames can't contain spaces or null characters")
+  if (!/^[!-~]+$/.test(name) || name.length > nameBytesMax)
+    throw new RangeError(`the name of a user has 1 to ${nameBytesMax} printable ASCII characters`)
+  return { name, id, isOn: false, passwords: [], selectors: [noRights] }
+}
+
+export interface RuleContext {
+  readonly commands: CommandTable
+  /** Whether the node has a password for `default`. */
+  readonly hasPassword: boolean
+  /** For a user that has no password yet. */
+  readonly newSalt: string
+  /** A password as it is kept. `digest`: its SHA-256, in hexadecimal. */
+  hashOf(salt: string, digest: string): string
+}
+
+export const digestOf = (password: Uint8Array | string): string => createHash('sha256').update(password).digest('hex')
+/** Of a password as it is kept. */
+export const saltOf = (hash: string): string => hash.split(':')[1]!
+
+/** Why one rule is refused. */
+class RuleProblem extends Error {}
+
+/** Throws a `RangeError` that names the first rule that is wrong. */
+export function withRules(user: CatalogUser, words: readonly string[], context: RuleContext): CatalogUser {
+  let changed = user
+  for (const rule of joinSelectors(words)) {
+    try {
+      changed = withRule(changed, rule, context)
+    } catch (error) {
+      if (!(error instanceof RuleProblem)) throw error
+      const shown = rule.replace(/([<>#!]).*/s, '$1...').slice(0, 200)
+      throw new RangeError(`Error in ACL SETUSER modifier '${shown}': ${error.message}`)
+    }
+  }
+  return changed
+}
+
+/** A selector may come as several words, from `(` to `)`. */
+function joinSelectors(words: readonly string[]): string[] {
+  const rules: string[] = []
+  let open: string | undefined
+  for (const word of words) {
+    const rule = open === undefined ? word : `${open} ${word}`
+    open = rule.startsWith('(') && !rule.endsWith(')') ? rule : undefined
+    if (open === undefined) rules.push(rule)
+  }
+  if (open !== undefined)
+    throw new RangeError(`Unmatched parenthesis in acl selector starting at '${open.split(' ')[0]!.slice(0, 200)}'.`)
+  return rules
+}
+
+function withRule(user: CatalogUser, rule: string, context: RuleContext): CatalogUser {
+  const word = rule.toLowerCase()
+  const [root, ...others] = user.selectors
+  if (/^([<>#!]|nopass$|resetpass$)/.test(word)) return withPasswordRule(user, rule, context)
+  if (word === 'on' || word === 'off') return { ...user, isOn: word === 'on' }
+  if (word === 'reset') return newUser(user.name, user.id)
+  if (word === 'clearselectors') return { ...user, selectors: [root!] }
+  // These two are about RESTORE, and ACL LIST of Redis has them.
+  if (['', 'sanitize-payload', 'skip-sanitize-payload'].includes(word)) return user
+  if (!word.startsWith('(')) return { ...user, selectors: [withRight(root!, rule, context.commands), ...others] }
+  const inner = rule.slice(1, -1).split(' ').filter(Boolean)
+  const added = inner.reduce((selector, each) => withRight(selector, each, context.commands), noRights)
+  const isKnown = others.some((other) => describeSelector(other) === describeSelector(added))
+  return isKnown ? user : { ...user, selectors: [...user.selectors, added] }
+}
+
+function withPasswordRule(user: CatalogUser, rule: string, context: RuleContext): CatalogUser {
+  const word = rule.toLowerCase()
+  if (user.name === 'default') {
+    if (word === 'nopass' && !context.hasPassword) return user
+    throw new RuleProblem("The password of 'default' is the setting --password. Create another user instead")
+  }
+  const { takesAnyPassword: _, ...rest } = user
+  if (word === 'nopass') return { ...rest, passwords: [], takesAnyPassword: true }
+  if (word === 'resetpass') return { ...rest, passwords: [] }
+  const text = rule.slice(1)
+  const isHash = rule[0] === '#' || rule[0] === '!'
+  const isKept = isHash && /^scrypt:[\w-]{22}:[\w-]{43}$/.test(text)
+  if (isHash && !isKept && !/^[\da-f]{64}$/.test(text))
+    throw new RuleProblem(
+      'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
+    )
+  const digest = isHash ? text : digestOf(Buffer.from(text, 'latin1'))
+  const hashWith = (salt: string) => (isKept ? text : context.hashOf(salt, digest))
+  const others = user.passwords.filter((hash) => hash !== hashWith(saltOf(hash)))
+  const isKnown = others.length < user.passwords.length
+  if (rule[0] === '<' || rule[0] === '!') {
+    if (isKnown) return { ...user, passwords: others }
+    throw new RuleProblem('The password you are trying to remove from the user does not exist')
+  }
+  if (isKnown) return user
+  if (others.length >= passwordsMax) throw new RuleProblem(`A user has at most ${passwordsMax} passwords`)
+  // With one salt for all passwords of a user, a login takes one scrypt.
+  return { ...rest, passwords: [...others, hashWith(others.length === 0 ? context.newSalt : saltOf(others[0]!))] }
+}
+
+const aliases = new Map([
+  ['allkeys', '~*'],
+  ['allchannels', '&*'],
+  ['allcommands', '+@all'],
+  ['nocommands', '-@all'],
+])
+
+function withRight(selector: CatalogSelector, given: string, table: CommandTable): CatalogSelector {
+  const rule = aliases.get(given.toLowerCase()) ?? given
+  if (rule.toLowerCase() === 'resetkeys') return { ...selector, keys: [] }
+  if (rule.toLowerCase() === 'resetchannels') return { ...selector, channels: [] }
+  if (/^[~%]/.test(rule)) return { ...selector, keys: withKeys(selector.keys, rule) }
+  if (rule.startsWith('&')) return { ...selector, channels: withChannels(selector.channels, rule.slice(1)) }
+  if (/^[+-]/.test(rule)) return { ...selector, commands: withCommands(selector.commands, rule.toLowerCase(), table) }
+  throw new RuleProblem(syntaxError)
+}
+
+function checkPattern(pattern: string): void {
+  if (/[ \t-\r\0]/.test(pattern)) throw new RuleProblem(syntaxError)
+  const glob = Glob.compile(Buffer.from(pattern, 'latin1'))
+  if (!(glob instanceof Glob)) throw new RuleProblem(glob.reason)
+}
+
+const afterAll = (flag: string, reset: string) =>
+  new RuleProblem(
+    `Adding a pattern after the * pattern (or the '${flag}' flag) is not valid and does not have any effect. ` +
+      `Try '${reset}' to start with an empty list of ${flag === 'allkeys' ? 'patterns' : 'channels'}`,
+  )
+
+/** Of `~pattern`, `%R~pattern` or `%W~pattern`. */
+export function readKeyRule(rule: string): { pattern: string; reads: boolean; writes: boolean } {
+  const [, letters = 'rw', pattern] = /^(?:%([rw]+))?~(.*)$/is.exec(rule) ?? []
+  if (pattern === undefined) throw new RuleProblem(syntaxError)
+  return { pattern, reads: /r/i.test(letters), writes: /w/i.test(letters) }
+}
+
+function withKeys(keys: readonly string[], rule: string): readonly string[] {
+  const added = readKeyRule(rule)
+  checkPattern(added.pattern)
+  const at = keys.findIndex((each) => each.slice(each.indexOf('~') + 1) === added.pattern)
+  const before = readKeyRule(keys[at] ?? rule)
+  const [reads, writes] = [added.reads || before.reads, added.writes || before.writes]
+  const merged = `${reads && writes ? '' : reads ? '%R' : '%W'}~${added.pattern}`
+  if (merged === '~*') return [merged]
+  if (keys[0] === '~*') throw afterAll('allkeys', 'resetkeys')
+  return at < 0 ? [...keys, merged] : keys.map((each, i) => (i === at ? merged : each))
+}
+
+function withChannels(channels: readonly string[], pattern: string): readonly string[] {
+  checkPattern(pattern)
+  if (pattern === '*') return [pattern]
+  if (channels[0] === '*') throw afterAll('allchannels', 'resetchannels')
+  return channels.includes(pattern) ? channels : [...channels, pattern]
+}
+
+/** What follows the sign of a rule. `undefined`: this release has no such name. */
+export function commandsNamed(
+  name: string,
+  table: CommandTable,
+): { commands: readonly Command[]; firstArgument?: string } | undefined {
+  if (name === '@all') return { commands: table.numbered }
+  if (name.startsWith('@'))
+    return categories.includes(name.slice(1))
+      ? { commands: table.numbered.filter(({ aclCategories }) => aclCategories.includes(name)) }
+      : undefined
+  const command = table.named(name)
+  if (command !== undefined) return { commands: [command, ...(command.children?.all ?? [])] }
+  const [, first = '', firstArgument] = /^([^|]+)\|([!-{}~]+)$/.exec(name) ?? []
+  const parent = table.named(first)
+  return parent === undefined || parent.children !== undefined ? undefined : { commands: [parent], firstArgument }
+}
+
+function withCommands(rules: readonly string[], rule: string, table: CommandTable): readonly string[] {
+  const name = rule.slice(1)
+  if (name === '@all') return rule === '+@all' ? [rule] : []
+  const named = commandsNamed(name, table)
+  if (named === undefined && rule[0] === '+' && table.named(name.replace(/\|[^|]*$/, ''))?.fullName.includes('|'))
+    throw new RuleProblem('Allowing first-arg of a subcommand is not supported')
+  if (named === undefined || (named.firstArgument !== undefined && rule[0] === '-')) throw new RuleProblem(unknownName)
+  return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule]
+}
+
+/** As ACL GETUSER shows a selector. */
+export const selectorFields = ({ keys, channels, commands }: CatalogSelector) => ({
+  commands: (commands[0] === '+@all' ? commands : ['-@all', ...commands]).join(' '),
+  keys: keys.join(' '),
+  channels: channels.map((pattern) => `&${pattern}`).join(' '),
+})
+
+function describeSelector(selector: CatalogSelector): string {
+  const { keys, channels, commands } = selectorFields(selector)
+  return [keys, channels === '&*' ? '' : 'resetchannels', channels, commands].filter(Boolean).join(' ')
+}
+
+/** The rules that give a new user the same rights. */
+export const describeRights = ({ selectors }: CatalogUser): string =>
+  selectors.map((each, i) => (i === 0 ? describeSelector(each) : `(${describeSelector(each)})`)).join(' ')

@@ -1,0 +1,231 @@
+import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CatalogUser } from '@caskade/engine'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { Logger } from '../../log.js'
+import type { Router } from '../../routing/router.js'
+import { type Edit, sharedSecretProblem, UserCatalog } from '../../routing/user-catalog.js'
+import type { CommandTable } from '../command-table.js'
+import { AccessLog } from './access-log.js'
+import { PasswordHasher } from './password-hasher.js'
+import { defaultUser, digestOf, newUser, type RuleContext, saltOf, withRules } from './rules.js'
+import { User } from './user.js'
+import { noUses } from './uses.js'
+
+export interface UsersOptions {
+  /** Of the user `default`. Without one, clients need not log in. */
+  password?: string | undefined
+  /** Whether no client can join as a node with its password. Default: it can. */
+  hasOwnSecret?: boolean
+  /** At this node `default` is on and may do everything, whatever the catalog says. */
+  unlocksDefault?: boolean | undefined
+  log?: Logger
+}
+
+/** A way past the rights of users. */
+export type UserRisk = 'open-default' | 'shared-secret' | 'unlocked-default'
+
+/** A login that finds no room in the queue is answered after so long. */
+const busyDelayMs = 100
+/** One thread for all nodes of a process. */
+const hasher = new PasswordHasher()
+
+const newSalt = () => randomBytes(16).toString('base64url')
+/** For names that no user has, so that their logins take as long as others. */
+const unusedSalt = newSalt()
+/** Takes the same time wherever the two differ. Both are digests, or hashes. */
+const isSame = (a: string, b: string) => timingSafeEqual(Buffer.from(a), Buffer.from(b))
+
+/** Rules need the hash of a password that has not been computed yet. */
+class HashMissing extends Error {
+  readonly salt: string
+  readonly digest: string
+
+  constructor(salt: string, digest: string) {
+    super()
+    this.salt = salt
+    this.digest = digest
+  }
+}
+
+/** The users of a node, for all its ports: docs/operations/users.md. */
+export class Users {
+  readonly commands: CommandTable
+  readonly log: AccessLog
+  readonly default: User
+  /** For a script from another node whose user has all rights. */
+  readonly unrestricted: User
+  /** Called after each change, to end what is no longer allowed. `locked`: those that were switched off or deleted. */
+  readonly listeners = new Set<(locked: ReadonlySet<User>) => void>()
+  readonly #byName = new Map<string, User>()
+  readonly #catalog: UserCatalog
+  readonly #passwordDigest: string | undefined
+  readonly #unlocksDefault: boolean
+  /** By hash: the digest of its password, since a login with it has succeeded. */
+  readonly #remembered = new Map<string, string>()
+  #adopted = '[]'
+
+  constructor(router: Router, commands: CommandTable, options: UsersOptions) {
+    const { password, hasOwnSecret = false, unlocksDefault = false, log } = options
+    this.commands = commands
+    this.log = new AccessLog(log)
+    this.default = new User(defaultUser, commands)
+    this.unrestricted = new User(defaultUser, commands)
+    this.#byName.set('default', this.default)
+    this.#passwordDigest = password ? digestOf(password) : undefined
+    this.#unlocksDefault = unlocksDefault
+    this.#catalog = new UserCatalog(router, hasOwnSecret, (users) => this.#adopt(users))
+    this.#adopt(this.#catalog.users)
+    if (unlocksDefault) log?.warn({ event: 'default-user-unlocked' }, 'the user default may do everything at this node')
+    if (this.#catalog.isExposed) log?.warn({ event: 'users-without-secret' }, sharedSecretProblem)
+  }
+
+  /** Whether the node has a password for `default`. */
+  get hasPassword(): boolean {
+    return this.#passwordDigest !== undefined
+  }
+
+  /** False: a client that has not logged in is `default`. */
+  get needsLogin(): boolean {
+    return this.hasPassword || !this.default.stored.isOn
+  }
+
+  /** Whether there are others than `default`. */
+  get hasOthers(): boolean {
+    return this.#byName.size > 1
+  }
+
+  /** For `caskade doctor`. */
+  get risks(): UserRisk[] {
+    const found = {
+      'open-default': this.hasOthers && !this.needsLogin && !this.default.isRestricted,
+      'shared-secret': this.#catalog.isExposed,
+      'unlocked-default': this.#unlocksDefault,
+    }
+    return (Object.keys(found) as UserRisk[]).filter((risk) => found[risk])
+  }
+
+  takesAnyPassword(user: User): boolean {
+    return user === this.default ? !this.hasPassword : user.stored.takesAnyPassword === true
+  }
+
+  named(name: string): User | undefined {
+    return this.#byName.get(name)
+  }
+
+  /** In the order of their names. */
+  get all(): User[] {
+    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  #adopt(users: readonly CatalogUser[]): void {
+    const text = JSON.stringify(users)
+    if (text === this.#adopted) return
+    this.#adopted = text
+    const next = new Map([defaultUser, ...users].map((stored) => [stored.name, stored]))
+    if (this.#unlocksDefault) next.set('default', defaultUser)
+    const locked = new Set<User>()
+    for (const user of this.#byName.values()) {
+      const stored = next.get(user.name)
+      // With another id it was deleted, and created again.
+      const isKept = stored?.id === user.stored.id
+      if (!isKept || (user.stored.isOn && !stored.isOn)) locked.add(user)
+      if (isKept) user.update(stored)
+      else {
+        user.delete()
+        this.#byName.delete(user.name)
+      }
+    }
+    for (const [name, stored] of next)
+      if (!this.#byName.has(name)) this.#byName.set(name, new User(stored, this.commands))
+    const hashes = new Set(users.flatMap(({ passwords }) => passwords))
+    for (const hash of this.#remembered.keys()) if (!hashes.has(hash)) this.#remembered.delete(hash)
+    for (const listener of this.listeners) listener(locked)
+  }
+
+  // Logins
+
+  /** Whether it takes no scrypt to tell that this user may log in with this password. */
+  admitsAtOnce(user: User, password: Uint8Array): boolean {
+    const { isOn, passwords } = user.stored
+    if (!isOn) return false
+    if (this.takesAnyPassword(user)) return true
+    const digest = digestOf(password)
+    if (user === this.default) return isSame(digest, this.#passwordDigest!)
+    return passwords.some((hash) => this.#remembered.has(hash) && isSame(this.#remembered.get(hash)!, digest))
+  }
+
+  /**
+   * For a name other than `default`, after `admitsAtOnce`. `undefined`: it is refused. `host`: of the client.
+   * @throws RequestError if too many logins wait
+   */
+  async logIn(name: string, password: Uint8Array, host: string): Promise<User | undefined> {
+    const user = this.named(name)
+    const digest = digestOf(password)
+    const lane = `${host} ${user?.name ?? ''}`
+    const salts = new Set(user?.stored.passwords.map(saltOf))
+    for (const salt of salts.size === 0 ? [unusedSalt] : salts) {
+      if (hasher.isFull(lane, salt, digest)) {
+        await sleep(busyDelayMs)
+        throw new RequestError('CASKADE_OVERLOADED', 'too many logins wait for their check: try again')
+      }
+      const hash = await hasher.hash(lane, salt, digest)
+      // As the user is now.
+      if (user?.stored.isOn !== true || !user.stored.passwords.some((each) => isSame(each, hash))) continue
+      this.#remembered.set(hash, digest)
+      return user
+    }
+    return undefined
+  }
+
+  // Changes
+
+  /** A change may wait for hashes and for other changes. `by` must still have the right when it is made. */
+  #change(by: User, command: string, edit: Edit): Promise<void> {
+    return this.#catalog.change((users) => {
+      if (by.denial(this.commands.named(command)!, noUses) === undefined) return edit(users)
+      throw new RequestError('CASKADE_FORBIDDEN', `the user ${by.name} may no longer change users`)
+    })
+  }
+
+  /** Creates the user if there is none, and applies all rules or none. Throws a `RangeError` for a wrong name or rule. */
+  async set(by: User, name: string, rules: readonly string[]): Promise<void> {
+    const hashes = new Map<string, string>()
+    const context: RuleContext = {
+      commands: this.commands,
+      hasPassword: this.hasPassword,
+      newSalt: newSalt(),
+      hashOf(salt, digest) {
+        if (hashes.has(salt + digest)) return hashes.get(salt + digest)!
+        throw new HashMissing(salt, digest)
+      },
+    }
+    const created = name === 'default' ? defaultUser : newUser(name, randomBytes(6).toString('base64url'))
+    const edit = (users: readonly CatalogUser[]) => [
+      ...users.filter((user) => user.name !== name),
+      withRules(users.find((user) => user.name === name) ?? created, rules, context),
+    ]
+    for (;;) {
+      try {
+        await this.#change(by, 'acl|setuser', edit)
+        return this.log.userChanged(by.name, 'set', name)
+      } catch (error) {
+        if (!(error instanceof HashMissing)) throw error
+        hashes.set(error.salt + error.digest, await hasher.hash('changes', error.salt, error.digest))
+      }
+    }
+  }
+
+  /** Resolves to the number of those that existed. */
+  async delete(by: User, names: readonly string[]): Promise<number> {
+    if (names.includes('default')) throw new RangeError("The 'default' user cannot be removed")
+    const named = new Set(names)
+    let deleted: string[] = []
+    await this.#change(by, 'acl|deluser', (users) => {
+      deleted = users.map(({ name }) => name).filter((name) => named.has(name))
+      return users.filter(({ name }) => !named.has(name))
+    })
+    for (const name of deleted) this.log.userChanged(by.name, 'deleted', name)
+    return deleted.length
+  }
+}

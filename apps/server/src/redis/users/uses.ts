@@ -1,0 +1,45 @@
+import { prefixSuccessor } from '@caskade/engine'
+import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import type { Router } from '../../routing/router.js'
+import { literalStart } from '../glob.js'
+
+/* What a request needs a right for, besides its command. */
+
+/** Bits. `any`: it tells only whether a key exists, its type or its size, so each of the two rights is enough. */
+export const keyRight = { any: 0, read: 1, write: 2 } as const
+
+export type Use =
+  | { readonly kind: 'key'; readonly name: Uint8Array; readonly right: number }
+  /** All keys from `name` on, and before `lt`. */
+  | { readonly kind: 'range'; readonly name: Uint8Array; readonly lt: Uint8Array | undefined; readonly right: number }
+  /** `pattern`: of PSUBSCRIBE. */
+  | { readonly kind: 'channel' | 'pattern'; readonly name: Uint8Array }
+
+export const noUses: readonly Use[] = []
+
+/** From Redis's flags of a key, such as `RW access update`. */
+export const rightOfFlags = (flags: string): number =>
+  (/access/.test(flags) ? keyRight.read : 0) | (/insert|update|delete/.test(flags) ? keyRight.write : 0)
+
+/** All keys that begin with the prefix. */
+export const keysUnder = (prefix: Uint8Array, right: number = keyRight.read): Use => ({
+  kind: 'range',
+  name: prefix,
+  lt: prefixSuccessor(prefix),
+  right,
+})
+
+export const allKeys = (right: number): Use => keysUnder(new Uint8Array(), right)
+export const readsAllKeys = (): Use[] => [allKeys(keyRight.read)]
+export const writesAllKeys = (): Use[] => [allKeys(keyRight.write)]
+
+/** The keys that KEYS or SCAN may show for this pattern. */
+export const keysMatching = (pattern: Uint8Array): Use => keysUnder(literalStart(pattern).start)
+
+/** An index that this node does not know yet may have any key. */
+export const keysOfIndex = ({ history }: Router, name: string): Use =>
+  keysUnder(Buffer.from(history.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
+
+/** The arguments from the first to `last`. */
+export const channelsIn = (args: CommandArguments, kind: 'channel' | 'pattern', last = args.count - 1): Use[] =>
+  Array.from({ length: last }, (_, i) => ({ kind, name: args.view(i + 1) }))

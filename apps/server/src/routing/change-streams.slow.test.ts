@@ -1,0 +1,277 @@
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { createInterface } from 'node:readline'
+import { openStore } from '@caskade/engine'
+import { rounds } from '@caskade/engine/testing'
+import { RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
+import { caskade } from '../testing/caskade-process.js'
+import { places, testNode } from '../testing/test-node.js'
+
+interface Line {
+  type: string
+  key: string
+  value: unknown
+  cursor: string
+  last: boolean
+}
+
+const patience = { timeout: 60_000, interval: 50 }
+const json = { 'content-type': 'application/json' }
+const put = (url: string, body: object) => fetch(url, { method: 'PUT', headers: json, body: JSON.stringify(body) })
+const switchOn = async (url: string, settings = {}) =>
+  (await (await put(`${url}/api/v1/history`, settings)).json()) as { oldest: string; error?: { code: string } }
+const statusOf = async (url: string) =>
+  (await (await fetch(`${url}/api/v1/history`)).json()) as { oldest: string; keptMs: number; bytes: number }
+
+const metricOf = async (url: string, name: string) =>
+  Number((await (await fetch(`${url}/metrics`)).text()).split(`\ncaskade_${name} `)[1]!.split('\n')[0])
+
+async function redisAt(port: number): Promise<RespClient> {
+  const client = await RespClient.connect(port)
+  onTestFinished(() => client.close())
+  return client
+}
+
+async function clusterOf(options: TestClusterOptions) {
+  const cluster = await createTestCluster(options)
+  onTestFinished(() => cluster.close())
+  return cluster
+}
+
+async function ask(url: string, query: string, headers = {}): Promise<IncomingMessage> {
+  const request = get(`${url}/api/v1/changes?${query}`, { headers, agent: false })
+  onTestFinished(() => void request.destroy())
+  const [response] = await once(request, 'response')
+  return response.on('error', () => {})
+}
+
+/** The function gives the next lines, and fewer at the end. */
+async function follow(url: string, query: string, headers = {}) {
+  const lines = createInterface(await ask(url, query, headers))
+    .on('error', () => {})
+    [Symbol.asyncIterator]()
+  return async (count: number): Promise<string[]> => {
+    const found: string[] = []
+    while (found.length < count) {
+      const { value, done } = await lines.next()
+      if (done) break
+      if (value !== '' && !value.startsWith('{"type":"progress"')) found.push(value)
+    }
+    return found
+  }
+}
+
+const read = async (url: string, query: string, count: number): Promise<Line[]> =>
+  (await (await follow(url, query))(count)).map((line) => JSON.parse(line))
+
+async function refusal(url: string, query: string) {
+  const answer = await fetch(`${url}/api/v1/changes?${query}`)
+  const { error } = (await answer.json()) as { error: { code: string; message: string } }
+  return `${answer.status} ${error.code} ${error.message}`
+}
+
+describe.each(places)('$where', ({ testNode }) => {
+  async function start() {
+    const { node, url } = await testNode()
+    const { oldest } = await switchOn(url)
+    return { node, url, oldest, redis: await redisAt(node.resp.port) }
+  }
+
+  test('HTTP has a line for each change, or an event whose id resumes', async () => {
+    const { url, redis, oldest } = await start()
+    const fromNow = await follow(url, 'prefix=%7Ba%7D')
+    await redis.call('MSET', '{a}1', 'x', '{a}2', Buffer.of(255))
+    await redis.call('SET', 'other', 'y')
+    await redis.call('DEL', '{a}1')
+    const lines = await fromNow(3)
+    expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+      { type: 'put', key: '{a}1', value: 'x', last: false },
+      { type: 'put', key: '{a}2', value: '/w==', encoding: 'base64', last: true },
+      { type: 'del', key: '{a}1', last: true },
+    ])
+    const [first, second] = lines.map((line) => JSON.parse(line).cursor)
+    const events = await follow(url, `since=${oldest}`, { accept: 'text/event-stream', 'last-event-id': first })
+    expect(await events(2)).toEqual([`id: ${second}`, `data: ${lines[1]}`])
+    expect(await read(url, 'since=snapshot&prefix=%7B', 1)).toMatchObject([{ key: '{a}2', cursor: 'snapshot' }])
+  })
+
+  test('a refusal has a status and says what to do; later it is the last line', async () => {
+    const { url, oldest } = await start()
+    const foreign = oldest.replace(/\d{3}$/, (check) => (check === '001' ? '002' : '001'))
+    expect(await refusal(url, 'since=yesterday')).toMatch(/^400 CASKADE_BAD_CURSOR .*pass the cursor of a change/)
+    expect(await refusal(url, `since=${foreign}`)).toMatch(/^400 CASKADE_BAD_CURSOR .*another database.*snapshot/)
+    expect(await refusal(url, 'since=1700000000000')).toMatch(new RegExp(`^410 CASKADE_TOO_OLD .*${oldest}.*snapshot`))
+    expect((await switchOn(url, { keepMs: 5 })).error?.code).toBe('CASKADE_BAD_REQUEST')
+    const next = await follow(url, '')
+    await fetch(`${url}/api/v1/history`, { method: 'DELETE' })
+    expect(await next(2)).toEqual([expect.stringMatching(/^{"type":"error".*CASKADE_HISTORY_OFF/)])
+    expect(await refusal(url, '')).toMatch(/^409 CASKADE_HISTORY_OFF .*caskade history on/)
+  })
+
+  test('XREAD and XRANGE have an entry for each write of the selected database', async () => {
+    const { node, redis } = await start()
+    await redis.call('MSET', '{a}1', 'x', '{a}2', 'y')
+    await redis.call('DEL', '{a}1')
+    const idsOf = async (...words: string[]) =>
+      stringsIn(await redis.call(...words)).filter((text) => /^\d+-\d+$/.test(text!)) as string[]
+    const stream = '__changes__:{a}'
+    const ids = await idsOf('XREAD', 'STREAMS', stream, '0')
+    const [a, b, c] = ids as [string, string, string]
+    expect(ids).toHaveLength(3)
+    expect(stringsIn(await redis.call('XREAD', 'COUNT', '1', 'STREAMS', stream, a)).join(' ')).toMatch(
+      new RegExp(`^__changes__:.a. ${b} type put key .a.2 value y version \\d+ last 1$`),
+    )
+    expect(await redis.call('XREAD', 'BLOCK', '10', 'STREAMS', stream, c)).toBe('*-1\r\n')
+    expect(await idsOf('XRANGE', stream, '-', '+')).toEqual(ids)
+    expect(await idsOf('XRANGE', stream, b, b)).toEqual([b])
+    expect(await idsOf('XRANGE', stream, `(${a}`, `(${c}`)).toEqual([b])
+    expect(await idsOf('XRANGE', stream, a.split('-')[0]!, c.split('-')[0]!, 'COUNT', '2')).toEqual([a, b])
+    expect(await redis.call('XREAD', 'STREAMS', 'orders', '0')).toBe('*-1\r\n')
+    expect(await redis.call('XREAD', 'STREAMS', stream, 'orders', '0', '0')).toMatch(
+      /^-ERR one command cannot read both/,
+    )
+    expect(await redis.call('XREAD', 'STREAMS', stream, 'x')).toMatch(/^-ERR CASKADE_BAD_CURSOR/)
+
+    const writer = await redisAt(node.resp.port)
+    for (const client of [redis, writer]) await client.call('SELECT', '3')
+    await redis.call('HELLO', '3')
+    let reply: string | undefined
+    void redis.call('XREAD', 'BLOCK', '0', 'STREAMS', stream, '__changes__:b', '$', '$').then((text) => (reply = text))
+    await vi.waitUntil(async () => (await writer.call('SET', 'b1', 'z')) && reply, patience)
+    expect(reply).toMatch(/^%1\r\n/)
+    expect(stringsIn(reply!).join(' ')).toMatch(/^__changes__:b \S+ type put key b1 value z /)
+  })
+
+  test('the command line, the status and the metrics show it', async () => {
+    const { url, redis } = await start()
+    const run = (...words: string[]) => caskade([...words, '--url', url])
+    await redis.call('SET', 'a', 'x\x1b')
+    await redis.call('DEL', 'a')
+    expect((await run('watch', '--since', '10m', '--limit', '2')).out).toMatch(
+      /^\S+ {2}put {2}a {2}x\\x1b\n\S+ {2}del {2}a\n$/,
+    )
+    expect(await run('watch', '--since', 'soon')).toMatchObject({ code: 2, err: expect.stringContaining('10m') })
+    expect((await run('history', 'on', '--keep-for', '2h')).out).toMatch(/^history is on: keeps \d+ s .* at most 2 h/)
+    expect((await run('status')).out).toMatch(/history +keeps \d+ s/)
+    expect(await metricOf(url, 'history_keep_seconds')).toBe(7200)
+    expect((await run('history', 'off')).out).toBe('history is off\n')
+    expect(await run('watch')).toMatchObject({ code: 1, err: expect.stringContaining('caskade history on') })
+  })
+})
+
+test('caskade watch goes on without a gap after its node has restarted', async () => {
+  const cluster = await clusterOf({ nodes: 1 })
+  const { oldest } = await switchOn(cluster.url)
+  const watching = caskade(['watch', '--since', oldest, '--limit', '2', '--url', cluster.url])
+  await put(`${cluster.url}/api/v1/kv/a`, { value: 1 })
+  await vi.waitUntil(async () => (await metricOf(cluster.url, 'history_readers')) === 1, patience)
+  await cluster.restart(1)
+  await (await redisAt(cluster.port)).call('SET', 'b', '2')
+  expect((await watching).out).toMatch(/^\S+ {2}put {2}a .*\n\S+ {2}put {2}b {2}2\n$/)
+})
+
+test('multi-master buckets and Bitcask refuse, and a shorter prefix leaves a bucket out', async () => {
+  const bitcask = await testNode({ store: 'bitcask' })
+  expect(await caskade(['history', 'on', '--url', bitcask.url])).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/bitcask.*convert.*CASKADE_WRONG_STORE/),
+  })
+  const { url, port } = await clusterOf({ nodes: 3 })
+  await put(`${url}/api/v1/buckets/cart:`, { kind: 'multi-master' })
+  const { oldest } = await switchOn(url)
+  const redis = await redisAt(port)
+  await redis.call('SET', 'cart:1', 'x')
+  await redis.call('SET', 'cat', 'y')
+  expect(await refusal(url, 'prefix=cart:')).toMatch(/CASKADE_WRONG_BUCKET_KIND .*change stream/)
+  expect(await redis.call('XREAD', 'STREAMS', '__changes__:cart:', '0')).toMatch(/CASKADE_WRONG_BUCKET_KIND/)
+  for (const since of [oldest, 'snapshot'])
+    expect(await read(url, `prefix=ca&since=${since}`, 1)).toMatchObject([{ key: 'cat' }])
+})
+
+test('a cursor of a directory stays valid while that becomes a cluster and loses a node', async () => {
+  const cluster = await clusterOf({ nodes: 1 })
+  const { dataDir } = cluster.node(1).server.config
+  await cluster.stop(1)
+  const store = await openStore(dataDir)
+  await store.catalog!.history.set({})
+  for (let i = 0; i < 50; i++) store.putSync(Buffer.from(`key${i}`), Buffer.from('directory'))
+  const { oldest } = (await store.catalog!.history.status()) as { oldest: string }
+  await store.close()
+  await cluster.restart(1)
+  const before = await read(cluster.url, `since=${oldest}`, 50)
+  const redis = await redisAt(cluster.port)
+  const live = await follow(cluster.url, `since=${oldest}`)
+  let count = 50
+  let isGrowing = true
+  const writing = (async () => {
+    // A key is written again until that is acknowledged, so some may be there twice.
+    while (isGrowing) if ((await redis.call('SET', `key${count}`, 'later')) === '+OK\r\n') count++
+  })()
+  await cluster.add()
+  await cluster.add()
+  await cluster.ready()
+  await cluster.kill(2)
+  await cluster.ready()
+  isGrowing = false
+  await writing
+  // Writes to different partitions within one millisecond have any order, and a new leader may begin ahead of the clock.
+  cluster.advance(10_000)
+  expect(await redis.call('SET', 'end', 'end')).toBe('+OK\r\n')
+
+  const untilEnd = async (next: Awaited<ReturnType<typeof follow>>) => {
+    const lines: Line[] = []
+    while (lines.at(-1)?.key !== 'end')
+      lines.push(JSON.parse((await next(1))[0] ?? expect.fail(JSON.stringify(lines.at(-1)))))
+    return lines
+  }
+  const all = await untilEnd(live)
+  expect(all.slice(0, 50)).toEqual(before)
+  expect(new Set(all.map(({ key }) => key)).size).toBe(count + 1)
+  expect(await untilEnd(await follow(cluster.node(3).url, `since=${before[20]!.cursor}`))).toEqual(all.slice(21))
+})
+
+test('a cluster removes what is older than keepMs at every node', async () => {
+  const cluster = await clusterOf({ nodes: 3 })
+  const { oldest } = await switchOn(cluster.url, { keepMs: 3_600_000 })
+  const redis = await redisAt(cluster.port)
+  await redis.call('SET', 'old', 'x')
+  cluster.advance(7_200_000)
+  await redis.call('SET', 'new', 'y')
+  for (const { url } of cluster.nodes) {
+    await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, patience)
+    expect(await refusal(url, `since=${oldest}`)).toMatch(/^410/)
+    expect(await read(url, `since=${(await statusOf(url)).oldest}`, 1)).toMatchObject([{ key: 'new' }])
+  }
+})
+
+test('a reader that has stalled holds one page, keeps no history, and does not delay the stop', async () => {
+  const { node, url } = await testNode({ drainMs: 600_000 })
+  const { oldest } = await switchOn(url, { bytesMax: 48 << 20 })
+  ;(await ask(url, `since=${oldest}`)).pause()
+  const redis = await redisAt(node.resp.port)
+  const value = crypto.getRandomValues(new Uint8Array(1 << 16))
+  for (let i = 0; i < 1500; i++) await redis.call('SET', 'key', value)
+  await vi.waitUntil(async () => (await statusOf(url)).oldest !== oldest, patience)
+  const held = await metricOf(url, 'http_answer_bytes')
+  expect(held).toBeGreaterThan(0)
+  expect(held).toBeLessThan(1 << 20)
+  await node.close()
+})
+
+test('another client is answered many times while 1,000 readers catch up, and all get every change', async () => {
+  const { node, url } = await testNode()
+  const { oldest } = await switchOn(url)
+  const redis = await redisAt(node.resp.port)
+  const count = rounds(1000, 100)
+  for (let i = 0; i < count; i++) await redis.call('SET', `key${i}`, 'x')
+  const readers = await Promise.all(Array.from({ length: 1000 }, () => follow(url, `since=${oldest}&prefix=new`)))
+  await redis.call('MSET', ...Array.from({ length: count }, (_, i) => [`new${i}`, 'x']).flat())
+  let [done, answered] = [0, 0]
+  const all = Promise.all(readers.map((next) => next(count).finally(() => done++)))
+  for (; done < readers.length; answered++) await redis.call('GET', 'key0')
+  expect(new Set((await all).map((lines) => `${lines.length} ${lines.at(-1)}`)).size).toBe(1)
+  // Readers get about 1,000 changes in one turn of the event loop, and an answer takes two or three turns here.
+  expect(answered).toBeGreaterThan(count / 10)
+})

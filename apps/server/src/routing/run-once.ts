@@ -1,0 +1,63 @@
+import { type Transaction, tokenMs } from '@caskade/cluster'
+import { encodeFence } from '../keyspace/passed-command-format.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { partitionError } from './partition-error.js'
+import type { Partitions } from './partitions.js'
+import { sleep } from './runtime.js'
+
+/** By the number of partitions, then by partition: the first hash tag that leads there. */
+const tags = new Map<number, Map<number, string>>()
+
+function tagOf(partitions: Partitions, partition: number): string {
+  const known = tags.get(partitions.count) ?? new Map<number, string>()
+  tags.set(partitions.count, known)
+  for (let i = 0; !known.has(partition); i++) {
+    const tag = Buffer.from(`{${i}}`)
+    const found = partitions.of(tag, 0, tag.length)
+    if (!known.has(found)) known.set(found, tag.toString())
+  }
+  return known.get(partition)!
+}
+
+const hasCode = (error: unknown, ...codes: string[]) => error instanceof RequestError && codes.includes(error.code)
+
+/**
+ * Runs a Redis command that writes, and finds out its reply also if its leader dies. `CASKADE_UNAVAILABLE`: it has written
+ * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, or after `isGivenUp`.
+ * A script may use other keys, and is sent again if its leader has died before it could run.
+ */
+export async function runOnce(
+  partitions: Partitions,
+  keys: Transaction['keys'],
+  command: Uint8Array,
+  isGivenUp: () => boolean,
+  isScript = false,
+): Promise<Uint8Array> {
+  const { runtime } = partitions
+  // A transaction runs in the partition of its token.
+  const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
+  const token = Buffer.from(tagOf(partitions, home) + runtime.uniqueName())
+  const deadlineMs = runtime.nowMs() + tokenMs / 2
+  try {
+    const { reply } = await partitions.transact({ keys, command, writes: true, token, hasOtherKeys: isScript })
+    return Uint8Array.from(reply)
+  } catch (error) {
+    if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
+  }
+  // With the same token, a fence gets the reply of the command if that has written. Otherwise it takes the token, so that the
+  // command does nothing if it still arrives.
+  while (runtime.nowMs() < deadlineMs && !isGivenUp() && !partitions.isClosed) {
+    const answer = await partitions
+      .transact({ keys: [], command: encodeFence(0), writes: true, token })
+      .catch((error) => {
+        if (!hasCode(error, 'CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_DISK_FULL')) throw error
+        return sleep(runtime, 50)
+      })
+    if (answer === undefined) continue
+    // No reply of Redis is as short as that of a fence.
+    if (answer.reply.length > 1) return Uint8Array.from(answer.reply)
+    if (isScript && !isGivenUp()) return runOnce(partitions, keys, command, isGivenUp, true)
+    throw partitionError('unavailable')
+  }
+  throw partitionError('uncertain')
+}

@@ -1,0 +1,38 @@
+import type { Command } from '../redis/command.js'
+
+/** Commands whose keys are found by the words before them. `K` is a key. */
+const irregular: Record<string, string> = {
+  sort: 'K store K',
+  sort_ro: 'K',
+  xread: 'streams K K 0 0',
+  xreadgroup: 'group g c streams K K 0 0',
+}
+
+/**
+ * The shortest form of a command, and which of its words are keys. One with any number of keys has two or more. Other arguments
+ * look like keys too, so they may be wrong.
+ */
+export function shortestForm(command: Command, wordAt: (place: number) => string): { words: string[]; keys: number[] } {
+  const { fullName, arity, firstKey, lastKey, keyStep, keyCountAt, script } = command
+  const words = fullName.split('|')
+  const fill = (length: number) => {
+    while (words.length < length) words.push(wordAt(words.length))
+  }
+  const form = script === undefined ? irregular[fullName] : 'return 2 K K'
+  if (form !== undefined) {
+    const parts = [fullName, ...form.split(' ')]
+    return {
+      words: parts.map((part, at) => (part === 'K' ? wordAt(at) : part)),
+      keys: parts.flatMap((part, at) => (part === 'K' ? [at] : [])),
+    }
+  }
+  if (keyCountAt !== undefined) {
+    fill(Math.abs(arity) + 1)
+    words[keyCountAt] = '2'
+    return { words, keys: [...(firstKey === 0 ? [] : [firstKey]), keyCountAt + 1, keyCountAt + 2] }
+  }
+  fill(Math.abs(arity) + (lastKey < 0 ? keyStep : 0))
+  const last = lastKey < 0 ? words.length + lastKey : lastKey
+  const isKey = (at: number) => firstKey > 0 && at >= firstKey && at <= last && (at - firstKey) % keyStep === 0
+  return { words, keys: [...words.keys()].filter(isKey) }
+}

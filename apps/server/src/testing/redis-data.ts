@@ -1,0 +1,179 @@
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { SeededRandom } from '@caskade/engine/testing'
+import { RespClient } from '@caskade/loadgen/testing'
+import { onTestFinished } from 'vitest'
+import { type Answer, RedisConnection } from '../cli/files/redis-connection.js'
+import { factsIn, scoreIn } from '../cli/move-in/value-pages.js'
+import type { Word } from '../rdb/rdb-format.js'
+import { RandomCollectionCommands } from './random-collection-commands.js'
+import { RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
+
+/* For tests that move data between Redis and a node. */
+
+export const hasRedis: boolean = redisMajor() === 7
+
+/** For `describe.for`. */
+export const sourcePrograms = [
+  { program: 'redis-server', isThere: hasRedis },
+  { program: 'valkey-server', isThere: valkeyMajor() >= 9 },
+]
+
+export const redisFixture = (name: string): string =>
+  fileURLToPath(new URL(`../../../../test/fixtures/redis/${name}`, import.meta.url))
+
+/** To Redis or a node. It is closed after the test. */
+export class TestLink extends RedisConnection {
+  readonly name = 'the server'
+  readonly #port: number
+
+  constructor(port: number) {
+    super(60_000)
+    this.#port = port
+    onTestFinished(() => this.close())
+  }
+
+  protected open(): Promise<RespClient> {
+    return RespClient.connect(this.#port)
+  }
+
+  protected async begin(): Promise<void> {}
+
+  /** Commands with blanks between their words. */
+  run(...lines: string[]): Promise<Answer[]> {
+    return this.pipeline(lines.map((line) => line.split(' ')))
+  }
+}
+
+/** It is stopped after the test. */
+export async function startSource(settings: RedisSettings = {}, program?: string) {
+  const redis = await RedisProcess.start({ 'repl-diskless-sync-delay': 0, ...settings }, program)
+  onTestFinished(() => redis.stop())
+  const link = new TestLink(redis.port)
+  const save = async () => {
+    await link.call('SAVE')
+    return join(redis.directory, 'dump.rdb')
+  }
+  return { redis, link, save, url: `redis://127.0.0.1:${redis.port}` }
+}
+
+/** Integers of each width that Redis has an encoding for, and strings of each. */
+const edgeValues: Word[] = [
+  ...[0n, 12n, 13n, 127n, 128n, 4095n, 4096n, 32767n, 32768n, 2n ** 23n, 2n ** 31n, 2n ** 63n - 1n].flatMap((n) => [
+    `${n}`,
+    `${-n - 1n}`,
+  ]),
+  ...[0, 63, 64, 126, 253, 254, 4095, 4096, 16_377, 16_384].map((length) => 'x'.repeat(length)),
+  '007',
+  Buffer.of(0, 255, 13, 10),
+]
+
+/** Valkey 9.1 cuts the index of LSET to 32 bits, and so changes an element where Redis and Caskade answer with an error. */
+const hasLongIndex = ([name, , index]: Word[]): boolean => name === 'LSET' && Math.abs(Number(`${index}`)) >= 2 ** 31
+
+/** Writes of all types in three databases. Some fail. */
+export class RandomWrites {
+  readonly #random: SeededRandom
+  readonly #collections: RandomCollectionCommands
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed)
+    this.#collections = new RandomCollectionCommands(this.#random)
+  }
+
+  next(count: number): Word[][] {
+    return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#collections.next()] : this.#other()))
+      .flat()
+      .filter((words) => !hasLongIndex(words))
+  }
+
+  #other(): Word[][] {
+    const random = this.#random
+    const [value, n] = [random.pick(edgeValues), random.below(8)]
+    const integer = `${random.pick([1, -1]) * random.below(1000) * 1000 ** random.below(1 + (n % 5))}`
+    const either = n < 4 ? integer : value
+    const score = random.pick([integer, `${integer}.1`, '1e300', '-inf', '2.5e-300'])
+    const key = Buffer.of(107, 255, n)
+    return random.pick<Word[][]>([
+      [['SELECT', random.pick(['0', '0', '1', '15'])]],
+      [['SET', key, value]],
+      [['SET', key, integer, random.pick(['EX', 'PX']), '90000000']],
+      [['SETEX', `text:${n}`, '100000', value]],
+      [['GETEX', key, ...random.pick([['PERSIST'], ['EX', '200000']])]],
+      [['INCRBYFLOAT', key, '0.1']],
+      [['RPUSH', `list:${n}`, either]],
+      [['SADD', `set:${n}`, either]],
+      [['HSET', `hash:${n}`, integer, either]],
+      [['ZADD', `zset:${n}`, score, either]],
+      [['XADD', `stream:${n}`, ...random.pick([[], ['MAXLEN', '~', '5', 'LIMIT', '100']]), '*', `f${n % 2}`, either]],
+      [['SPOP', `set:${n}`]],
+      [['PEXPIRE', `${random.pick(['list', 'set', 'hash', 'zset', 'stream'])}:${n}`, '90000000', 'NX']],
+      [['MULTI'], ['INCR', 'count'], ['RPUSH', 'log', integer], ['EXEC']],
+      [
+        [
+          'EVAL',
+          "redis.call('incr', KEYS[1]) redis.call('append', KEYS[2], redis.call('time')[2])",
+          '2',
+          'count',
+          'times',
+        ],
+      ],
+    ])
+  }
+}
+
+const plain = (answer: Answer | undefined): unknown =>
+  Array.isArray(answer) ? answer.map(plain) : Buffer.isBuffer(answer) ? answer.toString('latin1') : answer
+const pairsOf = (items: unknown[]) => items.flatMap((item, i) => (i % 2 === 0 ? [[item, items[i + 1]]] : []))
+
+function streamIn(answer: Answer, isExact: boolean): unknown {
+  const stream = factsIn(answer)
+  const groups = (stream.groups as Answer[]).map(factsIn).map((group) => ({
+    name: plain(group.name),
+    last: plain(group['last-delivered-id']),
+    pending: (plain(group.pending) as unknown[][]).map(([id, consumer, , count]) => [id, consumer, isExact && count]),
+    read: isExact && group['entries-read'],
+    consumers: isExact && (group.consumers as Answer[]).map((consumer) => plain(factsIn(consumer).name)),
+  }))
+  return [
+    ...['entries', 'last-generated-id', 'entries-added', 'max-deleted-entry-id'].map((name) => plain(stream[name])),
+    groups,
+  ]
+}
+
+/** All that a server has, read without the code under test. Not `isExact`: only what Redis keeps the same at its replicas. */
+export async function contentOf(
+  port: number,
+  { isExact = true, databases = 16 } = {},
+): Promise<Record<string, unknown>> {
+  const link = new TestLink(port)
+  const content: Record<string, unknown> = {}
+  for (let database = 0; database < databases; database++) {
+    const [, keys] = (await link.run(`SELECT ${database}`, 'KEYS *')) as [unknown, Buffer[]]
+    const read = async (key: Buffer) => {
+      const [type, expiresAt] = (
+        await link.pipeline([
+          ['TYPE', key],
+          ['PEXPIRETIME', key],
+        ])
+      ).map(plain)
+      const all = async (name: string, ...more: string[]) => plain(await link.call(name, key, ...more)) as Buffer[]
+      const values: Record<string, () => Promise<unknown>> = {
+        string: () => all('GET'),
+        list: () => all('LRANGE', '0', '-1'),
+        set: async () => (await all('SMEMBERS')).sort(),
+        hash: async () => pairsOf(await all('HGETALL')).sort(),
+        zset: async () =>
+          pairsOf(await all('ZRANGE', '0', '-1', 'WITHSCORES')).map(([member, score]) => [
+            member,
+            scoreIn(score as Buffer) + 0,
+          ]),
+        stream: async () => streamIn(await link.call('XINFO', 'STREAM', key, 'FULL', 'COUNT', '0'), isExact),
+      }
+      content[`${database} ${plain(key)}`] = { type, expiresAt, value: await values[type as string]!() }
+    }
+    await Promise.all(keys.map(read))
+  }
+  link.close()
+  return content
+}

@@ -1,0 +1,25 @@
+import { connect, isIP, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import type { Pems } from '../config/pem-files.js'
+
+/** With `tls`, what is written leaves only when the certificate of the other side has been checked against `host`. */
+export function connectTo({ host, port }: { host: string; port: number }, tls: Pems | undefined): Socket {
+  if (tls === undefined) return connect({ host, port })
+  return connectTls({ ...tls, host, port, servername: isIP(host) ? undefined : host })
+}
+
+/** By the code of Node or OpenSSL. */
+const advice: readonly (readonly [RegExp, string])[] = [
+  [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'this port does not speak TLS'],
+  [/CERTIFICATE_REQUIRED/, 'it wants a certificate: give one with --tls-cert-file and --tls-key-file'],
+  [/ALTNAME_INVALID/, 'its certificate is for another host'],
+  [/^CERT_HAS_EXPIRED/, 'its certificate has expired'],
+  [
+    /SELF_SIGNED|UNABLE_TO_(VERIFY|GET)|CERT_SIGNATURE/,
+    'its certificate is not from a trusted authority: name that with --tls-ca-file',
+  ],
+]
+
+/** What a failed TLS handshake means to the user of a command. `undefined`: it is another error. */
+export const tlsFailureOf = ({ code = '', message }: NodeJS.ErrnoException): string | undefined =>
+  advice.find(([pattern]) => pattern.test(code === 'EPROTO' ? message.toUpperCase().replaceAll(' ', '_') : code))?.[1]

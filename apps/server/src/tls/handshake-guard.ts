@@ -1,0 +1,63 @@
+import type { Socket } from 'node:net'
+import type { Server, TLSSocket } from 'node:tls'
+
+/** By the code of OpenSSL or Node. The first that matches counts. */
+const reasons: readonly (readonly [RegExp, string])[] = [
+  [/ALERT_CERTIFICATE_EXPIRED/, 'the client says that the certificate of this node has expired'],
+  [/ALERT_.*(UNKNOWN_CA|CERTIFICATE)/, 'the client does not trust the certificate of this node'],
+  [/DID_NOT_RETURN_A_CERTIFICATE/, 'the client has shown no certificate, and --tls-clients is required'],
+  [/^CERT_HAS_EXPIRED/, 'the certificate of the client has expired'],
+  [/^CERT_NOT_YET_VALID/, 'the certificate of the client is not valid yet'],
+  [/^INVALID_PURPOSE/, 'the certificate of the client is not one for clients'],
+  [/^(?!ERR_).*(CERT|SIGNATURE|_CA)/, 'the certificate of the client is not from an authority of --tls-ca-file'],
+  [
+    /WRONG_VERSION_NUMBER|HTTPS?_(PROXY_)?REQUEST|PACKET_LENGTH_TOO_LONG/,
+    'the client has sent plain text to a TLS port',
+  ],
+  [/UNSUPPORTED_PROTOCOL/, 'the client does not speak TLS 1.2 or 1.3'],
+  [/HANDSHAKE_TIMEOUT/, 'the client has not finished its TLS handshake in time'],
+]
+
+const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code))?.[1] ?? 'a TLS handshake has failed'
+
+/** The socket below, which the event 'connection' had. */
+const tcpOf = (socket: TLSSocket): Socket => (socket as { _parent?: Socket })._parent ?? socket
+
+/**
+ * Looks after the connections of a TLS port until their handshake is done: bounds their number, ends them when the port
+ * closes, and says why one has failed. The listeners of 'secureConnection' must ignore a socket that is destroyed.
+ */
+export function guardHandshakes(
+  server: Server,
+  handshakesMax: number,
+  refused: (reason: string, fields: { address?: string; port?: number; code: string }) => void,
+): void {
+  const pending = new Set<Socket>()
+  const callers = new WeakMap<Socket, { address?: string; port?: number }>()
+  const refuse = (socket: TLSSocket, code: string) => {
+    // Health checks only connect.
+    if (code !== 'ECONNRESET' && code !== 'EPIPE') refused(reasonOf(code), { ...callers.get(tcpOf(socket)), code })
+    socket.destroy()
+  }
+  server.prependListener('connection', (socket: Socket) => {
+    const [oldest] = pending
+    if (pending.size >= handshakesMax && pending.delete(oldest!)) oldest!.destroy()
+    pending.add(socket)
+    callers.set(socket, { address: socket.remoteAddress, port: socket.localPort })
+    socket.once('close', () => pending.delete(socket))
+  })
+  server.prependListener('secureConnection', (socket: TLSSocket) => {
+    pending.delete(tcpOf(socket))
+    // With `--tls-clients optional`. A client may show none, but not a wrong one.
+    if (!socket.authorized && socket.getPeerX509Certificate() !== undefined)
+      refuse(socket, String(socket.authorizationError))
+  })
+  server.prependListener('tlsClientError', ({ code = '' }: NodeJS.ErrnoException, socket: TLSSocket) =>
+    refuse(socket, code === 'ECONNRESET' && socket.authorizationError ? String(socket.authorizationError) : code),
+  )
+  const close = server.close.bind(server)
+  server.close = (callback) => {
+    for (const socket of pending) socket.destroy()
+    return close(callback)
+  }
+}

@@ -1,0 +1,108 @@
+import { constants, X509Certificate } from 'node:crypto'
+import type { Server, TlsOptions } from 'node:tls'
+import { ConfigError } from '../config/config-error.js'
+import { type Pems, readPems } from '../config/pem-files.js'
+import type { TlsConfig } from '../config/tls-config.js'
+import { type Logger, limitRepeats } from '../log.js'
+import { guardHandshakes } from './handshake-guard.js'
+import { expiryWarning } from './transit-warnings.js'
+
+const handshakeMs = 10_000
+/** So often the files are compared with those in use. Kubernetes replaces them without a signal. */
+const lookMs = 60_000
+const remindMs = 24 * 3600_000
+
+/** The certificate of a node, and the authorities of its clients. All TLS ports follow when the files change. */
+export class NodeCertificate {
+  readonly #config: TlsConfig
+  readonly #handshakesMax: number
+  readonly #clock: () => number
+  readonly #log: Logger
+  readonly #logRefusal: ReturnType<typeof limitRepeats>
+  readonly #servers = new Set<Server>()
+  readonly #timers: NodeJS.Timeout[]
+  #pems: Pems
+  /** Why the files were not taken at the last look. */
+  #failure = ''
+
+  /** @throws ConfigError */
+  constructor(config: TlsConfig, node: { maxClients: number; clock: () => number }, log: Logger) {
+    const { clients = 'off', caFile } = config
+    if (clients !== 'off' && caFile === undefined) throw new ConfigError(`--tls-clients ${clients} needs --tls-ca-file`)
+    this.#config = clients === 'off' ? { ...config, caFile: undefined } : config
+    this.#handshakesMax = node.maxClients
+    this.#clock = node.clock
+    this.#log = log
+    this.#logRefusal = limitRepeats(log)
+    this.#pems = readPems(this.#config)
+    this.#timers = [setInterval(() => this.reload(false), lookMs), setInterval(() => this.#remind(), remindMs)]
+    for (const timer of this.#timers) timer.unref()
+  }
+
+  get certificate(): X509Certificate {
+    return new X509Certificate(this.#pems.cert!)
+  }
+
+  /** Milliseconds since the epoch. */
+  get expiresAt(): number {
+    return Date.parse(this.certificate.validTo)
+  }
+
+  get #options(): TlsOptions {
+    const { clients = 'off' } = this.#config
+    return {
+      ...this.#pems,
+      minVersion: 'TLSv1.2',
+      // Without tickets, the certificate of a client is checked for each connection.
+      secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+      requestCert: clients !== 'off',
+      rejectUnauthorized: clients === 'required',
+      handshakeTimeout: handshakeMs,
+      noDelay: true,
+    }
+  }
+
+  /** Makes the server of a TLS port. `create` passes the options on to `node:tls` or `node:https`. */
+  serve<Made extends Server>(create: (options: TlsOptions) => Made): Made {
+    const server = create(this.#options)
+    this.#servers.add(server)
+    server.once('close', () => this.#servers.delete(server))
+    guardHandshakes(server, this.#handshakesMax, (reason, fields) =>
+      this.#logRefusal('warn', { event: 'tls-refused', ...fields }, reason),
+    )
+    return server
+  }
+
+  /**
+   * Reads the files again, for new connections. If they are of no use, the old ones stay. Unless `isAsked`, only a change
+   * is logged.
+   */
+  reload(isAsked = true): void {
+    try {
+      const pems = readPems(this.#config)
+      const isSame = JSON.stringify(pems) === JSON.stringify(this.#pems)
+      const { validTo } = new X509Certificate(pems.cert!)
+      if (pems.cert !== this.#pems.cert && Date.parse(validTo) < this.#clock())
+        throw new ConfigError(`the certificate in ${this.#config.certFile} has expired`)
+      this.#failure = ''
+      if (isSame && !isAsked) return
+      this.#pems = pems
+      for (const server of this.#servers) server.setSecureContext(this.#options)
+      this.#log.info({ event: 'certificate-reloaded', expiresAt: new Date(this.expiresAt).toISOString() })
+    } catch (error) {
+      const reason = (error as Error).message
+      if (isAsked || reason !== this.#failure)
+        this.#log.error({ event: 'certificate-not-reloaded', reason }, 'the old certificate stays in use')
+      this.#failure = reason
+    }
+  }
+
+  #remind(): void {
+    const warning = expiryWarning(this.certificate, this.#clock())
+    if (warning !== undefined) this.#log.warn({ event: 'unsafe-setup' }, `${warning.text} ${warning.advice}`)
+  }
+
+  close(): void {
+    for (const timer of this.#timers) clearInterval(timer)
+  }
+}

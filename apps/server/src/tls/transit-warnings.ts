@@ -1,0 +1,88 @@
+import type { X509Certificate } from 'node:crypto'
+import { isIP } from 'node:net'
+import { addressFrom, type ClientPorts } from '@caskade/cluster'
+import { isLoopback } from '../config/loopback.js'
+import { isAnyHost, type NodeConfig } from '../config/node-config.js'
+
+/** For the log at the start, and for `caskade doctor`. */
+export interface TransitWarning {
+  /** `problem`: something does not work now. */
+  readonly level: 'problem' | 'warning'
+  readonly text: string
+  readonly advice: string
+}
+
+const warning = (text: string, advice: string): TransitWarning => ({ level: 'warning', text, advice })
+
+const dayMs = 24 * 3600_000
+const soonMsMax = 30 * dayMs
+const renew = 'Replace its files, and send SIGHUP to the node.'
+
+/** A certificate expires soon in its last 30 days; a short-lived one, in the last quarter of its life. */
+export function expiryWarning({ validFrom, validTo }: X509Certificate, nowMs: number): TransitWarning | undefined {
+  const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
+  const day = new Date(to).toISOString().slice(0, 10)
+  if (nowMs > to) return { level: 'problem', text: `The certificate has expired on ${day}.`, advice: renew }
+  if (nowMs < from)
+    return { level: 'problem', text: 'The certificate is not valid yet.', advice: 'Check the clocks of the machines.' }
+  if (to - nowMs > Math.min(soonMsMax, (to - from) / 4)) return undefined
+  return warning(`The certificate expires on ${day}.`, renew)
+}
+
+/** What is unsafe about the connections of a node. `advertised`: its TLS ports. */
+export function transitWarnings(
+  config: NodeConfig,
+  tls: { certificate: X509Certificate; advertised: ClientPorts } | undefined,
+): TransitWarning[] {
+  return [
+    ofPlainPorts(config),
+    ofPeers(config),
+    tls && expiryWarning(tls.certificate, config.clock()),
+    tls && ofNames(tls.certificate, tls.advertised),
+  ].filter((each) => each !== undefined)
+}
+
+function ofPlainPorts({ respHost, httpHost, tls }: NodeConfig): TransitWarning | undefined {
+  if (tls?.closesPlainPorts === true || (isLoopback(respHost) && isLoopback(httpHost))) return undefined
+  const unchecked = tls?.clients === 'required' ? ', and without a certificate' : ''
+  return warning(
+    `Clients on other machines can connect without TLS${unchecked}: passwords and records cross the network as plain text.`,
+    tls === undefined
+      ? 'Set --tls-cert-file and --tls-key-file: see docs/operations/tls.md.'
+      : 'When all clients use TLS, set --no-plain-ports.',
+  )
+}
+
+function ofPeers({ peerHost, peerPort, store, clusterSecret }: NodeConfig): TransitWarning | undefined {
+  if (peerPort === undefined || store === 'bitcask') return undefined
+  if (clusterSecret?.tls === 'optional')
+    return warning(
+      'With --peer-tls optional, any client can still connect as a node, without TLS.',
+      'When all nodes have the cluster secret, restart one after the other without this setting.',
+    )
+  if (clusterSecret !== undefined && clusterSecret.secrets.length > 1)
+    return warning(
+      'The old cluster secret is still accepted.',
+      'When all nodes have the new one, remove the old one, and restart one node after the other.',
+    )
+  if (isLoopback(peerHost)) return undefined
+  if (clusterSecret === undefined)
+    return warning(
+      'Nodes talk without TLS, and any client can connect as a node.',
+      'Set --cluster-secret-file: docs/operations/tls.md has the steps for a running cluster.',
+    )
+  if (clusterSecret.tls !== 'off') return undefined
+  return warning('Nodes talk without TLS.', 'Keep their ports in a private network, or do without --peer-tls off.')
+}
+
+/** Clients that follow the map of the cluster check the certificate against these hosts. */
+function ofNames(certificate: X509Certificate, advertised: ClientPorts): TransitWarning | undefined {
+  const hosts = new Set(Object.values(advertised).map((address) => addressFrom(address)!.host))
+  const isNamed = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
+  const missing = [...hosts].filter((host) => !isAnyHost(host) && !isNamed(host))
+  if (missing.length === 0) return undefined
+  return warning(
+    `The certificate does not name ${missing.join(' or ')}, where clients are sent.`,
+    'Issue one that does, or set --advertise-resp-tls and --advertise-http-tls to a name that it has.',
+  )
+}
