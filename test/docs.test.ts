@@ -11,7 +11,10 @@ import { isTest, readSourceTree } from './tidy/source-tree.js'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const tree = readSourceTree(root)
-const topPages = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md'].map((path) => ({ path, text: read(path) }))
+const topPages = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => ({
+  path,
+  text: read(path),
+}))
 const pages = [...topPages, ...tree.filter(({ path }) => path.endsWith('.md'))]
 const product = tree.filter(({ path }) => /^(packages|apps)\/[^/]+\/src\//.test(path) && !isTest(path))
 

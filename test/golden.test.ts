@@ -4,21 +4,23 @@ import { fileURLToPath } from 'node:url'
 import { crc32 } from 'node:zlib'
 import { type OpenOptions, openStore } from '@caskade/engine'
 import { describe, expect, test } from 'vitest'
-import { contentOf, goldenClock } from './golden/golden-content.js'
+import { contentOf, goldenClock, goldenEncryption } from './golden/golden-content.js'
 import { TemporaryDirectory } from './temporary-directory.js'
 
 const fixtures = fileURLToPath(new URL('../fixtures/', import.meta.url))
 const directories = [
   { name: 'lsm-v1/lz4', store: 'lsm' },
   { name: 'lsm-v1/none', store: 'lsm' },
+  { name: 'encrypted-v1/directory', store: 'lsm' },
   { name: 'bitcask-v1/directory', store: 'bitcask' },
 ] as const
 const cases = directories.flatMap((golden) => (['auto', 'off'] as const).map((mmap) => ({ ...golden, mmap })))
 const goldenOptions = { clock: () => goldenClock }
 
 describe.each(cases)('a directory of format version 1, $name, mmap $mmap', ({ name, store: backend, mmap }) => {
+  const encryption = name.startsWith('encrypted') ? goldenEncryption : undefined
   const open = (directory: string, options: OpenOptions) =>
-    openStore(directory, { ...goldenOptions, store: backend, ...options })
+    openStore(directory, { ...goldenOptions, store: backend, encryption, ...options })
   const lines = readFileSync(join(fixtures, `${name}.ndjson`), 'utf8')
     .trimEnd()
     .split('\n')

@@ -29,12 +29,13 @@ async function alone(args: string[] = []): Promise<TestedNode> {
   }
 }
 
-/** With two partitions, one of three nodes passes all commands on. */
-async function leadingNothing(): Promise<TestedNode> {
-  const cluster = await createTestCluster({ nodes: 3, partitions: 2, config: { requestTimeoutMs: 30_000 } })
-  // These keys are in different partitions.
+/** With one or two partitions, one of three nodes passes all commands on. */
+export async function leadingNothing(partitions: 1 | 2): Promise<TestedNode> {
+  const config = { requestTimeoutMs: 30_000, clusterSecret: { secrets: ['users need it'] } }
+  const cluster = await createTestCluster({ nodes: 3, partitions, config })
+  // Each partition has one of these keys.
   const leaders = new Set([cluster.leaderOf('a'), cluster.leaderOf('b')])
-  expect(leaders.size).toBe(2)
+  expect(leaders.size).toBe(partitions)
   const node = cluster.nodes.find((each) => !leaders.has(each))!
   return {
     respPort: node.server.resp.port,
@@ -46,5 +47,5 @@ async function leadingNothing(): Promise<TestedNode> {
 /** For `describe.each`: tests of clients run at both. */
 export const places = [
   { where: 'at a node alone', start: alone, isAlone: true },
-  { where: 'at a node that leads nothing', start: leadingNothing, isAlone: false },
+  { where: 'at a node that leads nothing', start: () => leadingNothing(2), isAlone: false },
 ]

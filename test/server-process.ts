@@ -1,9 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
-import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { RespClient } from '@caskade/loadgen/testing'
+import { freePorts, RespClient } from '@caskade/loadgen/testing'
 
 /** The compiled command `caskade`. */
 export const caskadePath = join(
@@ -120,35 +119,4 @@ export class ServerProcess {
     this.#child.kill(signal)
     return this.#exited
   }
-}
-
-function listening(port = 0): Promise<{ port: number; close: () => Promise<void> }> {
-  const server = createServer()
-  return new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(port, '127.0.0.1', () => {
-      const address = server.address()
-      if (address === null || typeof address === 'string') throw new Error('no port')
-      resolve({ port: address.port, close: () => new Promise((closed) => server.close(() => closed())) })
-    })
-  })
-}
-
-/** Returns different loopback ports that are free at the time of the call. */
-export async function freePorts(count: number): Promise<number[]> {
-  const listeners = await Promise.all(Array.from({ length: count }, listening))
-  for (const { close } of listeners) await close()
-  return listeners.map(({ port }) => port)
-}
-
-/** As `freePorts`, but the ports stay free while no process listens: the system gives them to no one by itself. */
-export async function lastingPorts(count: number): Promise<number[]> {
-  const ports = new Set<number>()
-  while (ports.size < count) {
-    const port = 10_000 + Math.floor(Math.random() * 20_000)
-    const listener = await listening(port).catch(() => undefined)
-    await listener?.close()
-    if (listener !== undefined) ports.add(port)
-  }
-  return [...ports]
 }

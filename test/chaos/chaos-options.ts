@@ -17,6 +17,8 @@ all nodes, while a plan causes faults. The last line is a JSON object. If it cou
   --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
   --strong-only   no multi-master buckets
+  --indexes       also JSON records with two indexes, of which one is built again and again
+  --history       switches the history on before the first node gets company, and reads the change stream
   --json          only the JSON line
 
 Plans:
@@ -42,6 +44,8 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
       rate: text,
       records: text,
       'strong-only': flag,
+      indexes: flag,
+      history: flag,
       json: flag,
     },
   })
@@ -73,6 +77,8 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     rate: whole('rate', 50, 0, 1e6),
     records: whole('records', 0, 0, 1e9),
     multiMaster: values['strong-only'] !== true,
+    indexes: values.indexes === true,
+    history: values.history === true,
     json: values.json === true,
     repeat: ['npm run -s chaos --', ...args, ...(values.seed === undefined ? ['--seed', seed] : [])].join(' '),
   }

@@ -3,6 +3,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { type Verdict, Verification } from '@caskade/server/verify'
 import type { ChaosOptions } from './chaos-options.js'
 import { type ChaosReport, chaosReport } from './chaos-report.js'
+import { IndexedRecords } from './indexed-records.js'
 import { GeneratedRecords } from './load-generator.js'
 import type { Findings } from './loaded-cluster.js'
 import { disksFor, Machines } from './machines.js'
@@ -39,28 +40,33 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     refusedStarts: 0,
     messages: [],
   }
+  const indexed = options.indexes ? new IndexedRecords(() => nodes.members, new SeededRandom(seed)) : undefined
   let verdict: Verdict | undefined
   let endLoad: (() => Promise<void>) | undefined
   try {
+    if (options.history) await clients.addChangeStream({ switchesOn: true })
     await nodes.join()
     await nodes.complete()
     await clients.addStrongBucket()
     if (options.multiMaster) await clients.addMultiMaster()
+    await indexed?.start()
     endLoad = await used?.use(rate, nodes.members)
     const cluster = { nodes, machines, clients, findings, print }
     await plans[options.plan]!.run(cluster, { seconds, faults, random: new SeededRandom(seed) })
     await nodes.complete()
     print('reading and checking')
-    await Promise.all([clients.stop(), endLoad?.()])
+    await Promise.all([clients.stop(), endLoad?.(), indexed?.stop()])
     verdict = await clients.check()
     for (const each of [stored, used]) await each?.check(nodes.members[0]!)
+    await indexed?.check()
+    if (indexed) print(`the indexes are sound after ${indexed.writes} writes and ${indexed.builds} builds`)
     const damage = await nodes.scrub()
     if (damage !== undefined) findings.messages.push(`in the end, check --cluster says: ${damage}`)
     for (const node of nodes.all) node.throwIfCrashed()
   } catch (error) {
     findings.messages.push(String((error as Error).stack ?? error))
   }
-  await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {})])
+  await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), indexed?.stop().catch(() => {})])
   // A node that is paused cannot answer.
   const late =
     verdict?.late.filter(

@@ -2,8 +2,9 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Address } from '@caskade/cluster'
+import { freePorts } from '@caskade/loadgen/testing'
 import { NodeClient, type TargetNode } from '@caskade/server/verify'
-import { lastingPorts, nodeFlags, type ServerOptions, ServerProcess } from '../server-process.js'
+import { nodeFlags, type ServerOptions, ServerProcess } from '../server-process.js'
 import type { Machines } from './machines.js'
 
 /** The end of a run may have to wait for a repair. */
@@ -35,7 +36,7 @@ export class NodeProcess implements TargetNode {
   ): Promise<NodeProcess> {
     const directory = join(parent, `node${number}`)
     const { host = '127.0.0.1', wrapper = [] } = (await machines?.add(number, directory)) ?? {}
-    const [respPort, httpPort, peerPort] = (await lastingPorts(3)) as [number, number, number]
+    const [respPort, httpPort, peerPort] = (await freePorts(3)) as [number, number, number]
     const args = ['--machine', `machine${number}`, '--log-file', `${directory}.log`]
     args.push('--repair-interval-seconds', String(repairIntervalSeconds))
     if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
@@ -74,8 +75,7 @@ export class NodeProcess implements TargetNode {
 
   /** From the next start on. */
   async takeNewPeerPort(): Promise<void> {
-    const taken = [this.#peerPort, this.resp.port, this.http.port]
-    this.#peerPort = (await lastingPorts(4)).find((port) => !taken.includes(port))!
+    this.#peerPort = (await freePorts(1))[0]!
   }
 
   /** The directory itself stays: it may be a mount point. */

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { blockBugs, indexBugs } from '@caskade/cluster/testing'
 import { describe, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import type { ChaosReport } from './chaos-report.js'
@@ -66,5 +67,29 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
     expect(await ended).toEqual([[130, null], '', expect.stringMatching(said)])
     await expect.poll(() => processesWith(directory.path), patient).toEqual([])
     expect(readdirSync(directory.path)).toEqual([])
+  })
+})
+
+// One after another: more clusters at a time would starve two cores.
+describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 900_000 }, () => {
+  test('readers and indexes of five nodes outlast faults', async ({ expect }) => {
+    const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut --strong-only --history --indexes'
+    const [[code], out, err] = await chaos(args).ended
+    expect(code, out + err).toBe(0)
+    expect(out).toContain('the indexes are sound')
+  })
+
+  test.for([
+    ['blocks', blockBugs['a follower does not store what a block has committed']!, '', /stale|lost|missing|differ/i],
+    ['indexes', indexBugs['a deletion leaves its entries'], ' --indexes', /the index \w+ (differs|has missing)/],
+  ] as const)('a deliberate bug in %s is found', async ([, bug, flags, said], { expect }) => {
+    using directory = new TemporaryDirectory()
+    const NODE_OPTIONS = `--import ${new URL('bug-main.js', import.meta.url).href}`
+    const env = { NODE_OPTIONS, CHAOS_BUG: JSON.stringify(bug), TMPDIR: directory.path }
+    const args = `--faults kill --partitions 32 --seconds 5 --seed 1 --strong-only${flags}`
+    const [[code], out, err] = await chaos(args, env).ended
+    expect(code, out + err).toBe(1)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(report.messages.join('\n')).toMatch(said)
   })
 })

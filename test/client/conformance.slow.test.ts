@@ -3,7 +3,7 @@ import { connect as connectClient } from '@caskade/client'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { KeyvCaskade } from 'caskade/keyv'
-import { databaseSuite } from 'caskade/testing'
+import { databaseSuite, historySuite, indexSuite } from 'caskade/testing'
 import caskadeDriver from 'caskade/unstorage'
 import { Redis } from 'ioredis'
 import Keyv from 'keyv'
@@ -23,6 +23,8 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
   }
 
   databaseSuite(name, connect, { isCluster: cluster.nodes.length > 1 })
+  historySuite(name, connect)
+  indexSuite(name, connect)
 
   test('Keyv', async () => {
     const keyv = new Keyv({ store: new KeyvCaskade(connect()), throwOnErrors: true })

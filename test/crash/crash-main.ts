@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util'
 import type { StoreKind } from '@caskade/engine'
 import { crashRun } from './crash-run.js'
 import { engineTarget } from './engine-target.js'
+import { historyTarget } from './history-target.js'
 import { serverTarget } from './server-target.js'
 
 const usage = `npm run -s crash -- [options]
@@ -14,8 +15,10 @@ there, and that no batch is half applied. The last line is a JSON object. If it 
 
   --rounds N       kills under load, default 50
   --seconds N      longest time each round writes, default 2
-  --target NAME    server (default): over the Redis protocol; engine: a process that embeds the engine
+  --target NAME    server (default): over the Redis protocol; history: the same, with a reader of the change stream;
+                   engine: a process that embeds the engine
   --store NAME     backend of the engine: lsm (default) or bitcask
+  --encrypted      the engine encrypts its files, with a key of zeros
   --keys N         keys of each writer, default 2000
   --seed N         repeats the operations and the delays of an earlier run; what a kill interrupts still varies
   --json           only the JSON line
@@ -27,6 +30,7 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '2' },
     target: { type: 'string', default: 'server' },
     store: { type: 'string', default: 'lsm' },
+    encrypted: { type: 'boolean', default: false },
     keys: { type: 'string', default: '2000' },
     seed: { type: 'string', default: String(Date.now() % 0x1_0000_0000) },
     json: { type: 'boolean', default: false },
@@ -34,7 +38,12 @@ const { values } = parseArgs({
   },
 })
 
-const target = { server: serverTarget, engine: engineTarget(values.store as StoreKind) }[values.target]
+const encryption = values.encrypted ? { keys: [new Uint8Array(32)] } : undefined
+const target = {
+  server: serverTarget,
+  history: historyTarget(),
+  engine: engineTarget(values.store as StoreKind, encryption),
+}[values.target]
 const numbers = [values.rounds, values.seconds, values.keys, values.seed].map(Number)
 if (values.help || target === undefined || !numbers.every((number) => number >= 0)) {
   process.stdout.write(usage)

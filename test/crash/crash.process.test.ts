@@ -1,15 +1,19 @@
+import { newEncryptionKey } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { crashRun } from './crash-run.js'
 import { engineTarget } from './engine-target.js'
+import { historyTarget } from './history-target.js'
 import { serverTarget } from './server-target.js'
 
 // A short `npm run crash`.
 test.each([
   ['engine', engineTarget('lsm'), rounds(4, 2)],
   ['engine, bitcask', engineTarget('bitcask'), rounds(4, 2)],
+  ['engine, encrypted', engineTarget('lsm', { keys: [newEncryptionKey()] }), rounds(4, 2)],
   ['server', serverTarget, rounds(3, 2)],
+  ['server with history', historyTarget(), rounds(4, 2)],
 ] as const)(
   'kill -9 of the %s under load loses no acknowledged write',
   { timeout: 180_000 },
@@ -20,7 +24,11 @@ test.each([
       using directory = new TemporaryDirectory()
       const seed = Date.now() % 0x1_0000_0000
       const report = await crashRun({ target, directory: directory.path, rounds, seed, writeMsMax: 1000, keys: 500 })
-      expect(report, `seed ${seed}`).toMatchObject({ rounds, violations: 0, messages: [] })
+      expect(report, `seed ${seed} ${report.messages.join('\n')}`).toMatchObject({
+        rounds,
+        violations: 0,
+        messages: [],
+      })
       acknowledged = report.acknowledged
     }
     expect(acknowledged).toBeGreaterThan(0)

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import type { StoreKind } from '@caskade/engine'
+import type { EncryptionOptions, OpenOptions, StoreKind } from '@caskade/engine'
 import type { CrashTarget, RunningTarget, Writer } from './crash-target.js'
 import { acknowledgementFd, type EngineAnswer, type EngineRequest } from './engine-child.js'
 import type { RoundPlan } from './round-plan.js'
@@ -18,10 +18,10 @@ class EngineProcess implements RunningTarget {
   readonly #acknowledgements: Readable
   readonly #closed: Promise<unknown[]>
 
-  readonly #store: StoreKind
+  readonly #options: OpenOptions
 
-  constructor(store: StoreKind) {
-    this.#store = store
+  constructor(options: OpenOptions) {
+    this.#options = options
     this.#child = fork(childPath, { serialization: 'advanced', stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'ipc'] })
     this.#acknowledgements = this.#child.stdio[acknowledgementFd] as Readable
     this.#acknowledgements.resume() // while there is unread data, the event `close` does not come
@@ -48,7 +48,7 @@ class EngineProcess implements RunningTarget {
 
   open(directory: string, { memtableBytes, durability, mmap }: RoundPlan): Promise<unknown> {
     const options = {
-      store: this.#store,
+      ...this.#options,
       memtableBytes,
       dataFileBytes: memtableBytes,
       durability,
@@ -97,15 +97,15 @@ class EngineProcess implements RunningTarget {
 }
 
 /** A process that embeds the engine, with this backend. */
-export const engineTarget = (store: StoreKind): CrashTarget => ({
+export const engineTarget = (store: StoreKind, encryption?: EncryptionOptions): CrashTarget => ({
   async killDuringStart(directory, plan, afterMs) {
-    const engine = new EngineProcess(store)
+    const engine = new EngineProcess({ store, encryption })
     engine.open(directory, plan).catch(() => {}) // it is killed on purpose
     await delay(afterMs)
     await engine.kill()
   },
   async start(directory, plan) {
-    const engine = new EngineProcess(store)
+    const engine = new EngineProcess({ store, encryption })
     try {
       await engine.open(directory, plan)
       return engine

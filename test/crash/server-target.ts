@@ -85,6 +85,10 @@ class RunningServer implements RunningTarget {
     this.#server = server
   }
 
+  get respPort(): number {
+    return this.#server.respPort
+  }
+
   async readAll(): Promise<Map<string, string>> {
     const client = await RespClient.connect(this.#server.respPort)
     const ask = async (...command: string[]) => {
@@ -126,7 +130,7 @@ class RunningServer implements RunningTarget {
   }
 }
 
-export const serverTarget: CrashTarget = {
+export const serverTarget = {
   async killDuringStart(directory, plan, afterMs) {
     const server = await ServerProcess.spawn({ directory, args: serverArguments(plan) })
     await delay(afterMs)
@@ -135,4 +139,4 @@ export const serverTarget: CrashTarget = {
   async start(directory, plan) {
     return new RunningServer(await ServerProcess.start({ directory, args: serverArguments(plan) }))
   },
-}
+} satisfies CrashTarget

@@ -1,5 +1,6 @@
+import { freePorts } from '@caskade/loadgen/testing'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { lastingPorts, ServerProcess } from '../server-process.js'
+import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 interface Found {
@@ -14,7 +15,7 @@ const numbersIn = ({ value = [], siblings = [{ value }] }: Found) => new Set(sib
 
 test('a bucket with siblings loses no acknowledged write when one node and then all are killed under load', async () => {
   const directory = new TemporaryDirectory()
-  const ports = await lastingPorts(3)
+  const ports = await freePorts(3)
   const servers: ServerProcess[] = []
   const killAll = () => Promise.all(servers.map((server) => server.signal('SIGKILL')))
   let isLoaded = true

@@ -35,6 +35,7 @@ export interface Container {
  * connected to nothing else. Each start gets a new address.
  */
 export class Containers implements AsyncDisposable {
+  readonly #directory: string
   readonly #hostsPath: string
   readonly #addresses = new Map<string, string>()
   readonly #network: ChildProcess
@@ -49,6 +50,7 @@ export class Containers implements AsyncDisposable {
   }
 
   private constructor(directory: string, network: ChildProcess) {
+    this.#directory = directory
     this.#hostsPath = join(directory, 'hosts')
     this.#network = network
     writeFileSync(this.#hostsPath, '')
@@ -94,7 +96,7 @@ export class Containers implements AsyncDisposable {
     writeFileSync(this.#hostsPath, Array.from(this.#addresses, ([name, each]) => `${each} ${name}\n`).join(''))
   }
 
-  /** From another machine of the network. Resolves to the status, a blank and the body. */
+  /** From another machine of the network, with the authority `ca.crt` of the directory. Resolves to the status, a blank and the body. */
   async curl({ address }: Container, port: number, path: string, ...options: string[]): Promise<string> {
     const curl = [
       'curl',
@@ -104,7 +106,8 @@ export class Containers implements AsyncDisposable {
       '--write-out',
       '%{http_code}',
       ...options,
-      `http://${address}:${port}${path}`,
+      ...['--cacert', join(this.#directory, 'ca.crt'), '--connect-to', `::${address}:`],
+      `https://localhost:${port}${path}`,
     ]
     const { stdout } = await promisify(execFile)('nsenter', ['--target', `${this.#network.pid}`, '--net', ...curl])
     return `${stdout.slice(-3)} ${stdout.slice(0, -3)}`

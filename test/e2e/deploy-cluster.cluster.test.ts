@@ -1,6 +1,7 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -27,6 +28,21 @@ interface Deployment {
   readonly probes: { port: number; live: string; ready: string }
 }
 
+/** Runs the commands at the top of a file that make its secrets. */
+function makeSecrets(name: string, directory: string): void {
+  const commands = read(name).match(/(?<=^# {3})(caskade|\(umask) .*/gm)!
+  const script = [`caskade() { '${process.execPath}' '${caskadePath}' "$@"; }`, ...commands].join('\n')
+  execFileSync('sh', ['-ec', script.replaceAll('NAMESPACE', 'shop')], { cwd: directory })
+}
+
+/** Puts the files into one directory, as a platform does for a container. Clients get the authority. */
+function mountOf(directory: string, name: string, files: readonly string[]): string {
+  mkdirSync(join(directory, name))
+  for (const file of files) copyFileSync(join(directory, file), join(directory, name, basename(file)))
+  copyFileSync(join(directory, name, 'ca.crt'), join(directory, 'ca.crt'))
+  return join(directory, name)
+}
+
 function ofKubernetes(directory: string): Deployment {
   const objects = parseAllDocuments(read('kubernetes.yaml')).map((each: { toJS(): unknown }) => each.toJS())
   const ofKind = (kind: string) => objects.filter((each: { kind: string }) => each.kind === kind)
@@ -42,7 +58,8 @@ function ofKubernetes(directory: string): Deployment {
     selector: spec.template.metadata.labels,
   })
   const [secret] = spec.template.spec.volumes
-  mkdirSync(join(directory, secret.name))
+  makeSecrets('kubernetes.yaml', directory)
+  mountOf(directory, secret.name, read('kubernetes.yaml').match(/(?<=--from-file=)\S+/g)!)
   writeFileSync(join(directory, secret.name, 'password'), password, { mode: secret.secret.defaultMode })
   const specs = Array.from({ length: spec.replicas }, (_, i): ContainerSpec => {
     const pod = `${metadata.name}-${i}`
@@ -63,7 +80,7 @@ function ofKubernetes(directory: string): Deployment {
     return { hostname: pod, names, args: container.args, env, mounts: Object.fromEntries(mounts) }
   })
   const [live, ready] = [container.livenessProbe.httpGet, container.readinessProbe.httpGet]
-  expect(live.port).toBe(ready.port)
+  expect([live.port, live.scheme, ready.scheme]).toEqual([ready.port, 'HTTPS', 'HTTPS'])
   return {
     specs,
     probes: { port: container.ports.find(named(live.port)).containerPort, live: live.path, ready: ready.path },
@@ -71,19 +88,23 @@ function ofKubernetes(directory: string): Deployment {
 }
 
 function ofCompose(directory: string): Deployment {
-  const { services } = parse(read('compose.yaml').replace(/\$\{CASKADE_PASSWORD:\?[^}]*\}/, password), { merge: true })
+  const { services, secrets } = parse(read('compose.yaml').replace(/\$\{CASKADE_PASSWORD:\?[^}]*\}/, password), {
+    merge: true,
+  })
+  makeSecrets('compose.yaml', directory)
   const specs = Object.keys(services).map((name): ContainerSpec => {
     const { hostname, command = image.args, environment, volumes } = services[name]
+    const files = services[name].secrets.map((secret: string) => join('deploy', secrets[secret].file))
     const [volume, inside] = volumes[0].split(':')
     return {
       hostname,
       names: [name],
       args: command,
       env: { ...image.env, ...environment },
-      mounts: { [inside]: join(directory, volume) },
+      mounts: { [inside]: join(directory, volume), '/run/secrets': mountOf(directory, `secrets-${name}`, files) },
     }
   })
-  return { specs, probes: { port: 7380, live: '/livez', ready: '/readyz' } }
+  return { specs, probes: { port: 9380, live: '/livez', ready: '/readyz' } }
 }
 
 test.skipIf(!canRunContainers).each([
@@ -151,6 +172,8 @@ test.skipIf(!canRunContainers).each([
     publish(nodes)
     await untilWhole(nodes)
     expect(await lock(nodes[0]!, 'A')).toMatch(/^20/)
+    // No port is plain, and the certificate names each advertised host.
+    for (const node of nodes) expect(node.output()).not.toContain('unsafe-setup')
     for (const path of ['/metrics', '/api/v1/kv/lock']) await until(nodes[0]!, path, /^401 /)
 
     await nodes[0]!.stop('SIGKILL')

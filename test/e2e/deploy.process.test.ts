@@ -3,10 +3,11 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { freePorts } from '@caskade/loadgen/testing'
 import { startNode } from '@caskade/server'
 import { validate } from 'dockerfile-utils'
 import { expect, test } from 'vitest'
-import { caskadePath, freePorts } from '../server-process.js'
+import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 // The files for operators in deploy/.
@@ -43,6 +44,9 @@ const histories = {
   CaskadeWritesMayBeLost: ['caskade_cluster_partitions_with_losses', '0x30 1x30'],
   CaskadeClockDiffers: ['caskade_cluster_clock_offset_seconds', '0.1x30 -3600x30'],
   CaskadeNoBackup: ['caskade_backup_time_seconds', '-91800x60'],
+  CaskadeBackupBehind: ['caskade_backup_restorable_time_seconds', '1+60x30 1801x30'],
+  CaskadeBackupNotProven: ['caskade_backup_proven_time_seconds', '-689400x60'],
+  CaskadeCertificateExpires: ['caskade_certificate_expiry_timestamp_seconds', '1211460x60'],
 }
 
 test.skipIf(lacks('promtool'))('each alert fires for its problem, and not before', () => {
@@ -77,13 +81,17 @@ test('a node has all metrics that the alerts and the dashboard use', async () =>
 
 test('the systemd unit is the one of the guide, whose commands are tested', () => {
   expect(read('docs/guides/run-as-a-service.md')).toContain(`caskade.service\n${read('deploy/caskade.service')}\`\`\``)
+  expect(read('docs/guides/run-as-a-service.md')).toContain(`secure.conf\n${read('deploy/caskade-secure.conf')}\`\`\``)
 })
 
-test.skipIf(lacks('systemd-analyze'))('systemd finds nothing wrong in the unit', () => {
-  // It looks for the programs, which need not be installed here.
-  const unit = read('deploy/caskade.service').replace(/^(Exec\w+=)\w+/gm, '$1true')
-  expect(check(['systemd-analyze', 'verify'], 'caskade.service', unit)).not.toContain('caskade.service')
-})
+test.skipIf(lacks('systemd-analyze')).each(['caskade.service', 'caskade-backup.service'])(
+  'systemd finds nothing wrong in %s',
+  (name) => {
+    // It looks for the programs, which need not be installed here.
+    const unit = read(`deploy/${name}`).replace(/^(Exec\w+=)\w+/gm, '$1true')
+    expect(check(['systemd-analyze', 'verify'], name, unit)).not.toContain(name)
+  },
+)
 
 test('the unit waits for addresses, and systemd never gives up on a node whose address comes late', () => {
   const unit = read('deploy/caskade.service')
@@ -93,11 +101,14 @@ test('the unit waits for addresses, and systemd never gives up on a node whose a
   expect(unit.split('[Service]')[0]).toContain('\nStartLimitIntervalSec=0\n')
 })
 
-test.skipIf(lacks('systemd-analyze'))("systemd finds nothing wrong in the guide's lines for a credential", () => {
-  const [, lines] = /password\.conf\n(.*?)```/s.exec(read('docs/guides/run-as-a-service.md'))!
-  const unit = `${lines!.replace(/%d/, '/run/credentials/caskade.service')}ExecStart=true\n`
-  expect(check(['systemd-analyze', 'verify'], 'caskade.service', unit)).not.toContain('caskade.service')
-})
+test.skipIf(lacks('systemd-analyze')).each(['password', 'secure'])(
+  "systemd finds nothing wrong in the guide's %s.conf",
+  (name) => {
+    const [, lines] = new RegExp(`${name}\\.conf\\n(.*?)\`\`\``, 's').exec(read('docs/guides/run-as-a-service.md'))!
+    const unit = `${lines!.replace(/%d/g, '/run/credentials/caskade.service')}ExecStart=true\n`
+    expect(check(['systemd-analyze', 'verify'], 'caskade.service', unit)).not.toContain('caskade.service')
+  },
+)
 
 const dockerfile = read('deploy/Dockerfile')
 

@@ -1,10 +1,9 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { RespClient } from '@caskade/loadgen/testing'
+import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { lastingPorts } from '../server-process.js'
 
 const password = 'correct-horse'
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, interval: 100 })
@@ -23,7 +22,7 @@ function exampleFor(cluster: TestCluster, respPort: number, httpPort: number): s
 test('haproxy sends plain clients to the nodes that are ready', async ({ skip }) => {
   skip(spawnSync('haproxy', ['-v']).status !== 0, 'it needs haproxy')
   await using cluster = await createTestCluster({ nodes: 3, config: { password, requestTimeoutMs: 30_000 } })
-  const [respPort, httpPort] = (await lastingPorts(2)) as [number, number]
+  const [respPort, httpPort] = (await freePorts(2)) as [number, number]
   const path = join(cluster.directory, 'haproxy.cfg')
   // Checks from this machine need no password. So one of the two asks for a path that always does.
   writeFileSync(path, exampleFor(cluster, respPort, httpPort).replace('/livez', '/api/v1/status'))

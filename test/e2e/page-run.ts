@@ -4,11 +4,12 @@ import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
+import { freePorts } from '@caskade/loadgen/testing'
 import { ClassicLevel } from 'classic-level'
 import { open as openLmdb } from 'lmdb'
 import { expect, type TestContext } from 'vitest'
 import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
-import { caskadePath, freePorts } from '../server-process.js'
+import { caskadePath } from '../server-process.js'
 import { Shell } from '../shell.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
@@ -32,6 +33,7 @@ const pages = [
   'apps/server/README.md',
   ...['docs', 'docs/guides', 'docs/operations', 'docs/server'].flatMap(pagesOf),
   ...packages,
+  'packages/backup/README.md',
 ].filter((page) => blocksOf(page).length > 0)
 
 const commandsOf = (page: string) =>
@@ -74,15 +76,17 @@ const systemctl = `systemctl() {
   local unit=etc/systemd/system/caskade.service
   if [ $1 = reload ]; then eval "$(sed -n s/^ExecReload=//p $unit)"; return; fi
   if [ $1 = daemon-reload ]; then return; fi
-  if [ $1 = restart ]; then kill $MAINPID; wait $MAINPID; fi
+  if [ $1 = restart ] || [ $1 = stop ]; then kill $MAINPID; wait $MAINPID; fi
+  if [ $1 = stop ]; then return; fi
   local more=$(cat $unit.d/*.conf 2>/dev/null) credential
   for credential in $(sed -n s/^LoadCredential=//p <<<"$more"); do
     install -D -m 440 \${credential#*:} credentials/\${credential%%:*}
   done
-  (set -a; eval "$(sed -n 's/%d/credentials/; s/^Environment=//p' <<<"$more")"
+  (if grep -q TLS_CERT <<<"$more"; then export CASKADE_RESP_TLS_PORT=9379 CASKADE_HTTP_TLS_PORT=9380; fi
+    set -a; eval "$(sed -n 's/%d/credentials/; s/^Environment=//p' <<<"$more")"
     . $(sed -n s/^EnvironmentFile=//p $unit); exec $(sed -n s/^ExecStart=//p $unit)) >log 2>&1 &
   MAINPID=$!
-  until curl -sf localhost:$CASKADE_HTTP_PORT/readyz >/dev/null; do sleep 0.1; done
+  until curl -sf localhost:$CASKADE_HTTP_PORT/readyz >/dev/null || curl -sfk https://localhost:9380/readyz >/dev/null; do sleep 0.1; done
 }`
 
 /** For the page that copies them. */
@@ -99,7 +103,8 @@ async function makeOldDatabases(directory: string): Promise<void> {
 
 const hasRedis = spawnSync('redis-server', ['--version']).status === 0
 
-export async function runPage(page: string, { skip }: TestContext): Promise<void> {
+/** `redisProgram`: the server at port 6379. */
+export async function runPage(page: string, { skip }: TestContext, redisProgram = 'redis-server'): Promise<void> {
   const blocks = blocksOf(page)
   const commands = commandsOf(page)
   const isTyped = (pattern: RegExp) => commands.some(({ command }) => pattern.test(command))
@@ -107,20 +112,20 @@ export async function runPage(page: string, { skip }: TestContext): Promise<void
   if (isTyped(/etcd/) && !hasEtcd()) skip('it needs etcd and etcdctl')
 
   // In the directory of a package, Node finds the package itself and its dependencies.
-  const isPackage = page.startsWith('packages/')
+  const isPackage = packages.includes(page)
   using directory = new TemporaryDirectory(isPackage ? join(root, dirname(page), 'dist') : undefined)
   const inside = (name: string) => join(directory.path, name)
   if (!isPackage) linkPackages(inside('node_modules'))
   for (const name of ['srv/caskade', 'var/lib/caskade', 'var/log/caskade']) mkdirSync(inside(name), { recursive: true })
   if (isTyped(/lmdb/)) await makeOldDatabases(directory.path)
 
-  const names = ['7379', '7380', '7381', '6379', '3000'] as const
+  const names = ['7379', '7380', '7381', '6379', '3000', '9379', '9380'] as const
   const ports = await freePorts(names.length)
   const portOf: Record<string, number> = Object.fromEntries(names.map((name, i) => [name, ports[i]!]))
   await using etcd = isTyped(/etcd/) ? await new EtcdProcess().start() : undefined
   const here = (text: string) =>
     text
-      .replace(/7379|7380|7381|6379|3000/g, (port) => String(portOf[port]))
+      .replace(/7379|7380|7381|6379|3000|9379|9380/g, (port) => String(portOf[port]))
       .replaceAll('0.0.0.0', '127.0.0.1')
       .replace(/http:\/\/etcd-\d:2379/g, etcd?.url ?? '')
       // Machines of a cluster.
@@ -138,6 +143,7 @@ export async function runPage(page: string, { skip }: TestContext): Promise<void
     CASKADE_RESP_PORT: String(ports[0]),
     CASKADE_HTTP_PORT: String(ports[1]),
     CASKADE_PEER_PORT: String(ports[2]),
+    ...(isTyped(/--tls-cert-file/) && { CASKADE_RESP_TLS_PORT: here('9379'), CASKADE_HTTP_TLS_PORT: here('9380') }),
     CASKADE_LOG_LEVEL: 'warn',
   }
   await using servers = new Shell(directory.path, env)
@@ -145,10 +151,11 @@ export async function runPage(page: string, { skip }: TestContext): Promise<void
   const needsNode = commands.length > 0 || blocks.some(({ text }) => text.includes('caskade://127'))
   if (needsNode && !isTyped(/caskade (server|demo)|systemctl/))
     await servers.run('caskade server --data-dir srv/caskade/data &', / is ready /)
-  if (isTyped(/6379/)) await servers.run(here('redis-server --port 6379 --save "" &'), /Ready to accept/)
+  if (isTyped(/6379/))
+    await servers.run(here(`${redisProgram} --port 6379 --save "" --repl-diskless-sync-delay 0 &`), /Ready to accept/)
   // redis-cli formats its output as on a terminal.
   await shell.run('redis-cli() { command redis-cli --no-raw "$@"; }')
-  await shell.run(systemctl)
+  await shell.run(here(systemctl))
 
   for (const [i, { language, text }] of blocks.entries()) {
     const name = fileNameOf(text)
@@ -163,7 +170,7 @@ export async function runPage(page: string, { skip }: TestContext): Promise<void
         const hasTerminal = /^caskade (server|demo)\b/.test(command) && !command.endsWith('&')
         const printed = await (hasTerminal ? servers.run(`${command} &`, expected) : shell.run(command, expected))
         // The next command may need what the process has open.
-        if (command.startsWith('kill ')) await shell.run('wait $!')
+        if (/^kill (?!.*; wait)/.test(command)) await shell.run('wait $!')
         expect(printed, `${command}\nprinted\n${printed}\ninstead of\n${output}`).toMatch(expected)
       }
   }

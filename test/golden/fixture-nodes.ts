@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { freePorts } from '@caskade/loadgen/testing'
 import type { NodeConfig } from '@caskade/server'
 import type { Release } from '../released-program.js'
-import { lastingPorts } from '../server-process.js'
 
 /** An archive in test/fixtures/released. It has a data directory for each node, and `answers.ndjson`. */
 export interface Fixture {
@@ -43,7 +43,7 @@ const firstPeerPort = 7401
 
 /** The settings of the nodes of a fixture in `directory`. */
 export async function configsOf({ store, nodes }: Fixture, directory: string): Promise<Partial<NodeConfig>[]> {
-  const ports = await lastingPorts(nodes)
+  const ports = await freePorts(nodes)
   return ports.map((peerPort, i) => ({
     dataDir: join(directory, `node-${i + 1}`),
     store,

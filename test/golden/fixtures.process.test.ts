@@ -1,15 +1,31 @@
+import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { type EncryptionOptions, newEncryptionKey } from '@caskade/engine'
 import { startNode } from '@caskade/server'
 import { expect, test, vi } from 'vitest'
+import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { balance, type Ports, readBalance, readContent } from './fixture-content.js'
 import { configsOf, type Fixture, fixtures, unpack } from './fixture-nodes.js'
 
 const patience = { timeout: 60_000, interval: 100 }
 
-async function withNodes(fixture: Fixture, directory: string, work: (ports: Ports[]) => Promise<void>): Promise<void> {
-  const nodes = await Promise.all((await configsOf(fixture, directory)).map((config) => startNode(config)))
+type Case = Fixture & { title: string; encryption?: EncryptionOptions }
+
+const cases: Case[] = fixtures.map((fixture) => ({ ...fixture, title: fixture.name }))
+const killedCluster = fixtures.find(({ name }) => name === '8381557-cluster-killed')!
+cases.push({
+  ...killedCluster,
+  title: 'a cluster that is encrypted in place',
+  encryption: { keys: [newEncryptionKey()] },
+})
+
+async function withNodes(fixture: Case, directory: string, work: (ports: Ports[]) => Promise<void>): Promise<void> {
+  const nodes = await Promise.all(
+    (await configsOf(fixture, directory)).map((config) => startNode({ ...config, encryption: fixture.encryption })),
+  )
   try {
     await work(nodes.map(({ resp, http }) => ({ resp: resp.port, http: http.port })))
   } finally {
@@ -21,9 +37,13 @@ const request = ({ http }: Ports, path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${http}/api/v1/${path}`, init)
 const upgradeOf = async (ports: Ports) => (await request(ports, 'cluster/upgrade')).json()
 
-test.each(fixtures)('$name opens with everything that the release has answered, and takes writes', async (fixture) => {
+test.each(cases)('$title opens with everything that the release has answered, and takes writes', async (fixture) => {
   using directory = new TemporaryDirectory()
   unpack(fixture, directory.path)
+  if (fixture.encryption !== undefined) {
+    const rewrite = ['key', 'rewrite', directory.path, '--encryption-key-command', `echo ${fixture.encryption.keys[0]}`]
+    await promisify(execFile)(process.execPath, [caskadePath, ...rewrite])
+  }
   const answers = readFileSync(join(directory.path, 'answers.ndjson'), 'utf8').trimEnd().split('\n')
   // Later releases may add members to an answer.
   const findsEverything = async (ports: Ports) => {

@@ -15,3 +15,5 @@ export function contentOf(store: Store): unknown[] {
     writtenAt,
   ])
 }
+
+export const goldenEncryption = { keys: ['0123456789abcdef'.repeat(4)] }

@@ -1,12 +1,12 @@
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { openStore, type Store } from '@caskade/engine'
+import { type OpenOptions, openStore, type Store } from '@caskade/engine'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { contentOf, goldenClock } from './golden-content.js'
+import { contentOf, goldenClock, goldenEncryption } from './golden-content.js'
 
 /**
- * Writes test/fixtures/lsm-v1 and bitcask-v1: `npm run build && node test/dist/golden/golden-main.js [lsm|bitcask]`. Do
+ * Writes test/fixtures/lsm-v1, bitcask-v1 and encrypted-v1: `npm run build && node test/dist/golden/golden-main.js [lsm|bitcask|encrypted]`. Do
  * this only while no release has the format. After that these directories must not change: every later release must be
  * able to read them.
  */
@@ -16,11 +16,15 @@ const key = (i: number) => bytes(`key ${String(i).padStart(3, '0')}`)
 const value = (i: number, round: string) => bytes(`${round} ${i} `.repeat(1 + (i % 7)))
 
 const wanted = process.argv[2]
-if (wanted !== 'bitcask') {
+if (wanted === undefined || wanted === 'lsm') {
   rmSync(join(fixtures, 'lsm-v1'), { recursive: true, force: true })
-  for (const compression of ['lz4', 'none'] as const) await writeLsm(compression)
+  for (const compression of ['lz4', 'none'] as const) await writeLsm(`lsm-v1/${compression}`, { compression })
 }
-if (wanted !== 'lsm') {
+if (wanted === undefined || wanted === 'encrypted') {
+  rmSync(join(fixtures, 'encrypted-v1'), { recursive: true, force: true })
+  await writeLsm('encrypted-v1/directory', { encryption: goldenEncryption })
+}
+if (wanted === undefined || wanted === 'bitcask') {
   rmSync(join(fixtures, 'bitcask-v1'), { recursive: true, force: true })
   await writeBitcask()
 }
@@ -35,11 +39,11 @@ function keep(store: Store, directory: string, golden: string): void {
   writeFileSync(`${target}.ndjson`, lines.join(''))
 }
 
-async function writeLsm(compression: 'lz4' | 'none'): Promise<void> {
+async function writeLsm(golden: string, options: OpenOptions): Promise<void> {
   using temporary = new TemporaryDirectory()
   const directory = join(temporary.path, 'store')
   const store = await openStore(directory, {
-    compression,
+    ...options,
     memtableBytes: 8 << 10,
     tableBytes: 4 << 10,
     blockBytes: 512,
@@ -62,7 +66,7 @@ async function writeLsm(compression: 'lz4' | 'none'): Promise<void> {
   ])
   await store.deleteRange({ gte: bytes('key 110') })
   await put(200, 'last')
-  keep(store, directory, `lsm-v1/${compression}`)
+  keep(store, directory, golden)
   await store.close()
 }
 

@@ -1,3 +1,4 @@
+import { RespClient } from '@caskade/loadgen/testing'
 import { type Node, startNode } from '@caskade/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -33,6 +34,10 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     { error: { code: 'CASKADE_UPGRADE_NEEDED', message: expect.stringContaining(text) } },
   ]
   await allAnswer(5)
+  const client = await RespClient.connect(first.resp.port)
+  onTestFinished(() => client.close())
+  const push = () => client.call('RPUSH', 'a new list', 'element')
+  await vi.waitFor(async () => expect(await push()).toContain('need protocol 6'), patience)
 
   const { formats, member } = nodes[2]!.partitions!.node
   const raise = formats.raise.bind(formats)
@@ -51,4 +56,5 @@ test('finish fails if a disk is full or a node joins in between, and works when 
 
   expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 6, done: true, waiting: [] }])
   for (const node of nodes) await allAnswer(6, node)
+  await vi.waitFor(async () => expect(await push()).toMatch(/^:/), patience)
 })

@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
+import { encodeCommand, freePorts, RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { caskadePath, lastingPorts, ServerProcess } from '../server-process.js'
+import { caskadePath, ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { patience } from './machines.js'
 
@@ -15,7 +15,7 @@ const keys = Array.from({ length: 400 }, (_, i) => `{${i % 20}}key:${i}`)
 
 async function threeNodes() {
   const root = new TemporaryDirectory()
-  const ports = await lastingPorts(9)
+  const ports = await freePorts(9)
   const all = [0, 3, 6].map((at) => `127.0.0.1:${ports[at]}`).join(',')
   const nodes: ServerProcess[] = []
   let logs = ''

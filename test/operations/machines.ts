@@ -1,6 +1,6 @@
 import { join } from 'node:path'
+import { freePorts } from '@caskade/loadgen/testing'
 import { expect, vi } from 'vitest'
-import { lastingPorts } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { Machine } from './machine.js'
 
@@ -17,7 +17,7 @@ export class Machines {
   /** None of them runs yet. */
   static async create(count: number): Promise<Machines> {
     const machines = new Machines()
-    const ports = await lastingPorts(3 * count)
+    const ports = await freePorts(3 * count)
     for (let i = 0; i < count; i++) {
       const name = `machine-${i + 1}`
       const own = { peer: ports[3 * i]!, resp: ports[3 * i + 1]!, http: ports[3 * i + 2]! }

@@ -82,6 +82,22 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     await expectEqualCopies(alone)
   })
 
+  test('os: a machine that has lost power counts as a copy only when it has caught up', async () => {
+    const others = [machines.at(1), machines.at(2)]
+    const writer = new Writer(machines.at(2), 'behind')
+    await writer.more(20)
+    await Machine.cutPower([machines.at(3)])
+    await writer.stop()
+    for (const machine of others) machine.signal('SIGSTOP')
+    await machines.at(3).start()
+    type Report = { node: number; nodes: { node: number }[]; summary: string[] }
+    const { node, nodes, summary } = await machines.at(3).get<Report>('cluster')
+    for (const machine of others) machine.signal('SIGCONT')
+    expect(nodes.find((each) => each.node === node)).toMatchObject({ partitionsBehind: 16 })
+    expect(summary).toContain(`Node ${node} is catching up in 16 partitions.`)
+    await machines.complete()
+  })
+
   test('os: a file system that fails and is mounted again, without a restart of its machine, loses nothing', async () => {
     const writer = new Writer(machines.at(2), 'same-boot')
     await writer.more(100)

@@ -2,10 +2,12 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
-import { caskadePath, lastingPorts } from '../server-process.js'
+import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
+import { makeCertificates } from '../tls/certificates.js'
 import { config, patience } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { followRunbook, type RunbookCluster, type } from './runbook-steps.js'
@@ -15,6 +17,8 @@ const present = join(dirname(caskadePath), '../..')
 const obstacle = whyNotBuildable('8381557')
 let old: string
 let directory: TemporaryDirectory
+let certificates: ReturnType<typeof makeCertificates>
+let tlsPorts: number[]
 const nodes: ReleaseNode[] = []
 const at = (number: number) => nodes[number - 1]!
 
@@ -91,6 +95,13 @@ const filesOf = (path: string) =>
           .digest('hex')}`,
     )
 
+/** The ports that node 2 names to a cluster client with TLS. */
+async function toldTlsPorts(): Promise<Set<number>> {
+  const client = await RespClient.connect(tlsPorts[0]!, '127.0.0.1', 60_000, certificates.pems)
+  const reply = await client.call('CLUSTER', 'NODES').finally(() => client.close())
+  return new Set(Array.from(reply.matchAll(/:(\d+)@/g), ([, port]) => Number(port)))
+}
+
 const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
@@ -101,13 +112,20 @@ describe.skipIf(obstacle !== undefined)(
     beforeAll(async () => {
       old = await builtRelease('8381557')
       directory = new TemporaryDirectory()
-      const ports = await lastingPorts(12)
+      const ports = await freePorts(14)
+      certificates = makeCertificates(join(directory.path, 'tls'))
+      tlsPorts = ports.slice(12)
       for (let i = 0; i < 4; i++) {
         const machine = `machine-${i + 1}`
         const own = { peer: ports[3 * i]!, resp: ports[3 * i + 1]!, http: ports[3 * i + 2]! }
         const first = i === 0 ? [] : [`127.0.0.1:${ports[0]}`]
         const settings = { ...config, machine, join: first, logLevel: 'info', requestTimeoutMs: 30_000 }
-        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, settings))
+        // Nodes 2 and 3 also change over to TLS. The old release ignores these settings.
+        const secure = (i === 1 || i === 2) && {
+          clusterSecret: { secrets: [certificates.secret], tls: 'optional' as const },
+          tls: { ...certificates.files, respPort: 0, httpPort: 0, clusterClientPort: tlsPorts[i - 1] },
+        }
+        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, { ...settings, ...secure }))
       }
       for (const number of [1, 2, 3]) await at(number).start()
       await complete()
@@ -162,7 +180,9 @@ describe.skipIf(obstacle !== undefined)(
     test('the upgrade is finished, and finishing again does nothing', () =>
       underWrites(2, async () => {
         await follow('Restart each node', 3)
+        expect(await toldTlsPorts()).toEqual(new Set([tlsPorts[0]]))
         await follow('Finish')
+        await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
           'The cluster uses protocol 6. There is nothing to do.',
         )

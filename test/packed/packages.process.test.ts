@@ -12,7 +12,7 @@ import { runtimes } from './runtimes.js'
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../..', import.meta.url))
-const libraries = ['mmap', 'engine', 'level', 'client', 'caskade']
+const libraries = ['mmap', 'engine', 'level', 'client', 'backup', 'caskade']
 /** The server and what only it uses. */
 const serverParts = ['server', 'loadgen', 'cluster']
 
@@ -78,6 +78,14 @@ const uses = {
     const remote = await open('${serverUrl}')
     await remote.put(directory, name)
     return (await remote.get(directory)) === 'Ada'
+  }`,
+  '@caskade/backup': `async ({ backup, restore }, directory) => {
+    const { open } = await import('caskade')
+    const db = await open(directory)
+    await db.put('a', 1)
+    await backup(db, directory + '-target', { once: true, encryption: false })
+    await db.close()
+    return (await restore(directory + '-target', directory + '-restored')).records === 1
   }`,
   'caskade/keyv': `({ KeyvCaskade }) => typeof KeyvCaskade === 'function'`,
   'caskade/unstorage': `({ default: driver }) => typeof driver === 'function'`,

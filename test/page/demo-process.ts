@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { caskadePath, lastingPorts } from '../server-process.js'
+import { freePorts } from '@caskade/loadgen/testing'
+import { caskadePath } from '../server-process.js'
 
 export interface Demo extends AsyncDisposable {
   /** Of the first node. */
@@ -10,7 +11,7 @@ export interface Demo extends AsyncDisposable {
 
 /** Runs `caskade demo`. Resolves when its nodes have joined; they are still getting their copies. */
 export async function startDemo(ports?: [resp: number, http: number, peer: number]): Promise<Demo> {
-  const [resp, http, peer] = ports ?? (await lastingPorts(3))
+  const [resp, http, peer] = ports ?? (await freePorts(3))
   const flags = Object.entries({ resp, http, peer }).map(([name, port]) => `--${name}-port=${port}`)
   const child = spawn(process.execPath, [caskadePath, 'demo', ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(child, 'close')

@@ -54,6 +54,37 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(problems).toEqual([])
   })
 
+  test('the history is switched on, and changes show as they happen', async () => {
+    const { url, put } = await start()
+    const { page, problems } = await openPage(browser, `${url}/#/changes`)
+    await confirm(page, 'Switch on')
+    await page.getByText('of at most 24 h').waitFor()
+    await page.getByText('Waiting for changes.').waitFor()
+    await put('order:1', '{"value": "<b>tea</b>"}')
+    await card(page, 'Changes').getByText('<b>tea</b>').waitFor()
+    await expectAccessible(page)
+    await page.getByRole('link', { name: 'order:1' }).click()
+    await card(page, 'order:1').waitFor()
+    expect(problems).toEqual([])
+  })
+
+  test('an index is listed, and its form finds records', async () => {
+    const { url, put } = await start()
+    await put('order:1', '{"value": {"customer": "ada", "total": 5}}')
+    await put('order:2', '{"value": {"customer": "ada", "total": 30}}')
+    await put('order:3', '{"value": {"customer": "bob", "total": 30}}')
+    await put('../indexes/by-customer', '{"prefix": "order:", "paths": ["customer", "total"]}')
+    const { page, problems } = await openPage(browser, `${url}/#/indexes`)
+    await card(page, 'Indexes').getByText('ready', { exact: true }).waitFor()
+    await page.getByLabel('customer is').fill('ada')
+    await page.getByLabel('From (total)').fill('10')
+    await button(page, 'Find').click()
+    await page.getByRole('link', { name: 'order:2' }).waitFor()
+    expect(await card(page, 'Query').getByRole('link').allTextContents()).toEqual(['order:2'])
+    await expectAccessible(page)
+    expect(problems).toEqual([])
+  })
+
   test('a node is not called empty because its deletions outnumber its keys', async () => {
     const { node, url, put } = await start()
     await put('kept', '1')
@@ -195,6 +226,33 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await page.getByText('Not connected').waitFor()
     await start({ password, httpPort: port })
     await card(page, 'Levels').waitFor()
+  })
+
+  test('a read-only user sees records and no button that changes anything, and can change the user', async () => {
+    const { url, put } = await start()
+    await put('a', '{"value": "shown"}')
+    for (const [name, body] of Object.entries({
+      viewer: { rules: '%R~* +@read +info', password: 'x' },
+      default: { rules: 'off' },
+    })) {
+      const headers = { 'content-type': 'application/json' }
+      await fetch(`${url}/api/v1/users/${name}`, { method: 'PUT', headers, body: JSON.stringify(body) })
+    }
+    const { page, problems } = await openPage(browser, `${url}/#/keys/a`, {
+      httpCredentials: { username: 'viewer', password: 'x' },
+    })
+    await page.getByText('viewer (read-only)').waitFor()
+    await card(page, 'a').getByText('shown').waitFor()
+    await page.getByText('Where it is').waitFor()
+    await expectAccessible(page)
+    for (const name of ['New key', 'Edit', 'Delete']) expect(await button(page, name).count()).toBe(0)
+    for (const name of ['Now', 'Ring', 'Indexes', 'Storage', 'Changes']) await showView(page, name)
+    await page.getByText('History is off').waitFor()
+    expect(await button(page, 'Switch on').count()).toBe(0)
+    expect(problems).toEqual([])
+    const link = await page.getByRole('link', { name: 'Change user' }).getAttribute('href')
+    const answer = await fetch(`${url}/${link}`, { headers: { authorization: `Basic ${btoa('viewer:x')}` } })
+    expect([answer.status, answer.headers.get('www-authenticate')]).toEqual([401, expect.stringContaining('Basic')])
   })
 
   test('another site reaches a node neither by its own name (DNS rebinding) nor by the address of the node', async () => {

@@ -1,8 +1,9 @@
 import { RespClient } from '@caskade/loadgen/testing'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { createTestCluster } from '@caskade/server/testing'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { NodeProcesses } from '../chaos/node-processes.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { type Chat, chats } from './pubsub-jobs.js'
+import { type Chat, chats, streamChat } from './pubsub-jobs.js'
 
 const patiently = { timeout: 60_000 }
 const directory = new TemporaryDirectory()
@@ -55,6 +56,18 @@ test.each(Object.keys(chats))('%s at a node alone', async (name) => {
   const instances = await Promise.all([0, 0, 0].map((node) => chats[name]!(nodes.respPorts[node]!)))
   await greet(instances, 'hello')
   await talk(instances, 'alone')
+})
+
+test("socket.io's streams adapter at a node alone, and after two more have joined it", async () => {
+  const cluster = await createTestCluster({ config: { requestTimeoutMs: 30_000 } })
+  onTestFinished(() => cluster.close())
+  const instances = await Promise.all([0, 0].map(() => streamChat(cluster.port)))
+  await greet(instances, 'hello')
+  await talk(instances, 'alone')
+  for (const _ of [2, 3]) instances.push(await streamChat((await cluster.add()).server.resp.port))
+  await cluster.ready()
+  await greet(instances, 'again')
+  await talk(instances, 'three')
 })
 
 test('all of them at three nodes, while one is killed: the users at the other two miss nothing', async () => {

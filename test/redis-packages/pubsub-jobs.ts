@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createAdapter, createShardedAdapter } from '@socket.io/redis-adapter'
+import { createAdapter as createStreamsAdapter } from '@socket.io/redis-streams-adapter'
 import { buildSchema, type ExecutionResult, graphql, parse, subscribe } from 'graphql'
 import { RedisPubSub } from 'graphql-redis-subscriptions'
 import { Redis } from 'ioredis'
@@ -18,7 +19,9 @@ export interface Chat {
   countUsers?(): Promise<number>
 }
 
-async function socketIoChat(adapter: ReturnType<typeof createAdapter | typeof createShardedAdapter>): Promise<Chat> {
+async function socketIoChat(
+  adapter: ReturnType<typeof createAdapter | typeof createShardedAdapter | typeof createStreamsAdapter>,
+): Promise<Chat> {
   const http = createServer().listen(0, '127.0.0.1')
   const server = new Server(http, { adapter })
   server.on('connection', (socket) => {
@@ -80,6 +83,10 @@ async function graphqlChat(port: number): Promise<Chat> {
   })()
   return { heard, say: (text) => graphql({ schema, rootValue, source: `mutation { say(text: "${text}") }` }) }
 }
+
+/** It writes each message to a stream, and does not repeat a write whose leader has died. */
+export const streamChat = (port: number): Promise<Chat> =>
+  socketIoChat(createStreamsAdapter(ioredis(port), { channelPrefix: 'streams' }))
 
 /** Each starts an instance that uses the node at this port, until the end of the test. */
 export const chats: Record<string, (port: number) => Promise<Chat>> = {

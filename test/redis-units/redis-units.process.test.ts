@@ -1,15 +1,42 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { places, type TestedNode } from '../places.js'
+import { rounds } from '@caskade/engine/testing'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { leadingNothing, places, type TestedNode } from '../places.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
 
 /** With the number of tests that pass. */
 const units: [unit: string, passed: number][] = [
-  ['type/string', 70],
-  ['type/incr', 22],
-  ['bitops', 43],
-  ['scripting', 81],
-  ['pubsub', 23],
+  ['type/string', 74],
+  ['type/incr', 24],
+  ['bitops', 44],
+  ['scripting', 98],
+  ['pubsub', 29],
+  ['acl', 64],
+  ['acl-v2', 25],
 ]
+
+/** All together take minutes, so a short run has only the first ones. */
+const ofCollections = Object.entries({
+  bitfield: 16,
+  'type/stream-cgroups': 46,
+  'type/list': 216,
+  sort: 52,
+  'type/hash': 70,
+  'type/set': 95,
+  'type/list-2': 2,
+  'type/stream': 58,
+  'type/zset': 308,
+  'type/list-3': 11,
+}).slice(0, rounds(10, 3))
+
+/** `inCluster`: the section of `skipped-in-cluster.txt` that applies. */
+async function expectUnitToPass(unit: string, count: number, port: number, inCluster?: string): Promise<void> {
+  const onlyAlone = inCluster === undefined ? [] : skippedTests(inCluster, 'skipped-in-cluster.txt')
+  const listed = [...skippedTests(unit), ...onlyAlone]
+  const { passed, skipped, failures } = await runUnit(unit, port, listed)
+  expect.soft(failures).toBe('')
+  expect.soft(new Set(skipped)).toEqual(new Set(listed))
+  expect(passed.length).toBe(count - onlyAlone.length)
+}
 
 describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start, isAlone }) => {
   let server: TestedNode
@@ -20,11 +47,19 @@ describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start,
 
   afterAll(() => server.close())
 
-  // In a cluster a script has 200 ms, which Redis's long ones exceed on a busy machine. Others use keys that are not in KEYS.
-  test.each(units.filter(([unit]) => isAlone || unit !== 'scripting'))('%s', async (unit, count) => {
-    const { passed, skipped, failures } = await runUnit(unit, server.respPort)
-    expect.soft(failures).toBe('')
-    expect.soft(new Set(skipped)).toEqual(new Set(skippedTests(unit)))
-    expect(passed.length).toBe(count)
-  })
+  test.each([...units, ...ofCollections])(
+    '%s',
+    (unit, count) => expectUnitToPass(unit, count, server.respPort, isAlone ? undefined : unit),
+    600_000,
+  )
 })
+
+test.skipIf(!canRunUnits).each(ofCollections.filter(([unit]) => unit === 'sort'))(
+  "Redis's own tests in a cluster with one partition: %s",
+  async (unit, count) => {
+    const server = await leadingNothing(1)
+    onTestFinished(() => server.close())
+    await expectUnitToPass(unit, count, server.respPort, 'sort with one partition')
+  },
+  600_000,
+)

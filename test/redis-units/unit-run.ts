@@ -1,18 +1,17 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { lastingPorts } from '../server-process.js'
+import { freePorts } from '@caskade/loadgen/testing'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const source = fileURLToPath(new URL('../../../.tools/redis', import.meta.url))
-const skippedFile = new URL('../../redis-units/skipped.txt', import.meta.url)
 
 /** Debian's package tcl is installed, and `fetch.sh` has run. */
 export const canRunUnits = existsSync(source) && spawnSync('tclsh', { input: '' }).status === 0
 
-/** The names of the tests of a unit that `skipped.txt` lists. */
-export function skippedTests(unit: string): string[] {
-  const sections = readFileSync(skippedFile, 'utf8').split(/^(?=\[)/m)
+/** The names of the tests of a unit that this file lists. */
+export function skippedTests(unit: string, file = 'skipped.txt'): string[] {
+  const sections = readFileSync(new URL(`../../redis-units/${file}`, import.meta.url), 'utf8').split(/^(?=\[)/m)
   const lines = sections.find((section) => section.startsWith(`[${unit}]`))?.split('\n') ?? []
   return lines.filter((line) => line.startsWith('  ')).map((line) => line.slice(2))
 }
@@ -25,25 +24,44 @@ export interface UnitResult {
   failures: string
 }
 
+const collectionUnits = /^(type\/(list|hash|set|zset|stream)|sort|bitfield)/
+/** For those. `skipped.txt` explains them. */
+const deniedTags = ['needs:debug', 'needs:repl']
+
 /** Two parts of this unit cannot be skipped by name. `skipped.txt` explains them. */
 function leaveOutScriptGroups(path: string): void {
   const withoutFunctions = readFileSync(path, 'utf8').replace('foreach is_eval {0 1}', 'foreach is_eval {1}')
   writeFileSync(path, withoutFunctions.replace('"scripting needs:debug"', '"scripting external:skip"'))
 }
 
+/** Redis's runner would leave out these units for a server that it has not started. Only their first group needs no ACL file. */
+function keepFirstGroup(path: string): void {
+  const [first] = readFileSync(path, 'utf8').split(/^set server_path /m)
+  writeFileSync(path, first!.replace('"acl external:skip"', '"acl"'))
+}
+
+/** Some tests send a blocking read, and change its key at once. In a cluster the change could come first. */
+function waitUntilBlocked(path: string): void {
+  const read = /^ +\$rd XREAD.* BLOCK 0 .*\n(?= +r (DEL|SET|MULTI|FLUSHALL)\b)/gm
+  writeFileSync(path, readFileSync(path, 'utf8').replace(read, '$&wait_for_blocked_client\n'))
+}
+
 /** Runs a unit such as `type/string` with Redis's own runner, against the server on a loopback port. */
-export async function runUnit(unit: string, port: number): Promise<UnitResult> {
+export async function runUnit(unit: string, port: number, skipped: readonly string[]): Promise<UnitResult> {
   // The runner writes into its directory.
   using directory = new TemporaryDirectory()
   cpSync(source, directory.path, { recursive: true })
   leaveOutScriptGroups(`${directory.path}/tests/unit/scripting.tcl`)
-  const [basePort] = await lastingPorts(1)
+  for (const name of ['acl', 'acl-v2']) keepFirstGroup(`${directory.path}/tests/unit/${name}.tcl`)
+  waitUntilBlocked(`${directory.path}/tests/unit/type/stream-cgroups.tcl`)
+  const [basePort] = await freePorts(1)
   const args = [
     ...['tests/test_helper.tcl', '--host', '127.0.0.1', '--port', String(port), '--single', `unit/${unit}`],
     ...['--baseport', String(basePort), '--clients', '1', '--timeout', '100', '--durable'],
     // Values are not stored as in Redis.
     ...['--ignore-encoding', '--ignore-digest'],
-    ...skippedTests(unit).flatMap((name) => ['--skiptest', name]),
+    ...(collectionUnits.test(unit) ? ['--tags', deniedTags.map((tag) => `-${tag}`).join(' ')] : []),
+    ...skipped.flatMap((name) => ['--skiptest', name]),
   ]
   const options = { cwd: directory.path, env: { ...process.env, TERM: 'dumb' }, maxBuffer: 1 << 26 }
   return await new Promise<UnitResult>((resolve) => {
@@ -51,7 +69,7 @@ export async function runUnit(unit: string, port: number): Promise<UnitResult> {
       const named = (line: RegExp) => Array.from(output.matchAll(line), ([, name]) => name!)
       resolve({
         passed: named(/^\[ok\]: (.*) \(\d+ ms\)$/gm),
-        skipped: [...named(/^\[skip\]: (.*)$/gm), ...named(/^\[ignore\]: (.*): [^:\n]*$/gm)],
+        skipped: [...named(/^\[skip\]: (.*)$/gm), ...named(/^\[ignore\]: (.*): (?!Tag: )[^:\n]*$/gm)],
         failures: error === null ? '' : output.replace(/^\[(ok|skip)\].*\n/gm, '').split('The End')[0] + errors,
       })
     })

@@ -1,0 +1,98 @@
+import { deepStrictEqual } from 'node:assert'
+import { setTimeout as delay } from 'node:timers/promises'
+import { connect } from '@caskade/client'
+import type { SeededRandom } from '@caskade/engine/testing'
+import type { TargetNode } from '@caskade/server/verify'
+import { type Database, open } from 'caskade'
+
+const definition = { prefix: 'indexed:', paths: ['n'] }
+const keyCount = 3000
+const patiently = { timeoutMs: 120_000 }
+/** What faults may cause. */
+const passingCodes = [
+  'CASKADE_UNAVAILABLE',
+  'CASKADE_UNCERTAIN',
+  'CASKADE_OVERLOADED',
+  'CASKADE_DISK_FULL',
+  'CASKADE_IO',
+]
+
+const urlOf = (nodes: readonly TargetNode[]) => `caskade://${nodes.map(({ resp }) => `${resp.host}:${resp.port}`)}`
+
+/** JSON records with two indexes. One lasts through all faults, and the other is dropped and built again and again. */
+export class IndexedRecords {
+  readonly #nodes: () => readonly TargetNode[]
+  readonly #random: SeededRandom
+  #loops: Promise<unknown> | undefined
+  #isStopped = false
+  writes = 0
+  builds = 0
+
+  constructor(nodes: () => readonly TargetNode[], random: SeededRandom) {
+    this.#nodes = nodes
+    this.#random = random
+  }
+
+  async start(): Promise<void> {
+    await using db = await open(urlOf(this.#nodes()), patiently)
+    await Promise.all(Array.from({ length: keyCount }, (_, i) => db.put(`indexed:${i}`, { n: [i % 50] })))
+    await db.createIndex('lasting', definition)
+    this.#loops = Promise.all([this.#repeat(20, (db) => this.#write(db)), this.#repeat(500, (db) => this.#build(db))])
+    this.#loops.catch(() => {})
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#loops
+  }
+
+  async #repeat(pauseMs: number, step: (db: Database) => Promise<void>): Promise<void> {
+    while (!this.#isStopped) {
+      try {
+        await using db = await open(urlOf(this.#nodes()), { timeoutMs: 3000 })
+        for (; !this.#isStopped; await delay(pauseMs)) await step(db)
+      } catch (error) {
+        if (!passingCodes.includes((error as { code: string }).code)) throw error
+        await delay(pauseMs)
+      }
+    }
+  }
+
+  async #write(db: Database): Promise<void> {
+    const random = this.#random
+    const first = random.below(keyCount)
+    const operations = Array.from({ length: 1 + random.below(3) }, (_, i) => {
+      const key = `indexed:${first + i}`
+      const value = { n: [random.below(50), random.below(50)] }
+      return random.below(5) === 0 ? { type: 'del' as const, key } : { type: 'put' as const, key, value }
+    })
+    await db.batch(operations)
+    this.writes++
+  }
+
+  async #build(db: Database): Promise<void> {
+    await db.dropIndex('rebuilt')
+    await db.createIndex('rebuilt', definition)
+    this.builds++
+  }
+
+  /** Throws unless both indexes have exactly the entries of a full scan. */
+  async check(): Promise<void> {
+    await using db = await open<{ n: number[] }>(urlOf(this.#nodes()), patiently)
+    await using client = await connect(urlOf(this.#nodes()))
+    await db.createIndex('rebuilt', { prefix: definition.prefix, paths: ['n'] })
+    const records = await db.entries({ prefix: definition.prefix }).toArray()
+    const expected = records.flatMap(([key, { n }]) => Array.from(new Set(n), () => key)).sort()
+    for (const name of ['lasting', 'rebuilt']) {
+      const found = (await db.query(name).toArray()).map(({ key }) => key).sort()
+      deepStrictEqual(found, expected, `a query of the index ${name} differs from a scan`)
+      let cursor: string | undefined
+      do {
+        const step = await client.indexes(patiently).check(name, cursor)
+        const wrong = [...step.missing, ...step.extra].map(String)
+        deepStrictEqual(wrong, [], `the index ${name} has missing or wrong entries of ${wrong}`)
+        cursor = step.cursor
+      } while (cursor !== undefined)
+    }
+  }
+}
