@@ -2,25 +2,26 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { nodeFlags } from '../redis/measured-server.js'
-import { RespClient } from './cluster-load.js'
+import { caskadePath, nodeFlags } from '../redis/measured-server.js'
+import { HttpClient, RespClient } from './cluster-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, sum } from './measured-cluster.js'
 import type { NodeFacts, Order } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
+const ownProgram = dirname(dirname(caskadePath))
 
 export class NodeProcess {
   readonly directory: string
-  ports = { resp: 0, http: 0, peers: 0 }
+  ports = { resp: 0, clusterClient: 0, http: 0, peers: 0 }
   readonly #args: readonly string[]
   #child!: ChildProcess
 
-  constructor(directory: string, members: string, name: string) {
+  constructor(directory: string, members: string, name: string, program: string) {
     this.directory = directory
-    this.#args = [directory, members, name]
+    this.#args = [program, directory, members, name]
   }
 
   /** Also after `stop`. */
@@ -78,28 +79,35 @@ async function createBucket(port: number, kind: BucketKind): Promise<void> {
   if (!response.ok) throw new Error(`the bucket was not created: ${await response.text()}`)
 }
 
+/** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */
 export async function startCaskadeCluster(
   directory: string,
   nodes: number,
   keys: number,
   kind: BucketKind = 'strong',
+  checkout?: string,
 ): Promise<CaskadeCluster> {
-  const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`).start()
+  const program = checkout === undefined ? ownProgram : join(checkout, 'apps/server/dist')
+  const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`, program).start()
   const first = await start(1)
   const members = `127.0.0.1:${first.ports.peers}`
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))
   const processes = [first, ...(await Promise.all(others))]
   const facts = () => Promise.all(processes.map((node) => node.ask()))
-  await settled(facts)
-  const ports = processes.map((node) => node.ports.resp)
-  const leaders = await leadersAt(first.ports.resp, keys)
-  const connect: MeasuredCluster['connect'] = (port, load) => new RespClient(port, load)
+  if (nodes > 1) await settled(facts)
+  const all = allKeys(keys)
+  const anywhere = processes.map(({ ports }) => ({ port: ports.resp, keys: all }))
+  const leaders = nodes > 1 ? await leadersAt(first.ports.resp, keys) : anywhere
+  const httpPortBeside = (port: number) =>
+    processes.find(({ ports }) => ports.resp === port || ports.clusterClient === port)!.ports.http
+  const connect: MeasuredCluster['connect'] = (port, load) =>
+    load.isHttp ? new HttpClient(httpPortBeside(port), load) : new RespClient(port, load)
   if (kind !== 'strong') await createBucket(first.ports.http, kind)
   await fill({ leaders, connect })
-  const all = allKeys(keys)
   return {
     leaders,
-    anywhere: ports.map((port) => ({ port, keys: all })),
+    anywhere,
+    compactors: processes.map((node) => () => node.order({ compact: true })),
     connect,
     facts,
     processes,
@@ -115,6 +123,8 @@ export async function startCaskadeCluster(
       const found = await facts()
       return {
         cpuUs: sum(found.map(({ cpuUs }) => cpuUs)),
+        mainUs: sum(found.map(({ mainThreadUs }) => mainThreadUs)),
+        compactions: Math.min(...found.map(({ compactions }) => compactions)),
         rssBytes: Math.max(...found.map(({ rssBytes }) => rssBytes)),
         frames: sum(found.map(({ framesSent }) => framesSent)),
       }

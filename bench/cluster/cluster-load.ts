@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { Random } from '@caskade/loadgen/random'
+import { HttpResponseReader } from '@caskade/loadgen/testing'
 import { Zipfian } from '@caskade/loadgen/zipfian'
 
 export const valueBytes = 100
@@ -13,6 +15,19 @@ const pairStart = '*3\r\n$3\r\nSET\r\n'.length
 const waitBytes = Buffer.from('*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n')
 const getDigitsEnd = getBytes.length - 2
 const setDigitsEnd = setBytes.length - 2 - valueBytes - `\r\n$${valueBytes}\r\n`.length
+
+/** The first half of each value is a random piece of this, so that values compress by half. */
+const noise = Buffer.from(randomBytes(3 << 18).toString('base64'))
+
+function writeNoise(out: Buffer, valueStart: number): void {
+  const from = Math.floor(Math.random() * (noise.length - valueBytes))
+  for (let i = 0; i < valueBytes / 2; i++) out[valueStart + i] = noise[from + i]!
+}
+
+/** Over zeros that end at `end`. */
+function writeDigits(out: Buffer, end: number, number: number): void {
+  for (let place = end - 1, rest = number; rest > 0; rest = Math.floor(rest / 10)) out[place--] = 48 + (rest % 10)
+}
 
 export const keyOf = (number: number): string => `key:${String(number).padStart(digits, '0')}`
 
@@ -38,6 +53,8 @@ export interface Load {
   reads: number
   /** All of a pipeline are writes, and sent as one `MSET`. */
   isTogether?: boolean
+  /** To the HTTP port of the node, without pipelines. */
+  isHttp?: boolean
 }
 
 /** A client that has one pipeline under way, or none. */
@@ -120,16 +137,10 @@ export class RespClient extends LoadClient {
       const isRead = Math.random() < reads
       const start = at
       at += (isRead ? getBytes : setBytes).copy(out, at, isTogether ? pairStart : 0)
-      let number = next()
-      for (
-        let place = start + (isRead ? getDigitsEnd : setDigitsEnd) - (isTogether ? pairStart : 0) - 1;
-        number > 0;
-        place--
-      ) {
-        out[place] = 48 + (number % 10)
-        number = Math.floor(number / 10)
-      }
-      if (!isRead) this.written++
+      writeDigits(out, start + (isRead ? getDigitsEnd : setDigitsEnd) - (isTogether ? pairStart : 0), next())
+      if (isRead) continue
+      writeNoise(out, at - 2 - valueBytes)
+      this.written++
     }
     this.#missing = isTogether ? 1 : pipeline
     if (this.#waits && this.written > writtenBefore) {
@@ -156,6 +167,50 @@ export class RespClient extends LoadClient {
     }
     this.#rest = bytes.subarray(at)
     if (this.#missing === 0) this.answered()
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+}
+
+const httpHead = (method: string) => `${method} /api/v1/kv/${keyOf(0)} HTTP/1.1\r\nHost: localhost\r\nAccept: */*\r\n`
+const httpBody = `{"value":"${'v'.repeat(valueBytes)}"}`
+const httpGet = `${httpHead('GET')}\r\n`
+const httpPut = `${httpHead('PUT')}Content-Type: application/json\r\nContent-Length: ${httpBody.length}\r\n\r\n${httpBody}`
+const httpDigitsEnd = httpGet.indexOf(' HTTP')
+
+/** A connection that is kept alive, with one GET or PUT of a key under way. */
+export class HttpClient extends LoadClient {
+  readonly #socket: Socket
+  readonly #out = Buffer.alloc(httpPut.length)
+  readonly #reader = new HttpResponseReader()
+  #received: Buffer | undefined
+
+  constructor(port: number, load: Load) {
+    super(load)
+    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true })
+    this.#socket.on('data', (chunk) => this.#receive(chunk))
+  }
+
+  protected send(): void {
+    const isRead = Math.random() < this.load.reads
+    const length = this.#out.write(isRead ? httpGet : httpPut, 'latin1')
+    writeDigits(this.#out, httpDigitsEnd, this.load.next())
+    if (!isRead) {
+      writeNoise(this.#out, length - valueBytes - 2)
+      this.written++
+    }
+    this.#socket.write(this.#out.subarray(0, length))
+  }
+
+  #receive(chunk: Buffer): void {
+    const bytes = this.#received === undefined ? chunk : Buffer.concat([this.#received, chunk])
+    const isWhole = this.#reader.next(bytes, 0, bytes.length) >= 0
+    this.#received = isWhole ? undefined : bytes
+    if (!isWhole) return
+    if (this.#reader.status !== 200) this.failure = bytes.toString()
+    this.answered()
   }
 
   close(): void {

@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
-import { freePort, MeasuredServer } from '../redis/measured-server.js'
+import { freePort } from '@caskade/loadgen/testing'
+import { MeasuredServer } from '../redis/measured-server.js'
 import { keyOf, type Load, LoadClient, valueBytes } from './cluster-load.js'
 import { allKeys, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
@@ -112,7 +113,8 @@ export async function startEtcdCluster(command: string, directory: string, keys:
     leaders,
     anywhere,
     connect: (port, load) => new EtcdClient(port, load),
-    usage: () => usageOf(servers),
+    // Go has no main thread, and etcd nothing to add for the long run.
+    usage: () => usageOf(servers).then((usage) => ({ ...usage, mainUs: usage.cpuUs })),
     [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server.stop('SIGKILL')))),
   }
 }

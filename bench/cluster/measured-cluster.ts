@@ -12,10 +12,14 @@ export interface Target {
 export interface Usage {
   /** Of all processes, with all their threads. */
   cpuUs: number
+  /** The part of their main threads. */
+  mainUs: number
   /** Of the largest process. */
   rssBytes: number
   /** That the nodes have sent each other. */
   frames?: number
+  /** Of the node that has finished the fewest. */
+  compactions?: number
 }
 
 /** Servers on this machine that store the same records together. */
@@ -26,12 +30,15 @@ export interface MeasuredCluster extends AsyncDisposable {
   readonly anywhere: readonly Target[]
   connect(port: number, load: Load): LoadClient
   usage(): Promise<Usage>
+  /** For each server, what makes it begin to rewrite its files. */
+  readonly compactors?: readonly (() => Promise<unknown>)[]
 }
 
 export const sum = (numbers: readonly number[]) => numbers.reduce((total, each) => total + each, 0)
 
 export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage> => ({
-  cpuUs: sum(servers.map((server) => server.cpuUs())),
+  cpuUs: sum(servers.map((server) => server.cpuUs() + server.childrenCpuUs())),
+  mainUs: sum(servers.map((server) => server.mainCpuUs())),
   rssBytes: Math.max(...servers.map((server) => server.rssBytes())),
 })
 

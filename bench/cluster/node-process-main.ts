@@ -1,12 +1,24 @@
 // A node of the measured cluster. Its parent asks over the IPC channel for what no client can see.
-import { writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
-import { startNode } from '@caskade/server'
-import { cpuUsOf } from '../redis/measured-server.js'
+import { pathToFileURL } from 'node:url'
 
-const [dataDir, join, name, peerPort] = process.argv.slice(2) as [string, string, string, string]
+type Arguments = [program: string, dataDir: string, join: string, name: string, peerPort: string]
+// `program`: the directory of the compiled server, which may be that of another release.
+const [program, dataDir, join, name, peerPort] = process.argv.slice(2) as Arguments
+const load = (...paths: string[]) =>
+  import(pathToFileURL(paths.map((path) => `${program}/${path}`).find(existsSync)!).href)
+const { startNode }: typeof import('@caskade/server') = await load('index.js')
+const { adaptHeapGrowth } = await load('cli/heap-growth.js', 'heap-growth.js')
+const scrubInterval = process.env.BENCH_SCRUB_INTERVAL_SECONDS
+const encryptionKey = process.env.BENCH_ENCRYPTION_KEY
+const secret = process.env.BENCH_CLUSTER_SECRET
+// What `caskade server` does with its defaults, but on free ports.
+adaptHeapGrowth()
 const node = await startNode({
-  scrubIntervalSeconds: Number(process.env.BENCH_SCRUB_INTERVAL_SECONDS ?? 0),
+  ...(scrubInterval !== undefined && { scrubIntervalSeconds: Number(scrubInterval) }),
+  ...(encryptionKey !== undefined && { encryption: { keys: [encryptionKey] } }),
+  ...(secret !== undefined && { clusterSecret: { secrets: [secret] } }),
   dataDir,
   respPort: 0,
   httpPort: 0,
@@ -30,6 +42,7 @@ export interface NodeFacts {
   leads: number
   /** Rises by one with each record that its store writes. */
   sequence: number
+  compactions: number
 }
 
 export interface Order {
@@ -38,6 +51,8 @@ export interface Order {
   fill?: { keys: number; version: number }
   /** A member that is dead. */
   remove?: number
+  /** Begins a flush, and then a compaction of all tables. */
+  compact?: boolean
 }
 
 let session: Session | undefined
@@ -59,6 +74,7 @@ async function toggleProfile(path: string): Promise<void> {
 function facts(): NodeFacts {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
+  const { sequence, details } = node.store.stats()
   const isSettled = topology?.rows.every(([row, later], partition) => {
     const { settled, owners } = row!
     return (
@@ -67,14 +83,15 @@ function facts(): NodeFacts {
   })
   return {
     cpuUs: user + system,
-    mainThreadUs: cpuUsOf(`/proc/self/task/${process.pid}`),
+    mainThreadUs: Number.parseInt(readFileSync('/proc/self/schedstat', 'latin1'), 10) / 1000,
     rssBytes: process.memoryUsage.rss(),
     isSettled: isSettled === true && topology!.moves.length === 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
     leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
     member: node.partitions?.node.strong?.self ?? 0,
     leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
-    sequence: node.store.stats().sequence,
+    sequence,
+    compactions: details['lsm.compactions']!,
   }
 }
 
@@ -90,11 +107,17 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, remove }: Order) => {
+process.on('message', async ({ profile, fill, remove, compact }: Order) => {
+  if (compact) void node.store.flush().then(() => node.store.compactRange())
   if (fill !== undefined) await fillStore(fill.keys, fill.version)
   if (remove !== undefined) await removeMember(remove)
   if (profile !== undefined) await toggleProfile(profile)
   process.send!(facts())
 })
 process.on('disconnect', () => process.exit())
-process.send!({ resp: node.resp.port, http: node.http.port, peers: node.peers!.port })
+process.send!({
+  resp: node.resp.port,
+  clusterClient: node.clusterClientPort,
+  http: node.http.port,
+  peers: node.peers!.port,
+})

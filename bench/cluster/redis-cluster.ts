@@ -3,7 +3,8 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { freePort, MeasuredServer } from '../redis/measured-server.js'
+import { freePort } from '@caskade/loadgen/testing'
+import { MeasuredServer } from '../redis/measured-server.js'
 import { RespClient } from './cluster-load.js'
 import { fill, leadersAt, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
@@ -36,6 +37,7 @@ export async function startRedisCluster(directory: string, keys: number): Promis
     anywhere: [],
     connect,
     usage: () => usageOf(servers),
+    compactors: servers.map((server) => () => ask(server.port, 'BGREWRITEAOF')),
     [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server.stop('SIGKILL')))),
   }
 }

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
-import { caskadePath, freePort, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
+import { freePort } from '@caskade/loadgen/testing'
+import { caskadePath, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 
@@ -16,10 +17,10 @@ Imports a file of each format into a new node, and exports the records in each f
 Shows how time, processor time and the command's peak memory grow. Linux only.
 
   --records N   default 1000000
-  --only NAME   only this file, such as csv
+  --only NAME   only this file, such as csv. rdb is a file of redis-server, and is measured only so, beside that server's start
   --store NAME  lsm (default) or bitcask
   --json        one JSON object per line instead of a table
-  --save        writes bench/results/files.json
+  --save        writes bench/results/files.json, or files-rdb.json
 `
 
 const [flag, word] = [{ type: 'boolean' }, { type: 'string' }] as const
@@ -97,7 +98,8 @@ async function measure(bench: string, node: MeasuredServer, records: number, wor
     text(child.stdio[3] as Readable),
     once(child, 'close'),
   ])
-  if (code !== 0 || JSON.parse(out).records !== records) throw new Error(`${bench} has ended with ${code}: ${out}`)
+  if (code !== 0 || (JSON.parse(out).records ?? JSON.parse(out).keys) !== records)
+    throw new Error(`${bench} has ended with ${code}: ${out}`)
   const { userCPUTime, systemCPUTime, maxRSS } = JSON.parse(used) as NodeJS.ResourceUsage
   const rounded = (seconds: number) => Number(seconds.toFixed(2))
   return {
@@ -109,6 +111,24 @@ async function measure(bench: string, node: MeasuredServer, records: number, wor
     nodeCpuSeconds: rounded((node.cpuUs() - nodeCpuUs) / 1e6),
     peakRssBytes: maxRSS * 1024,
   }
+}
+
+/** Has redis-server save strings of 100 bytes, and measures its start with them. */
+async function measureRedis(directory: string, records: number): Promise<Figures> {
+  const port = await freePort()
+  const flags = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--dbfilename', 'file', '--save', '']
+  const start = () => MeasuredServer.start(port, 'redis-server', flags)
+  const writer = await start()
+  const fill =
+    "for i = 1, ARGV[1] do local hex = redis.sha1hex(i) redis.call('set', 'user:' .. i, hex .. redis.sha1hex(hex) .. hex:reverse():sub(21)) end"
+  for (const words of [['EVAL', fill, '0', `${records}`], ['SAVE']])
+    execFileSync('redis-cli', ['-p', `${port}`, ...words])
+  await writer.stop('SIGKILL')
+  const redis = await start()
+  const [seconds, cpuSeconds, peakRssBytes] = [redis.readyAfterUs / 1e6, redis.cpuUs() / 1e6, redis.rssBytes()]
+  await redis.stop('SIGKILL')
+  const fileBytes = statSync(join(directory, 'file')).size
+  return { bench: 'start of redis-server', records, fileBytes, seconds, cpuSeconds, nodeCpuSeconds: 0, peakRssBytes }
 }
 
 async function measureKind(name: string, records: number): Promise<Figures[]> {
@@ -135,10 +155,9 @@ async function measureKind(name: string, records: number): Promise<Figures[]> {
     isReady,
   )
   try {
-    writeFile(file, kinds[name]!, records)
-    const figures = [
-      await measure(`import ${name}`, node, records, ['import', file, url, ...(kinds[name]!.flags ?? [])]),
-    ]
+    const figures = name === 'rdb' ? [await measureRedis(directory, records)] : []
+    if (name !== 'rdb') writeFile(file, kinds[name]!, records)
+    figures.push(await measure(`import ${name}`, node, records, ['import', file, url, ...(kinds[name]?.flags ?? [])]))
     for (const format of name === 'ndjson' ? ['ndjson', 'json', 'csv'] : [])
       figures.push(await measure(`export ${format}`, node, records, ['export', file, url, '--format', format]))
     return figures
@@ -165,7 +184,8 @@ if (values.help) process.stdout.write(usage)
 else {
   const records = Number(values.records ?? 1_000_000)
   if (!Number.isInteger(records) || records < 10) throw new Error('--records is a whole number from 10')
-  if (values.only !== undefined && !(values.only in kinds)) throw new Error(`--only is one of ${Object.keys(kinds)}`)
+  if (values.only !== undefined && values.only !== 'rdb' && !(values.only in kinds))
+    throw new Error(`--only is one of ${Object.keys(kinds)},rdb`)
   const lines: Figures[] = []
   for (const name of values.only === undefined ? Object.keys(kinds) : [values.only])
     for (const count of [Math.round(records / 10), records])
@@ -175,5 +195,10 @@ else {
       }
   if (!values.json) console.log(tableOf(lines, records))
   const command = `npm run -s bench:files -- ${process.argv.slice(2).join(' ')}`
-  if (values.save) saveResults('files', { command, settings: { store: values.store ?? 'lsm' }, lines })
+  if (values.save)
+    saveResults(values.only === 'rdb' ? 'files-rdb' : 'files', {
+      command,
+      settings: { store: values.store ?? 'lsm' },
+      lines,
+    })
 }

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { RespClient } from '@caskade/loadgen/testing'
-import { caskadePath, freePort, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
+import { freePort, RespClient } from '@caskade/loadgen/testing'
+import { caskadePath, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
 import { saveResults } from '../results-writer.js'
 
 const usage = `npm run -s bench:page -- [options]

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { connect, createServer } from 'node:net'
+import { connect } from 'node:net'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -16,24 +16,13 @@ export { nodeFlags } from '@caskade/server/node-flags'
 /** Unit of the CPU times in /proc: 100 a second on every Linux that Node runs on. */
 const ticksPerSecond = 100
 
-/** User and system time of the process or thread with this directory in /proc. */
-export function cpuUsOf(directory: string): number {
+/** User and system time of the process or thread with this directory in /proc, or of its children that have ended. */
+export function cpuUsOf(directory: string, ofChildren = false): number {
   const fields = readFileSync(`${directory}/stat`, 'utf8')
     .replace(/^.*\) /s, '')
     .split(' ')
-  return ((Number(fields[11]) + Number(fields[12])) * 1e6) / ticksPerSecond
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(0, '127.0.0.1', resolve)
-  })
-  const address = server.address()
-  await new Promise((resolve) => server.close(resolve))
-  if (address === null || typeof address === 'string') throw new Error('no free port')
-  return address.port
+  const user = ofChildren ? 13 : 11
+  return ((Number(fields[user]) + Number(fields[user + 1])) * 1e6) / ticksPerSecond
 }
 
 function answersPing(port: number): Promise<boolean> {
@@ -99,7 +88,12 @@ export class MeasuredServer {
     return cpuUsOf(`/proc/${this.#child.pid}`)
   }
 
-  /** The same to the microsecond, but without threads that have ended. */
+  /** Redis rewrites its log in a child process. */
+  childrenCpuUs(): number {
+    return cpuUsOf(`/proc/${this.#child.pid}`, true)
+  }
+
+  /** As `cpuUs` to the microsecond, but without threads that have ended. */
   exactCpuUs(): number {
     const threads = `/proc/${this.#child.pid}/task`
     let ns = 0

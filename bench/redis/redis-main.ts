@@ -8,7 +8,8 @@ import { commit, machine } from '../machine.js'
 import { saveResults } from '../results-writer.js'
 import { textTable } from '../text-table.js'
 import { type BenchmarkResult, parseBenchmarkCsv } from './benchmark-csv.js'
-import { caskadePath, freePort, MeasuredServer, nodeFlags } from './measured-server.js'
+import type { MeasuredServer } from './measured-server.js'
+import { type Subject, subjects } from './subjects.js'
 
 const usage = `npm run -s bench:redis -- [options]
 
@@ -20,8 +21,9 @@ Needs redis-server and redis-benchmark on the PATH.
   --repetitions N   measurements of each server, in turn, each with an empty directory; the median counts; default 5
   --pipelines LIST  default 1,16,64
   --seconds N       about how long each measurement takes, default 3
+  --collections     commands over lists, sets, hashes, sorted sets and streams, in place of the others
   --json            one JSON object per line instead of the table
-  --save            writes bench/results/redis.json
+  --save            writes bench/results/redis.json, or redis-collections.json
 `
 
 const { values } = parseArgs({
@@ -29,6 +31,7 @@ const { values } = parseArgs({
     repetitions: { type: 'string', default: '5' },
     pipelines: { type: 'string', default: '1,16,64' },
     seconds: { type: 'string', default: '3' },
+    collections: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     save: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -59,31 +62,14 @@ const plainTests = [
   { name: 'get', args: ['-t', 'get'], share: 1 },
 ]
 const scriptTests = [{ name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__rand_int__', '1', '60'], share: 0.25 }]
+const collectionTests = [
+  ...['lpush', 'rpop', 'sadd', 'spop', 'hset', 'zadd', 'zpopmin'].map((name) => ({ name, args: ['-t', name] })),
+  { name: 'xadd', args: ['XADD', 'events', 'MAXLEN', '~', '10000', '*', 'id', '__rand_int__'] },
+].map((test) => ({ ...test, share: 0.1 }))
 // About as many as Redis answers in a second on a small machine.
 const requestsPerSecond = (depth: number) => (depth === 1 ? 70_000 : depth < 32 ? 500_000 : 800_000)
 
 const run = promisify(execFile)
-
-const subjects = {
-  redis: async (directory: string) => {
-    const port = await freePort()
-    const durability = ['--appendonly', 'yes', '--appendfsync', 'everysec', '--save', '']
-    return MeasuredServer.start(port, 'redis-server', ['--port', String(port), '--dir', directory, ...durability])
-  },
-  caskade: async (directory: string) => {
-    const [resp, http] = [await freePort(), await freePort()]
-    const ports = ['--resp-port', String(resp), '--http-port', String(http)]
-    return MeasuredServer.start(resp, process.execPath, [
-      ...nodeFlags,
-      caskadePath,
-      'server',
-      '--data-dir',
-      directory,
-      ...ports,
-    ])
-  },
-}
-type Subject = keyof typeof subjects
 
 interface Measurement extends BenchmarkResult {
   bench: string
@@ -126,7 +112,7 @@ async function measure(order: readonly Subject[]): Promise<Measurement[]> {
     await delay(10_000)
     for (const { subject, server, start } of servers) starts[subject].push({ ...start, rssBytes: server.rssBytes() })
     // Scripts come last, so that SET and GET do not meet their keys and their background work.
-    for (const tests of [plainTests, scriptTests]) {
+    for (const tests of values.collections ? [collectionTests] : [plainTests, scriptTests]) {
       for (const { args, share } of tests)
         for (const { server } of servers) await benchmark(server, args, 16, share * 1_000_000)
       for (const depth of pipelines)
@@ -191,7 +177,7 @@ const comparedStarts = startFigures.map(({ bench, figure, label, unit }) => {
   return { lines, row: [label, (redis / unit).toFixed(1), (ours / unit).toFixed(1), ratio.toFixed(3)] }
 })
 /** How many times as long as a SET the script takes. */
-const scriptCosts = pipelines.map((depth) => {
+const scriptCosts = (values.collections ? [] : pipelines).map((depth) => {
   const [set, script] = [median(of(`redis-set-p${depth}`, 'caskade')), median(of(`redis-eval-p${depth}`, 'caskade'))]
   return {
     bench: `redis-eval-per-set-p${depth}`,
@@ -247,7 +233,7 @@ else {
 
 if (values.save) {
   const { stdout: redisVersion } = await run('redis-server', ['--version'])
-  const path = saveResults('redis', {
+  const path = saveResults(values.collections ? 'redis-collections' : 'redis', {
     command: `npm run -s bench:redis -- ${process.argv.slice(2).join(' ')}`,
     settings: {
       redis: `${redisVersion.trim()}; appendonly yes, appendfsync everysec, no RDB snapshots`,

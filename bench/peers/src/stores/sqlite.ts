@@ -47,7 +47,7 @@ export const sqlite: Peer = {
   },
 }
 
-async function openSqlite(directory: string, synchronous: 'NORMAL' | 'FULL') {
+export async function openSqlite(directory: string, synchronous: 'NORMAL' | 'FULL') {
   const { default: Sqlite } = await import('better-sqlite3')
   const db = new Sqlite(`${directory}/data.sqlite`)
   for (const pragma of [

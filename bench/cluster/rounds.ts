@@ -1,0 +1,118 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { chooseFrom, closedLoop, type Distribution, type LoadClient, openLoop } from './cluster-load.js'
+import { type MeasuredCluster, sum } from './measured-cluster.js'
+
+export interface Subject {
+  readonly name: string
+  readonly cluster: MeasuredCluster
+  /** What its other threads take for a write in the long run. 0: not measured. */
+  threadsUsPerWrite: number
+}
+
+export interface Way {
+  readonly pipeline: number
+  readonly connections: number
+  /** Clients go to any node, not to the leaders of their keys. */
+  readonly isAnywhere?: boolean
+  readonly distribution?: Distribution
+  /** Operations are due at this rate. Absent: as many as the cluster answers. */
+  readonly perSecond?: number
+  /** Default 0.7. */
+  readonly reads?: number
+  readonly isTogether?: boolean
+  readonly isHttp?: boolean
+}
+
+/** One row of the results. */
+export interface Trial {
+  readonly bench: string
+  readonly subject: Subject
+  readonly way: Way
+}
+
+/** Loads the cluster while `during` runs. */
+export async function load(cluster: MeasuredCluster, way: Way, during: () => Promise<unknown>): Promise<LoadClient[]> {
+  const { pipeline, distribution = 'uniform', perSecond, reads = 0.7, isTogether = false, isHttp = false } = way
+  const targets = way.isAnywhere ? cluster.anywhere : cluster.leaders
+  const next = targets.map((target) => chooseFrom(target.keys, distribution))
+  const clients = Array.from({ length: way.connections }, (_, i) => {
+    const place = i % targets.length
+    return cluster.connect(targets[place]!.port, { pipeline, next: next[place]!, reads, isTogether, isHttp })
+  })
+  const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline)
+  await during()
+  end()
+  await Promise.all(clients.map((client) => client.stop()))
+  const failure = clients.find((client) => client.failure !== '')?.failure
+  if (failure !== undefined) throw new Error(`an operation has failed: ${failure}`)
+  return clients
+}
+
+export const forSeconds = (seconds: number) => (): Promise<void> => delay(seconds * 1000)
+
+/** What one round of a trial has found. Times are for one operation. */
+export interface Round {
+  readonly n: number
+  readonly writes: number
+  readonly opsPerSec: number
+  readonly percentilesUs: readonly [p50: number, p99: number, p999: number]
+  readonly mainUs: number
+  readonly threadsUs: number
+  readonly rssBytes: number
+  readonly frames: number
+}
+
+export async function runRound({ subject: { cluster }, way }: Trial, during: () => Promise<unknown>): Promise<Round> {
+  const before = await cluster.usage()
+  const startMs = performance.now()
+  const clients = await load(cluster, way, during)
+  const tookMs = performance.now() - startMs
+  const after = await cluster.usage()
+  const n = sum(clients.map(({ done }) => done))
+  const latencies = Float64Array.from(clients.flatMap((client) => client.latencies)).sort()
+  const percentile = (share: number) => Math.round(latencies[Math.floor(latencies.length * share)]!)
+  const mainUs = (after.mainUs - before.mainUs) / n
+  return {
+    n,
+    writes: sum(clients.map(({ written }) => written)),
+    opsPerSec: (n / tookMs) * 1000,
+    percentilesUs: [percentile(0.5), percentile(0.99), percentile(0.999)],
+    mainUs,
+    threadsUs: Math.max(0, (after.cpuUs - before.cpuUs) / n - mainUs),
+    rssBytes: after.rssBytes,
+    frames: (after.frames ?? 0) - (before.frames ?? 0),
+  }
+}
+
+/**
+ * Flushes and compactions fall into few rounds or none, and a median would leave them out. So each round gets the mean of
+ * the other threads in all rounds, or their time for its writes in the long run, if that is more.
+ */
+export function withThreadsSpread(rounds: readonly Round[], threadsUsPerWrite: number): Round[] {
+  const meanUs = sum(rounds.map(({ n, threadsUs }) => n * threadsUs)) / sum(rounds.map(({ n }) => n))
+  return rounds.map((round) => ({
+    ...round,
+    threadsUs: Math.max(meanUs, (threadsUsPerWrite * round.writes) / round.n),
+  }))
+}
+
+/** The trials take turns, because the speed of the machine changes. A first, shorter turn does not count. */
+export async function inTurns(trials: readonly Trial[], count: number, seconds: number): Promise<Map<Trial, Round[]>> {
+  for (const { subject, way } of trials) await load(subject.cluster, way, forSeconds(seconds / 3))
+  const found = trials.map((): Round[] => [])
+  for (let round = 0; round < count; round++)
+    for (const [i, trial] of trials.entries()) found[i]!.push(await runRound(trial, forSeconds(seconds)))
+  return new Map(trials.map((trial, i) => [trial, withThreadsSpread(found[i]!, trial.subject.threadsUsPerWrite)]))
+}
+
+export const cpuUsOfRound = ({ mainUs, threadsUs }: Round): number => mainUs + threadsUs
+
+export const medianBy = <T>(items: readonly T[], figure: (item: T) => number): T =>
+  items.toSorted((a, b) => figure(a) - figure(b))[items.length >> 1]!
+
+/** The median of the ratios within each turn. */
+export const medianRatio = (rounds: readonly Round[], others: readonly Round[], figure: (round: Round) => number) =>
+  medianBy(
+    rounds.map((round, i) => figure(round) / figure(others[i]!)),
+    (ratio) => ratio,
+  )
