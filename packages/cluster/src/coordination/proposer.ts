@@ -7,6 +7,7 @@ import type { AcceptedMessage, PromiseMessage } from './coordination-format.js'
 import { votersWithout } from './give-up-changes.js'
 import type { Register, RegisterOperation, RegisterReply } from './register.js'
 import { decodeTopology, encodeTopology, sameTopology } from './topology-format.js'
+import { VoterReports } from './voter-reports.js'
 
 export interface ProposerConfig {
   /** Voters that have not answered are asked again after this time. */
@@ -38,6 +39,11 @@ export interface ProposerSink {
 }
 
 type VoterSet = readonly MemberNumber[]
+
+interface Operation extends RegisterOperation {
+  /** Only of a read. */
+  readonly reports?: VoterReports
+}
 
 interface Attempt {
   readonly ballot: Ballot
@@ -80,7 +86,7 @@ export class Proposer implements Register {
   /** The newest topology that is known to be chosen. */
   #base: Topology
   #counter = 0
-  readonly #waiting: RegisterOperation[] = []
+  readonly #waiting: Operation[] = []
   #attempt: Attempt | undefined
   /** When the next attempt begins, if none is running. */
   #retryAtMs = 0
@@ -111,7 +117,8 @@ export class Proposer implements Register {
   }
 
   read(deadlineMs: number, reply: RegisterReply, now: Now): void {
-    this.#enqueue({ value: undefined, deadlineMs, reply, proposed: false }, now)
+    const reports = new VoterReports(this.#counter)
+    this.#enqueue({ value: undefined, deadlineMs, reply, proposed: false, reports }, now)
   }
 
   compareAndSet(value: Topology, deadlineMs: number, reply: RegisterReply, now: Now): void {
@@ -128,6 +135,7 @@ export class Proposer implements Register {
     this.#losses = 0
     this.#base = topology
     if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#begin(now)
+    this.#endReportedReads(now)
   }
 
   /** No survivor hears from these members any more, and none knows a newer topology than this node: see `GiveUp`. */
@@ -141,6 +149,26 @@ export class Proposer implements Register {
   }
 
   onPromise(message: PromiseMessage, now: Now): void {
+    const { member, boot } = message.ballot
+    if (member !== this.#self.member || boot !== this.#self.boot) return
+    for (const { reports } of this.#waiting) reports?.note(message)
+    this.#countPromise(message, now)
+    this.#endReportedReads(now)
+  }
+
+  /** See `VoterReports`. A read whose own attempt still runs goes on, because it may be completing a value. */
+  #endReportedReads(now: Now): void {
+    const base = this.#base
+    const sets = this.#sets([base.voters])
+    const ended = this.#waiting.slice(this.#attempt === undefined ? 0 : 1).filter(({ reports }) => {
+      const voters = reports?.votersUpTo(base.epoch)
+      return voters !== undefined && voters.size > 0 && sets.every((set) => hasMajority(set, voters))
+    })
+    for (const read of ended) this.#waiting.splice(this.#waiting.indexOf(read), 1)
+    for (const { reply } of ended) reply.done(base, now)
+  }
+
+  #countPromise(message: PromiseMessage, now: Now): void {
     const attempt = this.#attempt
     if (attempt === undefined || attempt.proposal !== undefined) return
     if (compareBallots(message.ballot, attempt.ballot) !== 0) return
@@ -158,6 +186,7 @@ export class Proposer implements Register {
     if (attempt?.proposal === undefined || compareBallots(message.ballot, attempt.ballot) !== 0) return
     if (compareBallots(message.promised, attempt.ballot) > 0) {
       this.#lose(message.promised, now)
+      this.#endReportedReads(now)
       return
     }
     attempt.accepted.add(message.voter)
@@ -181,7 +210,7 @@ export class Proposer implements Register {
     else if (now.monotonicMs >= this.#resendAtMs) this.#ask(attempt, now)
   }
 
-  #enqueue(operation: RegisterOperation, now: Now): void {
+  #enqueue(operation: Operation, now: Now): void {
     this.#waiting.push(operation)
     if (this.#waiting.length === 1 && now.monotonicMs >= this.#retryAtMs) this.#begin(now)
   }

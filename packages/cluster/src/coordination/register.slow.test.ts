@@ -124,11 +124,50 @@ test('a node that has lost many races does not wait long once another one has wo
     proposer.onTimer(now)
     return pauseMs
   }
-  proposer.read(1e9, { done() {}, conflict() {}, failed() {} }, now)
+  const later = { ...topology, epoch: topology.epoch + 2 }
+  proposer.compareAndSet(later, 1e9, { done() {}, conflict() {}, failed() {} }, now)
   const { backoffMinMs, backoffMaxMs } = defaultProposerConfig
   expect(Array.from({ length: 10 }, lose).at(-1)).toBe(backoffMaxMs)
   proposer.learn({ ...topology, epoch: topology.epoch + 1 }, now)
   expect(lose()).toBe(backoffMinMs)
+})
+
+/** A change that changes nothing. */
+const read = { type: 'rows', steps: [] } as const
+
+/** Node 1 reads again and again, while all others change the topology as often as they can. */
+function readsBesideChanges(seed: number, nodes: number, faults: Faults) {
+  const world = new CoordinationWorld(seed, nodes, faults)
+  const latest: ChangeSeen[] = []
+  while (world.nowMs < 12_000) {
+    for (let member = 1; member <= nodes; member++) {
+      if (latest[member] !== undefined && latest[member]!.result === undefined) continue
+      world.change(member, member === 1 ? read : { type: 'readdress', member, address: `at ${world.nowMs}` }, 2000)
+      latest[member] = world.changes.at(-1)!
+    }
+    world.run(20)
+  }
+  return world.changes.filter(({ result }) => result !== undefined)
+}
+
+test('a read is answered although other nodes win all races', () => {
+  const reads = readsBesideChanges(1, 10, { ...noFaults, delayMaxMs: 120 }).filter(({ change }) => change === read)
+  expect(reads.length).toBeGreaterThan(12)
+  expect(reads.filter(({ result }) => result!.status !== 'ok').length).toBeLessThan(2)
+})
+
+test('a read that has lost its race sees every change that was acknowledged before it', () => {
+  for (const seed of [1, 2, 3]) {
+    const done = readsBesideChanges(seed, 3, { ...noFaults, loss: 0.3, duplicate: 0.1, delayMaxMs: 20 }).flatMap(
+      ({ result, ...seen }) => (result!.status === 'ok' ? { ...seen, epoch: result!.epoch } : []),
+    )
+    const stale = done.filter(
+      ({ change, beganAtMs, epoch }) =>
+        change === read && done.some((each) => each.endedAtMs < beganAtMs && each.epoch > epoch),
+    )
+    expect(done.length).toBeGreaterThan(30)
+    expect(stale).toEqual([])
+  }
 })
 
 test('a change that comes too late is answered without the voters', () => {
