@@ -63,8 +63,8 @@ export class StrongHistory extends StrongCluster {
     this.tell(this.member(leader))
   }
 
-  write(leader: MemberNumber): void {
-    this.operate(this.member(leader), 'a', true)
+  write(leader: MemberNumber, key = 'a'): void {
+    this.operate(this.member(leader), key, true)
   }
 
   read(leader: MemberNumber): void {

@@ -27,6 +27,9 @@ const lossesMax = 10
 /** Such a follower is only asked what it has, after so many times `retryMs`, unless an entry waits for a majority. */
 const silencePatience = 20
 
+/** More bytes of entries than these are repeated only when the follower says that it lacks them: it may just be slow. */
+const repeatedBytesMax = 1024
+
 /** A node gets the pieces of at most so many snapshots at the same time. */
 const sharesMax = 16
 
@@ -256,11 +259,13 @@ export class Leading {
     const isSilent = (refuses || progress.losses > lossesMax) && commit === journal.last
     const lostAtMs = isSilent ? progress.sentAtMs + silencePatience * config.retryMs : this.#lostAtMs(owner, progress)
     const isLost = !isLevel && now.monotonicMs >= lostAtMs
-    if (isLost) {
+    if (isLost) progress.losses++
+    const asksFirst = isLost && !isSilent && progress.losses <= lossesMax && hasMuchUnderWay(owner, progress)
+    if (isLost && !asksFirst) {
       setUnanswered(progress, 0)
       // It probably lacks only the newest entry. If not, it says what it has. It does not answer entries that it has
       // forgotten.
-      const asks = ++progress.losses > lossesMax || progress.has === -1
+      const asks = progress.losses > lossesMax || progress.has === -1
       if (isSilent) progress.next = journal.last + 1
       else progress.next = asks ? Math.max(journal.last, journal.base + 1) : progress.has + 1
     }
@@ -277,7 +282,7 @@ export class Leading {
     if (!isLost && !isAwaited && (progress.next > journal.last || room <= 0)) return isLevel
     progress.sentAtMs = now.monotonicMs
     const before = progress.next - 1
-    const entries = room > 0 ? journal.after(before, room) : []
+    const entries = room > 0 && !asksFirst ? journal.after(before, room) : []
     this.#parts.send(owner, member, {
       kind: 'append',
       partition,
@@ -339,9 +344,7 @@ export class Leading {
     const isQueued = snapshot.hasBegun && !sending.has(snapshot) && sending.size >= sharesMax
     const isStuck = now.monotonicMs - (isQueued ? takenAtMs : snapshot.waitsSinceMs) > snapshotPatience * config.retryMs
     if (isStuck || !snapshot.follow()) {
-      this.#endSnapshot(progress)
-      // Asks what it has.
-      progress.has = -1
+      this.#giveUpSnapshot(progress)
       return
     }
     if (isQueued && snapshot.hasUnsentPiece) queued.add(snapshot)
@@ -352,6 +355,12 @@ export class Leading {
     if (snapshot.hasBegun) sending.add(snapshot)
     const { partition, time, journal } = owner
     this.#parts.send(owner, to, { kind: 'piece', partition, term, time, last: journal.last, ...piece })
+  }
+
+  /** The follower is asked again what it has. */
+  #giveUpSnapshot(progress: Progress): void {
+    this.#endSnapshot(progress)
+    progress.has = -1
   }
 
   #endSnapshot(progress: Progress): void {
@@ -420,10 +429,7 @@ export class Leading {
     const progress = owner.office?.progressOf(from)
     if (progress === undefined) return
     // The new process ignores the rest of the snapshot, which would hold up those of other partitions.
-    if (wasKnown && progress.snapshot !== undefined) {
-      this.#endSnapshot(progress)
-      progress.has = -1
-    }
+    if (wasKnown && progress.snapshot !== undefined) this.#giveUpSnapshot(progress)
     progress.applied = 0
     progress.sentAtMs = Number.NEGATIVE_INFINITY
   }
@@ -538,6 +544,14 @@ function makeRoom({ sending, queued }: Flow, snapshot: SnapshotSender): void {
   if (!sending.delete(snapshot) || next === undefined) return
   queued.delete(next)
   next.wake()
+}
+
+function hasMuchUnderWay({ journal }: Owner, { has, next }: Progress): boolean {
+  if (has < journal.base) return false
+  let bytes = 0
+  for (let number = has + 1; number < next && bytes <= repeatedBytesMax; number++)
+    bytes += entryBytes(journal.entry(number)!)
+  return bytes > repeatedBytesMax
 }
 
 function setUnanswered(progress: Progress, bytes: number): void {

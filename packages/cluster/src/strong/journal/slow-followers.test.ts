@@ -36,6 +36,21 @@ test('an entry is sent less and less often to a follower that answers nothing', 
   expect(sentIn(800)).toBe(2)
 })
 
+test('a long entry is sent again only to a follower that says it lacks it', () => {
+  const history = new StrongHistory()
+  history.write(1, 'a'.repeat(2000))
+  const sentTo: number[] = []
+  // Member 2 has the entry, but its answers are late. Member 3 has not got it.
+  history.work(100, [1, 2, 3], (message, to) => {
+    if (message.kind !== 'append' || message.entries.length === 0) return message.kind === 'appended'
+    sentTo.push(to)
+    return to === 3 && !sentTo.slice(0, -1).includes(3)
+  })
+  expect(sentTo).toEqual([2, 3, 3])
+  history.work(100, [1, 2, 3])
+  for (const member of [1, 2, 3]) expect(history.member(member).node.status(1)).toMatchObject({ applied: 2 })
+})
+
 test('a new leader without a majority asks less and less often, and takes office when the others are back', () => {
   const history = new StrongHistory()
   history.appoint(2)
