@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { freePort } from '@caskade/loadgen/testing'
 import { type NodeConfig, startNode } from '@caskade/server'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -204,7 +205,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
 
   test('with a password: the page works, disconnects while hidden, and tells when its node is away', async () => {
     const password = 'secret'
-    const { node } = await start({ password, store: 'bitcask' })
+    const { node } = await start({ password, store: 'bitcask', httpPort: await freePort() })
     const { port } = node.http
     const { page, problems } = await openPage(browser, `http://node.test:${port}/#/keys/a`, {
       httpCredentials: { username: '', password },

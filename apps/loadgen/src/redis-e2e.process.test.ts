@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { freePort } from './testing/free-ports.js'
 import { runForTest } from './testing/test-run.js'
 
 const present = spawnSync('redis-server', ['--version']).status === 0
@@ -17,11 +17,7 @@ describe.skipIf(!present)('against redis-server', () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'loadgen-redis-'))
-    const probe = createServer().listen(0, '127.0.0.1')
-    await once(probe, 'listening')
-    port = (probe.address() as AddressInfo).port
-    probe.close()
-    await once(probe, 'close')
+    port = await freePort()
     redis = spawn('redis-server', [
       '--port',
       String(port),

@@ -49,7 +49,7 @@ export class StoreNode implements AsyncDisposable {
   }
 
   /** Resolves when the node answers. If it does not, the error contains what it printed. */
-  static async start(store: StoreKind): Promise<StoreNode> {
+  static async start(store: StoreKind, triesLeft = 3): Promise<StoreNode> {
     const node = new StoreNode(store, await freePort(), await freePort())
     let end: string | undefined
     void node.#ended.then((reason) => {
@@ -62,6 +62,8 @@ export class StoreNode implements AsyncDisposable {
         continue
       }
       await node[Symbol.asyncDispose]()
+      // Another process was faster than the node.
+      if (triesLeft > 0 && end?.includes('is taken by another process')) return StoreNode.start(store, triesLeft - 1)
       const { command } = nodeCommand()
       throw new Error(
         `'${command}' did not start a node with --store ${store}: ${end ?? 'it does not answer'}. ` +

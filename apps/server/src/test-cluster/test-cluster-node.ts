@@ -3,6 +3,7 @@ import type { NodeConfig } from '../config/node-config.js'
 import { type Node, startNode } from '../node.js'
 import { copyDirectory } from './directories.js'
 import type { Network } from './network.js'
+import { PortBlock } from './port-block.js'
 
 /** A node of a test cluster. Its ports stay the same after a restart. */
 export interface TestClusterNode {
@@ -27,8 +28,7 @@ export class NodeRunner implements TestClusterNode {
   port = 0
   peerPort = 0
   #httpPort = 0
-  #clusterClientPort = 0
-  #tlsPorts = { resp: 0, http: 0, clusterClient: 0 }
+  #block: PortBlock | undefined
   readonly #config: Partial<NodeConfig>
   readonly #network: Network
   #server: Node | undefined
@@ -66,22 +66,24 @@ export class NodeRunner implements TestClusterNode {
     return this.#inTurn(async () => {
       if (this.isRunning) return
       this.#network.plug(this)
-      const { resp: respPort, http: httpPort, clusterClient: clusterClientPort } = this.#tlsPorts
+      this.#block ??= await PortBlock.take(this.host)
+      const { ports } = this.#block
+      const clientPorts = (first: number) => ({
+        respPort: ports[first]!,
+        httpPort: ports[first + 1]!,
+        clusterClientPort: ports[first + 2]!,
+      })
       const server = await startNode({
         ...this.#config,
-        tls: this.#config.tls && { ...this.#config.tls, respPort, httpPort, clusterClientPort },
-        respPort: this.port,
-        httpPort: this.#httpPort,
-        clusterClientPort: this.#clusterClientPort,
-        peerPort: this.peerPort,
+        tls: this.#config.tls && { ...this.#config.tls, ...clientPorts(3) },
+        ...clientPorts(0),
+        peerPort: ports[6]!,
         testCluster: { ...this.#config.testCluster, connect: (address) => this.#network.connect(this, address) },
       })
       this.#server = server
       void server.removed.then(() => this.stop())
       this.port = server.resp.port
       this.#httpPort = server.http.port
-      this.#clusterClientPort = server.clusterClientPort
-      this.#tlsPorts = server.tlsPorts ?? this.#tlsPorts
       this.peerPort = server.peers?.port ?? 0
     })
   }
@@ -91,8 +93,12 @@ export class NodeRunner implements TestClusterNode {
   }
 
   /** Ends the node at once, for good. */
-  halt(): Promise<void> {
-    return this.#end((server) => this.#disconnect(server))
+  async halt(): Promise<void> {
+    try {
+      await this.#end((server) => this.#disconnect(server))
+    } finally {
+      await this.#block?.release()
+    }
   }
 
   /**

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory } from '../testing/test-node.js'
 import { createTestCluster, type TestClusterNode, type TestClusterOptions } from './index.js'
+import { PortBlock } from './port-block.js'
 
 const patiently = { timeout: 60_000 }
 const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
@@ -133,6 +134,15 @@ test('a closed cluster leaves no timer, descriptor, listener or file; an open on
   expect(during.files).toHaveLength(1)
   expect(after).toEqual({ ...before, timers: [], files: [] })
   expect([stderr, readdirSync(directory)]).toEqual(['', []])
+})
+
+test('a stopped node keeps its ports from the system and from other test clusters', async () => {
+  const cluster = await clusterOf({ nodes: 1 })
+  await cluster.stop(1)
+  const blocks = await Promise.all(Array.from({ length: 200 }, () => PortBlock.take(cluster.host)))
+  await Promise.all(blocks.map((block) => block.release()))
+  expect(cluster.port).toBeLessThan(32_768)
+  expect(new Set([cluster.port, ...blocks.flatMap(({ ports }) => ports)]).size).toBe(1 + 200 * 7)
 })
 
 test('wrong arguments get an error that says what is right', async () => {

@@ -123,6 +123,7 @@ export class TestCluster implements AsyncDisposable {
         throw new Error('a new node could not join: that needs the store lsm, and a network without a partition')
       await node.start()
     } catch (error) {
+      await node.halt()
       this.#nodes.pop()
       throw error
     }

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { freePorts } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, vi } from 'vitest'
-import { listenOnce } from '../cli/child-node.js'
 import type { NodeConfig } from '../config/node-config.js'
 import { type Node, startNode } from '../node.js'
 import { redisClient } from './redis-client.js'
@@ -9,17 +9,13 @@ import { temporaryDirectory } from './test-node.js'
 
 export const patiently = { timeout: 90_000, interval: 50 }
 
-/** Below the ports that the system hands out, so that nobody takes one while its node is down. */
-const firstPort = 10_000
-const ports = 10_000
-
 /**
  * Nodes in this process that keep their addresses and directories when they start again. Node `i` has the address `peer(i)`,
  * and the machine `machine-i`.
  */
 export async function fixedNodes(common: Partial<NodeConfig> = {}) {
   const directory = await temporaryDirectory()
-  const base = await freeRange(20)
+  const ports = await freePorts(20)
   const stopping = new AbortController()
   const started: Promise<Node>[] = []
   onTestFinished(async () => {
@@ -27,8 +23,8 @@ export async function fixedNodes(common: Partial<NodeConfig> = {}) {
     await Promise.all(started.map((starting) => starting.then((node) => node.halt()).catch(() => {})))
   })
   const dataDir = (i: number) => join(directory, `${i}`)
-  const peerPort = (i: number) => base + i
-  const httpPort = (i: number) => base + 10 + i
+  const peerPort = (i: number) => ports[i]!
+  const httpPort = (i: number) => ports[10 + i]!
   const peer = (i: number) => `127.0.0.1:${peerPort(i)}`
   function start(i: number, config: Partial<NodeConfig> = {}): Promise<Node> {
     const own = { dataDir: dataDir(i), machine: `machine-${i}`, peerPort: peerPort(i), httpPort: httpPort(i) }
@@ -68,12 +64,4 @@ export function untilWhole(node: Node, numbers: readonly number[]): Promise<void
     )
     expect([withoutLeader, withFewerCopies]).toEqual([0, 0])
   }, patiently)
-}
-
-async function freeRange(count: number): Promise<number> {
-  for (;;) {
-    const base = firstPort + count * Math.floor((Math.random() * ports) / count)
-    const tries = await Promise.allSettled(Array.from({ length: count }, (_, i) => listenOnce(base + i)))
-    if (tries.every(({ status }) => status === 'fulfilled')) return base
-  }
 }

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { type ConnectionOptions, connect, createServer, type TLSSocket } from 'node:tls'
 import { connect as connectClient } from '@caskade/client'
 import { encodeCommand, RespClient } from '@caskade/loadgen'
+import { freePort } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { listenOnce } from '../cli/child-node.js'
 import { planMachine } from '../cli/machine-plan.js'
 import { loadConfig } from '../config/load-config.js'
 import { bindRefusal, type NodeConfig, nodeConfigFrom, resolveNodeConfig } from '../config/node-config.js'
@@ -173,7 +173,7 @@ test('handshakes that never end are bounded, and do not hold up a stop', async (
 
 test('closed plain ports stay closed, also while the node waits for its cluster', async () => {
   const { ca, files } = await testCertificates()
-  const [respPort, httpPort, tlsPort] = [await listenOnce(0), await listenOnce(0), await listenOnce(0)]
+  const [respPort, httpPort, tlsPort] = [await freePort(), await freePort(), await freePort()]
   const config = { respPort, httpPort, tls: { ...files, respPort: 0, httpPort: tlsPort, closesPlainPorts: true } }
   const expectClosed = async () => {
     for (const port of [respPort, httpPort]) await expect(rawExchange(port)).rejects.toThrow('ECONNREFUSED')
