@@ -18,6 +18,11 @@ async function eventsUntil(
 
 const isOf = (key: string) => (event: StreamChange) => 'key' in event && event.key === key
 
+/** In a cluster, commits on different keys within one millisecond can come in any order. */
+async function nextMillisecond(): Promise<void> {
+  for (const nowMs = Date.now(); Date.now() <= nowMs + 1; ) await new Promise((resolve) => setTimeout(resolve, 1))
+}
+
 const brief = (event: StreamChange) => `${event.type} ${'key' in event ? event.key : ''}${event.last ? '.' : ','}`
 
 function apply(copy: Map<string, unknown>, event: StreamChange): void {
@@ -42,6 +47,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
       await db.history({ keepMs: 3_600_000 })
       await db.clear()
       const { oldest } = (await db.history()) as { oldest: string }
+      await nextMillisecond()
       const version = await db.put('mark', 0)
       await db.del('mark')
       let isMarked = false
@@ -50,6 +56,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
         return isMarked && event.type === 'del'
       })
       since = events.at(-1)!.cursor
+      await nextMillisecond()
     })
     afterAll(async () => {
       await db.history(false)
@@ -141,6 +148,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
             tx.put(from, ((await tx.get(from)) as number) - i)
             tx.put(to, ((await tx.get(to)) as number) + i)
           })
+        await nextMillisecond()
         await db.put('account:end', 0)
       })()
       const copy = new Map<string, unknown>()
@@ -159,6 +167,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
       await db.clear({ gte: 'b' })
       expect(await db.keys().toArray()).toEqual(['a'])
       await db.clear()
+      await nextMillisecond()
       await db.put('end', 1)
       expect(await db.keys({ reverse: true }).toArray()).toEqual(['end'])
       const events = await eventsUntil(db, { since }, isOf('end'))
