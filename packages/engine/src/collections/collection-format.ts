@@ -1,5 +1,6 @@
 // The global `Buffer` is a getter, which costs 20 ns for each use.
 import { Buffer } from 'node:buffer'
+import { u32At, writeU32 } from '../bytes/bytes.js'
 import { BufferOver, copyBytes } from '../bytes/copy-bytes.js'
 import { slotOfKey } from '../bytes/key-slot.js'
 import { CaskadeError } from '../errors.js'
@@ -163,14 +164,6 @@ const link = Buffer.alloc(linkBytes)
 export function encodeLink(key: Uint8Array, child: number, count: number): Buffer {
   writeU32(link, writeU32(link, 0, child), count)
   return encodeEntry(key, link)
-}
-
-const u32At = (bytes: Uint8Array, at: number): number =>
-  (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
-
-function writeU32(bytes: Uint8Array, at: number, value: number): number {
-  for (let i = 0; i < 4; i++) bytes[at + i] = value >> (8 * i)
-  return at + 4
 }
 
 /** Of the entry of an inner page that ends there. */

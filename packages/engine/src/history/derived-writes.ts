@@ -1,3 +1,4 @@
+import { writeU32 } from '../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../bytes/copy-bytes.js'
 import type { Catalog } from '../catalog.js'
 import { isDerivedKey, isTransactionKey } from '../hidden-key-format.js'
@@ -11,7 +12,6 @@ import {
   endOfWrite,
   historyHeaderBytes,
   newHistoryKey,
-  setU32,
   writeHeaderBytesMax,
   writeHistoryKey,
   writeWrite,
@@ -186,7 +186,7 @@ export class DerivedWrites {
     const key = this.#key
     const keyEnd = writeHistoryKey(key, time, mark, lastPlace)
     const valueStart = start - historyHeaderBytes
-    setU32(this.#bytes, valueStart, firstPlace)
+    writeU32(this.#bytes, valueStart, firstPlace)
     this.#target.putFrom(key, 0, keyEnd, this.#bytes, valueStart, end, 0, valueTag.derived, 0)
   }
 }

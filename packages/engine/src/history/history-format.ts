@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { viewOf } from '../bytes/bytes.js'
+import { u32At, viewOf, writeU32 } from '../bytes/bytes.js'
 import { copyBytes, noBytes } from '../bytes/copy-bytes.js'
 import { hiddenPrefix, hiddenPrefixBytes, hiddenSpace, slotMarkBytes, writeSlotMark } from '../hidden-key-format.js'
 import type { HistoryChange, HistoryPage, HistoryPosition } from '../store-history.js'
@@ -79,20 +79,11 @@ export function endOfHistoryKey(bytes: Uint8Array, start: number): HistoryPositi
   return { time: timeOfHistoryKey(bytes, start), order: markOfHistoryKey(bytes, start) * placeCount + place }
 }
 
-const u32 = (bytes: Uint8Array, at: number): number =>
-  (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
-const u53 = (bytes: Uint8Array, at: number): number => u32(bytes, at) + u32(bytes, at + 4) * 2 ** 32
-
-export function setU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value
-  bytes[at + 1] = value >>> 8
-  bytes[at + 2] = value >>> 16
-  bytes[at + 3] = value >>> 24
-}
+const u53 = (bytes: Uint8Array, at: number): number => u32At(bytes, at) + u32At(bytes, at + 4) * 2 ** 32
 
 function setU53(bytes: Uint8Array, at: number, value: number): number {
-  setU32(bytes, at, value >>> 0)
-  setU32(bytes, at + 4, Math.floor(value / 2 ** 32))
+  writeU32(bytes, at, value >>> 0)
+  writeU32(bytes, at + 4, Math.floor(value / 2 ** 32))
   return at + 8
 }
 
@@ -121,7 +112,7 @@ export function writeWrite(
   target[start + 1] = keyEnd - keyStart
   target[start + 2] = (keyEnd - keyStart) >> 8
   if (tag === asDeletion) return copyBytes(keySource, keyStart, keyEnd, target, start + 3)
-  setU32(target, start + 3, valueEnd - valueStart)
+  writeU32(target, start + 3, valueEnd - valueStart)
   let at = start + 7
   if (expiresAt !== 0) at = setU53(target, at, expiresAt)
   if (version !== 0) at = setU53(target, at, version)
@@ -133,7 +124,7 @@ export function endOfWrite(bytes: Uint8Array, at: number): number {
   const flags = bytes[at]!
   const keyEnd = at + 3 + (bytes[at + 1]! | (bytes[at + 2]! << 8))
   if (flags & flag.delete) return keyEnd
-  return keyEnd + 4 + (flags & flag.expires ? 8 : 0) + (flags & flag.version ? 8 : 0) + u32(bytes, at + 3)
+  return keyEnd + 4 + (flags & flag.expires ? 8 : 0) + (flags & flag.version ? 8 : 0) + u32At(bytes, at + 3)
 }
 
 /** Its key and value are parts of `bytes`. */
@@ -173,7 +164,7 @@ export function readHistoryRecord(
 ): void {
   const time = timeOfHistoryKey(keyBytes, keyStart)
   const isLast = keyBytes[keyStart + suffixAt] === endsCommit
-  let order = markOfHistoryKey(keyBytes, keyStart) * placeCount + u32(bytes, valueStart)
+  let order = markOfHistoryKey(keyBytes, keyStart) * placeCount + u32At(bytes, valueStart)
   if (valueEnd === valueStart + historyHeaderBytes) changes.push(resetAt(time, order))
   for (let at = valueStart + historyHeaderBytes; at < valueEnd; order++) {
     const end = endOfWrite(bytes, at)
