@@ -165,6 +165,7 @@ export class Proposer implements Register {
       return voters !== undefined && voters.size > 0 && sets.every((set) => hasMajority(set, voters))
     })
     for (const read of ended) this.#waiting.splice(this.#waiting.indexOf(read), 1)
+    if (ended.length > 0 && this.#waiting.length === 0) this.#forgetRaces()
     for (const { reply } of ended) reply.done(base, now)
   }
 

@@ -132,6 +132,17 @@ test('a node that has lost many races does not wait long once another one has wo
   expect(lose()).toBe(backoffMinMs)
 })
 
+test('a read that ends after a lost race leaves no pause for the next operation', () => {
+  const { asked, now, proposer } = lonelyProposer()
+  const reply = { done() {}, conflict() {}, failed() {} }
+  proposer.read(1e9, reply, now)
+  const ballot = asked[0]!
+  const promised = { ...ballot, counter: 9 }
+  proposer.onPromise({ voter: 1, ballot, promised, acceptedAt: noBallot, value: new Uint8Array() }, now)
+  proposer.read(1e9, reply, now)
+  expect(asked.map(({ counter }) => counter)).toEqual([1, 10])
+})
+
 /** A change that changes nothing. */
 const read = { type: 'rows', steps: [] } as const
 

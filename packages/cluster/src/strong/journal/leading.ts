@@ -404,10 +404,14 @@ export class Leading {
     if (office === undefined || !office.leads || office.term !== term) return
     const progress = this.#progressOf(owner, office, from)
     if (progress.snapshot !== undefined || progress.next <= before) return
-    progress.has = applied
+    // After a loss it probably has what it acknowledged. If not, it says so again.
+    const { has, losses } = progress
+    if (losses === 0 || losses > lossesMax || has < applied || has >= before) {
+      progress.has = applied
+      progress.losses = 0
+    }
     progress.resume = resume
-    progress.next = Math.min(applied, owner.journal.last) + 1
-    progress.losses = 0
+    progress.next = Math.min(progress.has, owner.journal.last) + 1
     setUnanswered(progress, 0)
   }
 

@@ -51,6 +51,20 @@ test('a long entry is sent again only to a follower that says it lacks it', () =
   for (const member of [1, 2, 3]) expect(history.member(member).node.status(1)).toMatchObject({ applied: 2 })
 })
 
+test('a follower that lacks a long entry does not get those again that it has acknowledged', () => {
+  const history = new StrongHistory()
+  history.write(1, 'a'.repeat(2000))
+  history.work(1, [1, 2, 3])
+  history.write(1, 'b'.repeat(2000))
+  history.work(5, [1, 2, 3], ({ kind }) => kind === 'append')
+  const repeated: number[] = []
+  history.work(100, [1, 2, 3], (message, to) => {
+    if (message.kind === 'append' && to === 2) repeated.push(...message.entries.map((_, i) => message.before + 1 + i))
+    return false
+  })
+  expect(repeated).toEqual([3])
+})
+
 test('a new leader without a majority asks less and less often, and takes office when the others are back', () => {
   const history = new StrongHistory()
   history.appoint(2)
