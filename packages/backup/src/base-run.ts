@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
 import { wallMsOf } from '@caskade/engine'
-import { decodeRecords } from './backup-record-format.js'
+import { decodeRecords, isCounted } from './backup-record-format.js'
 import { baseName, endOfMs, partsFolder } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { definitionsIn } from './index-definitions.js'
@@ -94,7 +94,7 @@ export async function listBase(
         const page = await source.dump(after)
         let key: Uint8Array | undefined
         for (const record of decodeRecords(page.records)) {
-          records++
+          if (isCounted(record)) records++
           if (record.kind === 'put') key = record.key
         }
         if (key !== undefined) lastKey = Buffer.from(key).toString('base64')
