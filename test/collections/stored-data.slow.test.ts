@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { backup, restore } from '@caskade/backup'
 import { openStore, pageKeys, type Store } from '@caskade/engine'
+import { rounds } from '@caskade/engine/testing'
 import { CaskadeLevel } from '@caskade/level'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
@@ -137,7 +138,7 @@ test.each([
     }
     return 'OK'
   })
-  await restore(target, server.db, { at })
+  expect(await restore(target, server.db, { at })).toMatchObject({ records: 2 })
   expect(server.node.store.isFormatRaised).toBe(true)
   await expectRestored(server, 100)
 
@@ -242,6 +243,39 @@ test('convert, open() and level keep the collections of a directory whole, and c
     false,
     expect.stringContaining('key "list": a collection is damaged: page 1 is missing'),
   ])
+})
+
+test.each([['DEL'], ['PEXPIRE', '1']])('after %s, a long list goes in small steps', async (command, ...rest) => {
+  const { node, call, pages } = await alone()
+  const some = Array.from({ length: 10_000 }, (_, i) => `${i}`.padEnd(30, '.'))
+  for (let i = 0; i < rounds(100, 10); i++) await call('RPUSH', 'list', ...some)
+  expect(pages()).toBeGreaterThan(3000)
+  let writesInTurnMax = 0
+  let before = node.store.stats().sequence
+  let turn = setImmediate(function count() {
+    writesInTurnMax = Math.max(writesInTurnMax, node.store.stats().sequence - before)
+    before = node.store.stats().sequence
+    turn = setImmediate(count)
+  })
+  onTestFinished(() => clearImmediate(turn))
+  await call(command, 'list', ...rest)
+  await vi.waitUntil(async () => (await call('EXISTS', 'list')) === 0, patience)
+  await node.collectPages()
+  await vi.waitUntil(() => pages() === 0, patience)
+  // The round of the collector may run beside the one that was asked for.
+  expect(writesInTurnMax).toBeGreaterThan(0)
+  expect(writesInTurnMax).toBeLessThan(600)
+})
+
+test('in a cluster, a command that works for too long changes nothing and names the way out', async () => {
+  const { call } = await cluster()
+  await call('SADD', '{a}set', ...elements)
+  await call('RPUSH', '{a}result', 'before')
+  const sources = Array(20_000).fill('{a}set')
+  expect(await call('ZUNIONSTORE', '{a}result', `${sources.length}`, ...sources)).toMatch(
+    /has changed nothing.*smaller parts/,
+  )
+  expect(await call('LRANGE', '{a}result', '0', '-1')).toEqual(['before'])
 })
 
 test('a collection that lacks its root page can be deleted', async () => {

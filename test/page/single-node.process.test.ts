@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { freePort } from '@caskade/loadgen/testing'
+import { freePort, RespClient } from '@caskade/loadgen/testing'
 import { type NodeConfig, startNode } from '@caskade/server'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -96,6 +96,17 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     const { page } = await openPage(browser, url)
     await page.getByText('Healthy').waitFor()
     expect(await page.getByText('no keys yet').count()).toBe(0)
+  })
+
+  test('a collection is shown with its type and size, and cannot be edited', async () => {
+    const { node, url } = await start()
+    const redis = await RespClient.connect(node.resp.port)
+    await redis.call('RPUSH', 'queue', 'a', 'b', 'c')
+    redis.close()
+    const { page, problems } = await openPage(browser, `${url}/#/keys/queue`)
+    await page.getByText('It has 3 members.').waitFor()
+    expect(await page.getByText('list', { exact: true }).count()).toBeGreaterThan(0)
+    expect([await button(page, 'Edit').count(), problems]).toEqual([0, []])
   })
 
   test('siblings are shown and merged, and one that the user has not seen stays', async () => {

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePorts } from '@caskade/loadgen/testing'
+import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { newEncryptionKey, open } from 'caskade'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { restoreKey, writeKey } from '../backup/runner.js'
@@ -112,6 +112,12 @@ test('with everything on, no file, log or connection shows a key, a value or a p
     await db.batch([1, 2, 3].map((i) => ({ type: 'put', key: `order:${key}:${i}`, value: record })))
     await expect(db.put(`forbidden:${key}`, value)).rejects.toMatchObject({ code: 'CASKADE_FORBIDDEN' })
   }
+  const redis = await RespClient.connect(relays[0]!.port, '127.0.0.1', 60_000, pems)
+  await redis.call('AUTH', 'shop', passwords.shop)
+  // Long enough for pages.
+  const members = Array(100).fill(value)
+  expect(await redis.call('RPUSH', `order:${key}:list`, ...members)).toBe(':100\r\n')
+  redis.close()
   await caskade('backup')
   const asRunner = ['--user', 'backup', '--password', passwords.backup, '--url', `caskades://${relays[0]!.address}`]
   const toTarget = [inside('written/target'), '--once', '--key-file', given('write.key', writeKey)]
@@ -122,6 +128,7 @@ test('with everything on, no file, log or connection shows a key, a value or a p
   {
     await using db = await connect()
     expect(await Promise.all(keys.map((each) => db.get(each)))).toEqual(keys.map(() => record))
+    expect(await db.get(`order:${key}:list`)).toMatchObject({ type: 'list', members })
   }
   expect(await caskade('query', 'by-item', value, '--limit', '1', '-o', 'ndjson')).toContain(key)
   expect(await caskade('watch', '--prefix', 'order:', '--since', 'snapshot', '--limit', '1')).toContain(key)
@@ -133,7 +140,7 @@ test('with everything on, no file, log or connection shows a key, a value or a p
     given('files.key', newEncryptionKey()),
   ]
   const restore = [caskadePath, 'restore', inside('written/target'), ...toDirectory, ...withKeys]
-  expect((await promisify(execFile)(process.execPath, restore)).stdout).toContain('270 records')
+  expect((await promisify(execFile)(process.execPath, restore)).stdout).toContain('271 records')
   await stopAndSearch('SIGTERM')
 
   expect(relays.flatMap(({ found }) => [...found])).toEqual([])
