@@ -13,11 +13,11 @@ const run = (seed: number, faults: readonly string[]) =>
 
 test('collections stay whole through kills and moves, and the same seed gives the same run', { timeout }, async () => {
   const faults = ['crash', 'partition-full', 'join']
-  const { violations, counts, traceHash } = await run(1, faults)
+  const { violations, counts, traceHash } = await run(2, faults)
   expect(violations).toEqual([])
   for (const name of ['commits', 'blockingPops', 'garbage', 'checkedAtEnd'])
     expect(counts[`collections.${name}`], name).toBeGreaterThan(0)
-  expect((await run(1, faults)).traceHash).toBe(traceHash)
+  expect((await run(2, faults)).traceHash).toBe(traceHash)
 })
 
 /** The search begins with `seed`, which has found the bug before. A short run has one bug for each check. */
