@@ -267,6 +267,30 @@ test.each([['DEL'], ['PEXPIRE', '1']])('after %s, a long list goes in small step
   expect(writesInTurnMax).toBeLessThan(600)
 })
 
+test.each([
+  ['the collector', (node: Node) => node.collectPages()],
+  ['a listing over HTTP', (node: Node) => fetch(`http://127.0.0.1:${node.http.port}/api/v1/kv?limit=1`)],
+])('%s does not sort many new records in one turn', async (_, look) => {
+  const { node, call } = await alone()
+  const keys = Array.from({ length: 200_000 }, (_, i) => Buffer.from(`key${(i * 7919) % 200_000}`))
+  for (const key of keys) node.store.putSync(key, key)
+  await call('RPUSH', 'list', ...elements)
+  let [sorted, sortedInTurn, sortedInTurnMax] = [0, 0, 0]
+  const from = Uint32Array.from.bind(Uint32Array)
+  const sorting = vi.spyOn(Uint32Array, 'from').mockImplementation((offsets) => {
+    const run = from(offsets)
+    if (sortedInTurn === 0) setImmediate(() => (sortedInTurn = 0))
+    sorted += run.length
+    sortedInTurn += run.length
+    sortedInTurnMax = Math.max(sortedInTurnMax, sortedInTurn)
+    return run
+  })
+  onTestFinished(() => sorting.mockRestore())
+  await look(node)
+  expect(sorted).toBeGreaterThan(50_000)
+  expect(sortedInTurnMax).toBeLessThan(sorted / 2)
+})
+
 test('in a cluster, a command that works for too long changes nothing and names the way out', async () => {
   const { call } = await cluster()
   await call('SADD', '{a}set', ...elements)

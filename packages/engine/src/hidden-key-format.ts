@@ -38,9 +38,11 @@ export function hiddenSpaceOf(bytes: Uint8Array, start: number, end: number): nu
 export const isHiddenKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
   hiddenSpaceOf(bytes, start, end) !== 0
 
+export const isDerivedSpace = (space: number): boolean => space >> 4 === 2
+
 /** Whether the key is in `derivedKeys`. */
 export const isDerivedKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
-  hiddenSpaceOf(bytes, start, end) >> 4 === 2
+  isDerivedSpace(hiddenSpaceOf(bytes, start, end))
 
 /** Whether the key is one of a lock, an outcome or a token. They begin with "\0caskade\0{". */
 export function isTransactionKey(bytes: Uint8Array, start = 0, end: number = bytes.length): boolean {

@@ -1,5 +1,5 @@
 import { nextTurn } from './real-timers.js'
-import type { Entry, Scan } from './store.js'
+import type { Entry, Scan, Store } from './store.js'
 
 /** So many records an asynchronous scan yields before it lets the event loop handle other events. */
 const recordsPerTurn = 256
@@ -36,4 +36,9 @@ export function* scanSteps(scan: Scan): Generator<Entry | undefined, undefined> 
   } finally {
     entries.return?.()
   }
+}
+
+/** A scan first sorts the newest writes. This lets it do that in steps, but not for ever: writes may come faster. */
+export async function prepareScan(store: Pick<Store, 'prepareScan'>): Promise<void> {
+  for (let steps = 0; steps < 1000 && !store.prepareScan(); steps++) await nextTurn()
 }

@@ -1,5 +1,13 @@
 import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
-import { databaseKeys, databasePrefixes, type Entry, type ScanOptions, type Store, valueTag } from '@caskade/engine'
+import {
+  databaseKeys,
+  databasePrefixes,
+  type Entry,
+  prepareScan,
+  type ScanOptions,
+  type Store,
+  valueTag,
+} from '@caskade/engine'
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import { candidates, isListed, type KeyRange, withPauses } from '../keyspace/keys.js'
 import { type Outcome, type RecordOperation, readRecords, runEncoded, runOperations } from '../keyspace/operations.js'
@@ -91,8 +99,9 @@ export class AloneRoute implements Route {
     return { entries, last: undefined }
   }
 
-  visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
+  async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
     const { database, limit } = range
+    if (limit !== undefined && !this.#store.prepareScan()) await prepareScan(this.#store)
     const options = scanOptionsOf(range)
     const entries =
       database === undefined ? withPauses(this.#store, options) : candidates(this.#store, database, options)

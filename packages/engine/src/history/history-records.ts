@@ -1,7 +1,7 @@
 import { compareBytes } from '../bytes/bytes.js'
 import { copyBytes } from '../bytes/copy-bytes.js'
 import type { Catalog, CatalogHistory } from '../catalog.js'
-import { nextTurn } from '../real-timers.js'
+import { prepareScan } from '../slice-iterator.js'
 import type { Store } from '../store.js'
 import type { HistoryChange } from '../store-history.js'
 import { endOfTime } from './cursor-format.js'
@@ -9,11 +9,6 @@ import { historyKeyAfter, historyKeys, readHistoryRecord } from './history-forma
 import { mayNeedTrim, trimmedSince } from './history-policy.js'
 
 export type HistoryStore = Pick<Store, 'borrow' | 'borrowRange' | 'prepareScan' | 'approximateSize' | 'compactRange'>
-
-/** A scan first sorts the newest writes. This lets it do that in steps, but not for ever: writes may come faster. */
-export async function prepareScan(store: Pick<Store, 'prepareScan'>): Promise<void> {
-  for (let steps = 0; steps < 1000 && !store.prepareScan(); steps++) await nextTurn()
-}
 
 /** Collects the changes of borrowed history records. */
 export class ChangeList {

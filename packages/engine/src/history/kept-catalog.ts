@@ -8,6 +8,7 @@ import type { IndexHost } from '../indexes/store-index-source.js'
 import type { Witnesses } from '../io/storage.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { nextTurn, setTimeout, sleep } from '../real-timers.js'
+import { prepareScan } from '../slice-iterator.js'
 import type { Store, StoreEvent } from '../store.js'
 import type { HistoryPosition, HistoryStatus, StoreHistory } from '../store-history.js'
 import type { StoreIndexes } from '../store-indexes.js'
@@ -26,7 +27,7 @@ import {
   writeHistoryKey,
 } from './history-format.js'
 import { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history-policy.js'
-import { ChangeList, HistorySpace, type HistoryStore, prepareScan } from './history-records.js'
+import { ChangeList, HistorySpace, type HistoryStore } from './history-records.js'
 import { RecentCommits } from './recent-commits.js'
 
 /** What a store gives its catalog. */

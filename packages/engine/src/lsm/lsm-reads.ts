@@ -4,7 +4,14 @@ import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import { FoundRecord, kindPut, newBorrowed } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
-import { isWithinDerived, type KeyInterval, keysWithin, scanRange, successor } from '../scan-range.js'
+import {
+  hiddenSpaceAround,
+  isWithinDerived,
+  type KeyInterval,
+  keysWithin,
+  scanRange,
+  successor,
+} from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
   BorrowedEntry,
@@ -262,9 +269,10 @@ export class LsmReads {
     const range = scanRange(options)
     const now = this.#clock.now()
     const open = () => this.#openScan(range, options, sequenceMax, take, now)
-    const prepare = () => this.#closed || this.#log.sortSome(sequenceMax)
+    const space = hiddenSpaceAround(range)
+    const prepare = () => this.#closed || this.#log.sortSome(sequenceMax, space)
     const scan = new LazyScan(open, prepare, this.#sequences.add(sequenceMax))
-    this.#log.noteScan()
+    if (this.#log.active.mayHaveSpace(space)) this.#log.noteScan()
     // Within an atomic batch the scan has to begin now: records of the batch may still be removed.
     if (this.#log.inAtomic) scan.begin()
     return scan
@@ -279,7 +287,7 @@ export class LsmReads {
   ): VisibleScan<T> {
     const { reverse = false, limit = Infinity, onDamage } = options
     const view = new ReadView(this.#log, this.#tree.version)
-    const cursors = view.cursors(sequenceMax, view.guard(range, sequenceMax, onDamage))
+    const cursors = view.cursors(range, sequenceMax, view.guard(range, sequenceMax, onDamage))
     const { emptyRanges, hasOpenRecords } = this.#log
     // Records of an open batch may still be removed, and a skipped block may have had visible records.
     const isCertain = !hasOpenRecords && onDamage === undefined

@@ -96,9 +96,10 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return sequence
   }
 
-  /** Sorts some hundred of the records up to `sequenceMax`. Returns whether none is left. */
-  sortSome(sequenceMax: number): boolean {
-    return this.sealed.every((memtable) => memtable.sortSome(sequenceMax)) && this.active.sortSome(sequenceMax)
+  /** Sorts some hundred of the records up to `sequenceMax`. Returns whether none is left. `space`: see `mayHaveSpace`. */
+  sortSome(sequenceMax: number, space = 0): boolean {
+    const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax)
+    return this.sealed.every(isSorted) && isSorted(this.active)
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { RecordFields } from '../log/record.js'
-import type { KeyInterval } from '../scan-range.js'
+import { hiddenSpaceAround, type KeyInterval } from '../scan-range.js'
 import type { KeyRange } from '../store.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
@@ -28,9 +28,11 @@ export class ReadView {
     for (const memtable of this.#memtables) memtable.release()
   }
 
-  /** Returns cursors that together have all its records up to `sequenceMax`. They may have newer ones too. */
-  cursors(sequenceMax: number, guard: DamageGuard): RecordCursor[] {
-    return [...this.#memtables.flatMap((memtable) => memtable.cursors(sequenceMax)), ...this.#version.cursors(guard)]
+  /** Returns cursors that together have all its records in `interval` up to `sequenceMax`. They may have others too. */
+  cursors(interval: KeyInterval, sequenceMax: number, guard: DamageGuard): RecordCursor[] {
+    const space = hiddenSpaceAround(interval)
+    const memtables = this.#memtables.filter((memtable) => memtable.mayHaveSpace(space))
+    return [...memtables.flatMap((memtable) => memtable.cursors(sequenceMax)), ...this.#version.cursors(guard)]
   }
 
   /**

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { openStore, type Scan, type Store, scanSteps } from '../index.js'
+import { hiddenPrefix, hiddenSpace, openStore, type Scan, type Store, scanSteps } from '../index.js'
 import { RunMerge } from './memtable/memtable-sort.js'
 import { RunCursor } from './memtable/run-cursor.js'
 
@@ -159,4 +159,27 @@ test.each([false, true])('a visible record now and then does not put off the pau
     if (entry === undefined) work.passed = 0
   }
   expect(most).toBeLessThan(5000)
+})
+
+test('a scan within a hidden space sorts only the memtables that have records of that space', () => {
+  const [owners, pages] = [hiddenPrefix(hiddenSpace.owner), hiddenPrefix(hiddenSpace.page)]
+  const ownerKey = Buffer.from([...owners, 1])
+  for (let i = 0; i < records; i++) store.putSync(keyOf(i), value)
+  store.putSync(Buffer.from([...pages, 1]), value)
+  expect([[...scanSteps(store.scan({ prefix: owners }))], work.sorted]).toEqual([[], 0])
+
+  store.putSync(ownerKey, value)
+  expect([...store.scan({ prefix: owners })].map(textOf)).toEqual([ownerKey.toString()])
+  expect([...store.scan({ gte: pages, lte: ownerKey })]).toHaveLength(2)
+})
+
+test('such a scan sees the deletion of a record that is in a table', async () => {
+  const prefix = hiddenPrefix(hiddenSpace.owner)
+  const keys = [1, 2].map((last) => Buffer.from([...prefix, last]))
+  for (const key of keys) store.putSync(key, value)
+  await store.flush()
+  store.deleteRangeSync({ gte: keys[1]! })
+  expect([...store.scan({ prefix })]).toHaveLength(1)
+  store.deleteSync(keys[0]!)
+  expect([...store.scan({ prefix })]).toEqual([])
 })

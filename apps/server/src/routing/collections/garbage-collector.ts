@@ -1,6 +1,6 @@
 import { restoreKey } from '@caskade/backup/node-side'
 import { WriteCursor } from '@caskade/cluster'
-import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf, valueTag } from '@caskade/engine'
+import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf, type ScanOptions, valueTag } from '@caskade/engine'
 import { encodeGarbageStep, type GarbageStep, runGarbageStep } from '../../keyspace/garbage-step.js'
 import { keyName, withPauses } from '../../keyspace/keys.js'
 import { decodeVersions, entryAt } from '../../keyspace/passed-command-format.js'
@@ -83,10 +83,10 @@ export class GarbageCollector {
       let found: Entry[] = []
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
         const startMs = runtime.nowMs()
-        const { entries, last } = listHere(this.#router, owners, after)
+        const { entries, last } = await listHere(this.#router, { prefix: owners }, after, () => this.#pause)
         found.push(...entries.filter((owner) => this.#looksLikeGarbage(owner)))
         after = last
-        if (after !== undefined) await sleep(runtime, this.#pause * (runtime.nowMs() - startMs))
+        if (after !== undefined) await sleep(runtime, this.#pause * Math.min(runtime.nowMs() - startMs, 2 * stepMsMax))
         if (this.#onFailure === undefined) return
         if (after !== undefined && found.length < recordsPerStep) continue
         if (found.length > 0) this.#pause = wokenPause
@@ -156,7 +156,7 @@ export class GarbageCollector {
   /** It has all that was acknowledged before. */
   async #list(prefix: Uint8Array, after: Uint8Array, partition?: number): Promise<EntryPage> {
     const { partitions } = this.#router
-    if (partitions?.areShared !== true) return listHere(this.#router, prefix, after, true)
+    if (partitions?.areShared !== true) return listHere(this.#router, { prefix, keysOnly: true }, after, () => 1)
     const only = partition === undefined ? {} : { partitions: new Set([partition]) }
     const { records, last } = await partitions.list({ prefix, after, limit: recordsPerStep, ...only })
     const entries: Entry[] = []
@@ -174,13 +174,22 @@ export class GarbageCollector {
   }
 }
 
-function listHere({ store, runtime }: NodeParts, prefix: Uint8Array, after: Uint8Array, keysOnly = false): EntryPage {
+/** Before its first record, a scan may have to sort the newest writes. It rests `pause()` times as long as it works on that. */
+async function listHere(
+  { store, runtime }: NodeParts,
+  options: ScanOptions,
+  after: Uint8Array,
+  pause: () => number,
+): Promise<EntryPage> {
   const entries: Entry[] = []
-  const endMs = runtime.nowMs() + stepMsMax
-  for (const entry of withPauses(store, { prefix, keysOnly, ...(after.length > 0 && { after }) })) {
+  let endMs = runtime.nowMs() + stepMsMax
+  for (const entry of withPauses(store, { ...options, ...(after.length > 0 && { after }) })) {
     if (entry.tag === valueTag.page) entries.push(entry)
-    const isLate = runtime.nowMs() > endMs && Buffer.compare(entry.key, after) !== 0
-    if (isLate || entries.length === recordsPerStep) return { entries, last: entry.key }
+    if (runtime.nowMs() <= endMs && entries.length < recordsPerStep) continue
+    if (Buffer.compare(entry.key, after) !== 0) return { entries, last: entry.key }
+    // A new scan would also have to sort what is written meanwhile, and might never begin.
+    await sleep(runtime, pause() * stepMsMax)
+    endMs = runtime.nowMs() + stepMsMax
   }
   return { entries, last: undefined }
 }

@@ -1,7 +1,7 @@
 import { compareBytes, compareSlices, viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { isDerivedKey } from '../../hidden-key-format.js'
+import { hiddenSpaceOf, isDerivedSpace } from '../../hidden-key-format.js'
 import type { SegmentFile } from '../../io/storage.js'
 import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../../log/record.js'
 import { framesStart, keyLengthAt, previousAt, type Watermark } from '../../log/segment-format.js'
@@ -35,6 +35,8 @@ const countedKeysMax = 10_000
 export class Memtable extends SegmentWriter {
   readonly #index: MemtableIndex
   readonly #order = new MemtableOrder()
+  /** 1 for each hidden space in which it has had a record. */
+  readonly #spaces = new Uint8Array(256)
   #ranges = noRanges
   #smallestSequence = 0
   #largestSequence = 0
@@ -247,17 +249,28 @@ export class Memtable extends SegmentWriter {
   }
 
   #point(cell: number, hash: number, offset: number, sequence: number): void {
-    this.#live += this.#addedBy(offset)
+    const space = this.#spaceAt(offset)
+    this.#spaces[space] = 1
+    this.#live += this.#addedBy(offset, space)
     if (cell < 0) this.#index.insert(-1 - cell, hash, offset)
     else this.#index.setAt(cell, offset)
     this.#includeSequence(sequence)
   }
 
+  #spaceAt(offset: number): number {
+    const start = recordKeyStart(this.view, offset)
+    return hiddenSpaceOf(this.bytes, start, start + this.view.getUint16(offset + keyLengthAt, true))
+  }
+
+  /** False: a scan within this hidden space need not sort it. 0 stands for any other scan. */
+  mayHaveSpace(space: number): boolean {
+    return space === 0 || this.#spaces[space] === 1
+  }
+
   /** By how much the newest record of a key changes `#live`. */
-  #addedBy(offset: number): number {
+  #addedBy(offset: number, space: number): number {
     const { view } = this
-    const start = recordKeyStart(view, offset)
-    if (isDerivedKey(this.bytes, start, start + view.getUint16(offset + keyLengthAt, true))) return 0
+    if (isDerivedSpace(space)) return 0
     const previous = view.getUint32(offset + previousAt, true)
     // Most tombstones without a record before them here hide one in an older memtable or table.
     const wasLive = previous === 0 ? isTombstone(view, offset) : !isTombstone(view, previous)
@@ -313,7 +326,7 @@ export class Memtable extends SegmentWriter {
     for (const offset of records.splice(kept).reverse()) {
       this.cutFrame(offset, kept)
       if (isRangeRecord(this.view, offset)) continue
-      this.#live -= this.#addedBy(offset)
+      this.#live -= this.#addedBy(offset, this.#spaceAt(offset))
       const start = recordKeyStart(this.view, offset)
       const end = start + this.view.getUint16(offset + keyLengthAt, true)
       const cell = this.#cellOf(hashKey(this.bytes, start, end), this.bytes, start, end)
