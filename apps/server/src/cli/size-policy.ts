@@ -4,8 +4,8 @@
 const measured = {
   /** Of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. Longest pipeline first. */
   operation: [
-    { pipeline: 64, us: 14 },
-    { pipeline: 16, us: 15 },
+    { pipeline: 64, us: 9 },
+    { pipeline: 16, us: 12.7 },
     { pipeline: 1, us: 40 },
   ],
   /** Of a flush or a compaction for each record that it writes. */
