@@ -1,6 +1,6 @@
 import { restoreKey } from '@caskade/backup/node-side'
 import { WriteCursor } from '@caskade/cluster'
-import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf, type ScanOptions, valueTag } from '@caskade/engine'
+import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf, valueTag } from '@caskade/engine'
 import { encodeGarbageStep, type GarbageStep, runGarbageStep } from '../../keyspace/garbage-step.js'
 import { keyName, withPauses } from '../../keyspace/keys.js'
 import { decodeVersions, entryAt } from '../../keyspace/passed-command-format.js'
@@ -83,7 +83,12 @@ export class GarbageCollector {
       let found: Entry[] = []
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
         const startMs = runtime.nowMs()
-        const { entries, last } = await listHere(this.#router, { prefix: owners }, after, () => this.#pause)
+        const { entries, last } = await listHere(
+          this.#router,
+          { prefix: owners, keysOnly: false },
+          after,
+          () => this.#pause,
+        )
         found.push(...entries.filter((owner) => this.#looksLikeGarbage(owner)))
         after = last
         if (after !== undefined) await sleep(runtime, this.#pause * Math.min(runtime.nowMs() - startMs, 2 * stepMsMax))
@@ -177,7 +182,7 @@ export class GarbageCollector {
 /** Before its first record, a scan may have to sort the newest writes. It rests `pause()` times as long as it works on that. */
 async function listHere(
   { store, runtime }: NodeParts,
-  options: ScanOptions,
+  options: { readonly prefix: Uint8Array; readonly keysOnly: boolean },
   after: Uint8Array,
   pause: () => number,
 ): Promise<EntryPage> {
