@@ -1,5 +1,5 @@
 // `node test/dist/interface/interface-main.js [CHECKOUT]`: adds the interface of this or another built checkout to the
-// list. Run it for each release. It never removes a line.
+// list. Run it for each new name. It never removes a line.
 import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { interfaceOf, listedInterface, listPath, root } from './program-interface.js'

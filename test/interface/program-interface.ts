@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { RespClient } from '@caskade/loadgen/testing'
@@ -9,9 +9,10 @@ export const listPath: string = join(root, 'test/interface/interface.txt')
 
 export const listedInterface = (): string[] => readFileSync(listPath, 'utf8').trimEnd().split('\n')
 
-const packages = ['mmap', 'engine', 'client', 'caskade', 'level', 'cluster']
-  .map((name) => `packages/${name}`)
-  .concat('apps/server', 'apps/loadgen')
+const packagesOf = (checkout: string): string[] =>
+  ['packages', 'apps']
+    .flatMap((parent) => readdirSync(join(checkout, parent)).map((name) => join(checkout, parent, name)))
+    .filter((directory) => existsSync(join(directory, 'package.json')))
 
 const load = (...path: string[]) => import(pathToFileURL(join(...path)).href)
 
@@ -24,7 +25,7 @@ export async function interfaceOf(checkout: string): Promise<string[]> {
 }
 
 async function* exportsOf(checkout: string): AsyncGenerator<string> {
-  for (const directory of packages.map((path) => join(checkout, path)).filter(existsSync)) {
+  for (const directory of packagesOf(checkout)) {
     const manifest = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
     if (manifest.private) continue
     const { name, exports, publishConfig, bin = {} } = manifest
@@ -113,9 +114,20 @@ async function* commandLineOf(checkout: string): AsyncGenerator<string> {
 type Paths = Record<string, Record<string, { parameters?: { in: string; name: string }[] }>>
 
 async function* portsOf(checkout: string): AsyncGenerator<string> {
+  for (const store of ['lsm', 'bitcask']) yield* portsOfNode(checkout, store)
+}
+
+async function* portsOfNode(checkout: string, store: string): AsyncGenerator<string> {
   using directory = new TemporaryDirectory()
   const { startNode } = await load(checkout, 'apps/server/dist/index.js')
-  const node = await startNode({ dataDir: directory.path, respPort: 0, httpPort: 0, peerPort: 0, partitions: 16 })
+  const node = await startNode({
+    dataDir: directory.path,
+    store,
+    respPort: 0,
+    httpPort: 0,
+    peerPort: 0,
+    partitions: 16,
+  })
   try {
     const get = (path: string) => fetch(`http://127.0.0.1:${node.http.port}${path}`)
     const { paths } = (await (await get('/openapi.json')).json()) as { paths: Paths }
