@@ -184,7 +184,7 @@ describe.skipIf(obstacle !== undefined)(
         await follow('Finish')
         await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
-          'The cluster uses protocol 6. There is nothing to do.',
+          'The cluster uses protocol 7. There is nothing to do.',
         )
       }))
 

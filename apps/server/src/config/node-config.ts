@@ -94,7 +94,7 @@ export interface NodeConfig {
   testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder'>
   /** Of the cluster: a power of two. All its nodes need the same number, for good. */
   partitions: number
-  /** Keeps nodes of earlier releases out: they take 1024 partitions for granted. */
+  /** Keeps nodes with protocol 5 out: they take 1024 partitions for granted. */
   needsHighestProtocol?: boolean
   /** Milliseconds since the epoch. */
   clock: () => number

@@ -6,12 +6,15 @@ import type { Topology } from './topology.js'
  * lowers it: docs/runbooks/rolling-upgrade.md.
  */
 
-/** The protocols that this program speaks. Raise the lowest one release after the highest. */
+/** The protocols that this program speaks. They include those of the release before. */
 export const lowestProtocol = 5
-export const highestProtocol = 6
+export const highestProtocol = 7
 
 /** The protocol of a topology that names none. */
 export const unnamedProtocol = 5
+
+/** The first protocol with catalogs, collections and a chosen number of partitions. */
+export const catalogProtocol = 6
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 

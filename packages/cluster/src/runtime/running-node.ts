@@ -23,7 +23,7 @@ import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { Now } from '../port/now.js'
-import { highestProtocol, protocolOf } from '../port/protocol.js'
+import { catalogProtocol, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
@@ -101,7 +101,7 @@ export interface RunningNodeOptions {
   readonly clock?: () => number
   /** A node never starts in, or joins, a cluster with another number. */
   readonly partitions: number
-  /** Nodes of earlier releases, which cannot tell their number of partitions, are refused. */
+  /** Nodes with protocol 5, which cannot tell their number of partitions, are refused. */
   readonly needsHighestProtocol?: boolean | undefined
   /** Names of the machine and of its place: two owners of a partition should differ in them. */
   readonly host: string
@@ -355,7 +355,7 @@ export class RunningNode {
     this.#stored = identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
-    const lowest = this.#options.needsHighestProtocol === true ? highestProtocol : undefined
+    const lowest = this.#options.needsHighestProtocol === true ? catalogProtocol : undefined
     await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {
       this.#isEntering = false
@@ -592,10 +592,10 @@ export class RunningNode {
     const labels = this.#self
     // A node of the release before may be the first that joins.
     const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // The records of a store with a catalog or with collections need this release, so such a node is refused then.
+    // The records of a store with a catalog or with collections need protocol 6, so a node without it is refused then.
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
-    const protocol = isPlain ? Math.min(highestProtocol, ...spoken) : highestProtocol
+    const protocol = Math.max(isPlain ? lowestProtocol : catalogProtocol, Math.min(highestProtocol, ...spoken))
     const history = new ClusterHistory(this, store, (reason) => sink.event('history-not-trimmed', { reason }))
     this.#node = new CoordinatedNode({
       ...labels,
