@@ -6,6 +6,7 @@ import { hasExpired, IndexModel, type ModelRecords, readEntryKey, valuesOf, wron
 import { randomStream } from './random-stream.js'
 import { NoAnswer, SimulatedIndexSource } from './simulated-index-source.js'
 import type { SimulatedNode } from './simulated-node.js'
+import { UnlockModel } from './unlock-model.js'
 import type { World } from './world.js'
 
 /** The first one is never dropped. */
@@ -31,6 +32,7 @@ export class IndexLoad {
   readonly #world: World
   readonly #random: SeededRandom
   readonly #model: IndexModel
+  readonly #unlocks = new UnlockModel()
   readonly #keys: string[] = []
   readonly #builders = new Map<SimulatedNode, Building>()
   #isStopped = false
@@ -42,7 +44,10 @@ export class IndexLoad {
     const random = randomStream(world.options.seed, 'indexes')
     this.#random = random
     this.#model = new IndexModel(partitions)
-    world.strongLog.onCommit = (partition, entry) => this.#model.committed(partition, entry, this.#indexes)
+    world.strongLog.onCommit = (partition, entry) => {
+      this.#model.committed(partition, entry, this.#indexes)
+      this.#unlocks.committed(partition, entry, this.#model.partitions[partition]!)
+    }
     // The model store takes the first byte of a key as its partition, and an entry has the slot of its record.
     for (let i = 0, count = random.pick([3, 10, 40]); this.#keys.length < count; i++) {
       const key = bytesOf(`${String.fromCharCode(random.below(partitions))}doc${i}`)
@@ -75,7 +80,7 @@ export class IndexLoad {
     this.#world.after(random.next() * 300, () => {
       if (this.#isStopped) return
       const node = random.pick(this.#world.nodes)
-      const keys = [...new Set(Array.from({ length: random.pick([1, 1, 3]) }, () => random.pick(this.#keys)))]
+      const keys = [...new Set(Array.from({ length: random.pick([1, 1, 1, 1, 3, 8]) }, () => random.pick(this.#keys)))]
       if (keys.length === 1 && random.chance(0.3)) this.#write(node, keys, () => {})
       if (!this.#write(node, keys, () => this.#writeLater())) this.#writeLater()
     })
@@ -149,6 +154,8 @@ export class IndexLoad {
     if (unfinished !== undefined) return [unfinished]
     await world.run(world.nowMs + 3000)
     const failures = [this.#model.failure, this.#wrongAtOwners(), await this.#wrongQuery()]
+    // After a loss, one partition may have a transaction that another lacks.
+    if (world.strongLog.lost.size === 0) failures.push(this.#unlocks.failure)
     return failures.filter((failure) => failure !== undefined)
   }
 

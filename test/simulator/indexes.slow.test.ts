@@ -1,4 +1,4 @@
-import { indexBugs, withStrongNodeBug } from '@caskade/cluster/testing'
+import { indexBugs, unlockBug, withStrongNodeBug } from '@caskade/cluster/testing'
 import { expect, test } from 'vitest'
 import { caskadeCluster, clusterOf } from './caskade-cluster.js'
 import { withIndexes } from './index-plans.js'
@@ -35,6 +35,21 @@ test.each(Object.entries(indexBugs))('the checks notice that %s', { timeout: 600
     expect(violations.map(({ message }) => message)).toContainEqual(
       expect.stringMatching(/^after the commit.*the index/),
     )
+    expect((await simulationRun(plan, { cluster: caskadeCluster })).violations, `seed ${seed}`).toEqual([])
+    return
+  }
+  expect.fail(`no violation in ${seedsMax} seeds`)
+})
+
+test('an unlock in parts brings all writes through kills, and the checks notice one that does not', {
+  timeout: 600_000,
+}, async () => {
+  const { CoordinatedNode } = await withStrongNodeBug(unlockBug)
+  for (let seed = 1; seed <= seedsMax; seed++) {
+    const drawn = indexPlan(seed, ['crash'])
+    const plan = { ...drawn, strong: { ...drawn.strong!, config: { ...drawn.strong!.config, messageBytes: 100 } } }
+    const { violations } = await simulationRun(plan, { cluster: () => clusterOf(CoordinatedNode, plan) })
+    if (!violations.some(({ message }) => message.startsWith('a lock ends'))) continue
     expect((await simulationRun(plan, { cluster: caskadeCluster })).violations, `seed ${seed}`).toEqual([])
     return
   }

@@ -31,8 +31,7 @@ export async function deletePrefix(
         let count = 0
         while (count < lines.length && bytes < bodyBytesMax) bytes += lines[count++]!.length
         const part = lines.splice(0, count)
-        if (!dryRun)
-          await client.writeLines(Buffer.concat(part.flatMap((line) => [deletion, line.subarray(1)])), [], query)
+        if (!dryRun) await deleteListed(client, part, query)
         deleted += part.length
       }
       if (next === undefined) break
@@ -52,4 +51,13 @@ export async function deletePrefix(
       : `${JSON.stringify({ deleted, dryRun })}\n`,
   )
   return exitCode.ok
+}
+
+/** In halves, if the entries of indexes make it too large. */
+async function deleteListed(client: NodeClient, lines: readonly Buffer[], query: string): Promise<void> {
+  const body = Buffer.concat(lines.flatMap((line) => [deletion, line.subarray(1)]))
+  const { status } = await client.writeLines(body, lines.length > 1 ? [413] : [], query)
+  if (status !== 413) return
+  await deleteListed(client, lines.slice(0, lines.length >> 1), query)
+  await deleteListed(client, lines.slice(lines.length >> 1), query)
 }

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { PeerTransport } from '@caskade/cluster/testing'
 import { openStore } from '@caskade/engine'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
@@ -60,7 +61,8 @@ test('a long value that is written after the search is found too, and the refuse
   await untilWhole(await start(1, { join: [peer(0)] }), [1, 2])
 })
 
-test('a cluster that has such a record already names its key, and makes its copies once it is deleted', async () => {
+/** Two nodes. The first has a record of 33 MiB. */
+async function clusterWithLongRecord() {
   const { start, peer, run, dataDir } = await fixedNodes({ moveBytesPerSecond: 1024 * MiB })
   const logFile = `${dataDir(0)}.log`
   const first = await start(0, { logFile, logLevel: 'warn' })
@@ -71,7 +73,18 @@ test('a cluster that has such a record already names its key, and makes its copi
     first.store.putSync(Buffer.from('video'), Buffer.alloc(33 * MiB))
     return begin()
   })
-  const second = await start(1, { join: [peer(0)] })
+  return { first, second: await start(1, { join: [peer(0)] }), run, logFile }
+}
+
+test('a cluster that has such a record already copies it', async () => {
+  const { second } = await clusterWithLongRecord()
+  await expect.poll(() => second.store.getSync(Buffer.from('video'))?.length, patiently).toBe(33 * MiB)
+})
+
+test('with protocol 6 it names its key, and makes its copies once it is deleted', async () => {
+  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
+  onTestFinished(() => spoken.mockRestore())
+  const { first, second, run, logFile } = await clusterWithLongRecord()
   await vi.waitFor(() => expect(readFileSync(logFile, 'utf8')).toMatch(/video.*record-not-copied/), patiently)
   expect(await run(first, 'DEL video')).toBe(':1')
   await run(first, 'SET {video}later 1')
@@ -126,4 +139,21 @@ test('the longest siblings of three owners that were cut off reach each other', 
         }
         expect(answer.siblings?.length, JSON.stringify(answer).slice(0, 300)).toBe(3)
       }, patiently)
+})
+
+test('a refusal names the history or the collection that has the long record', async () => {
+  const { start, peer, url, dataDir, run } = await fixedNodes()
+  const opened = await openStore(dataDir(0))
+  await opened.catalog!.history.set({})
+  opened.putSync(Buffer.from('video'), Buffer.alloc(13 * MiB))
+  opened.deleteSync(Buffer.from('video'))
+  await opened.close()
+  const first = await start(0)
+  const join = () => start(1, { join: [peer(0)] })
+  await expect(join()).rejects.toThrow(/the history has a change of .*caskade history off/)
+  expect((await fetch(`${url(0)}/api/v1/history`, { method: 'DELETE' })).ok).toBe(true)
+  expect(await run(first, `HSET film a 1 ${'f'.repeat(7 * MiB)} ${'v'.repeat(7 * MiB)}`)).toBe(':2')
+  await expect(join()).rejects.toThrow('the collection "film"')
+  expect(await run(first, 'DEL film')).toBe(':1')
+  await untilWhole(await join(), [1, 2])
 })

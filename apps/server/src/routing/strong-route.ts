@@ -36,6 +36,7 @@ import { relayedBytesMax } from './published-message-format.js'
 import { OperationsRequest, type Request, severalPartitions } from './request.js'
 import type { Consistency, Done, Route, SessionAsker } from './route.js'
 import { SessionToken } from './session-token.js'
+import { orInHalves, WriteSteps } from './write-steps.js'
 
 /** So many bytes of values come at once. Longer ones are then fetched one by one. */
 const bytesAtOnce = 4 * 1024 * 1024
@@ -276,6 +277,8 @@ export class StrongRoute implements Route {
   async clear(database: number | undefined): Promise<Uint8Array | undefined> {
     const partitions = this.#partitions
     const name = Buffer.from('DEL')
+    const steps = new WriteSteps()
+    let failure: Uint8Array | undefined
     for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
       const { records, last }: ListedPage = await partitions.list({ after, database, limit: deletedAtOnce })
       const args = new CommandArguments()
@@ -289,7 +292,8 @@ export class StrongRoute implements Route {
         if (isOfCollection(tag)) heads.push(args.count)
         else indexes.push(args.count)
       }
-      for (let chosen = indexes; chosen === indexes || chosen.length > 0; chosen = heads.splice(0, collectionsAtOnce)) {
+      const remove = async (chosen: readonly number[]) => {
+        if (failure !== undefined) return
         const parts = indexesByPartition(chosen, (index) =>
           partitions.of(args.bytes, args.start(index), args.end(index)),
         )
@@ -298,9 +302,12 @@ export class StrongRoute implements Route {
             partitions.ask(partition, encodeRedisCommand(2, 0, args, [0, ...keys]), true),
           ),
         )
-        const failed = answers.find(({ reply }) => reply[0] === errorMark)
-        if (failed !== undefined) return failed.reply
+        failure = answers.find(({ reply }) => reply[0] === errorMark)?.reply
       }
+      const isIndexed = !database && (partitions.node.topology?.catalog?.value.indexes?.length ?? 0) > 0
+      await (isIndexed ? steps.run(indexes, remove) : orInHalves(indexes, remove))
+      while (heads.length > 0) await orInHalves(heads.splice(0, collectionsAtOnce), remove)
+      if (failure !== undefined) return failure
       after = last
     }
     return undefined

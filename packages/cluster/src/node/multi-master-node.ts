@@ -21,6 +21,7 @@ import type { Liveness } from '../port/liveness.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { inWholeMs, type Now } from '../port/now.js'
+import { protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { Absences } from '../rebalance/absences.js'
 import { moveType } from '../rebalance/move-format.js'
@@ -93,6 +94,7 @@ export class MultiMasterNode {
       epoch: topology.epoch,
     }
     this.outbox = new Outbox(this.#header, config.peerBytesMax)
+    this.outbox.protocol = protocolOf(topology)
     const peers = new Peers(liveness)
     const routes = new RoutingTable(topology)
     peers.adopt(routes)
@@ -142,6 +144,7 @@ export class MultiMasterNode {
     if (topology.epoch <= this.topology.epoch) return
     this.#parts.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
+    this.outbox.protocol = protocolOf(topology)
     this.#parts.peers.adopt(this.#parts.routes)
     this.gets.onTopology(now)
     this.minter.onTopology(inWholeMs(now))

@@ -34,6 +34,7 @@ const mends: readonly ProtocolMend[] = [
   { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
   { protocol: 6, text: 'History can be switched on, for change streams.' },
   { protocol: 6, text: 'Clients with TLS learn the TLS ports of all nodes, and go straight to the leaders.' },
+  { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

@@ -1,4 +1,5 @@
-import { frameBytesMax } from '../wire/frame-format.js'
+import { lowestProtocol } from '../port/protocol.js'
+import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
 export const lengthBytes = 4
@@ -13,6 +14,7 @@ export function frameLength(frame: Uint8Array): Uint8Array {
 /** Finds the frames in what a connection receives. */
 export class FrameStream {
   readonly #receive: (frame: Uint8Array) => void
+  readonly #protocol: () => number
   readonly #length = Buffer.alloc(lengthBytes)
   #lengthFilled = 0
   /** A frame that arrives in several pieces. */
@@ -20,8 +22,9 @@ export class FrameStream {
   #filled = 0
 
   /** The frame is valid until the receiver returns. */
-  constructor(receive: (frame: Uint8Array) => void) {
+  constructor(receive: (frame: Uint8Array) => void, protocol: () => number = () => lowestProtocol) {
     this.#receive = receive
+    this.#protocol = protocol
   }
 
   /**
@@ -49,6 +52,7 @@ export class FrameStream {
   /** Returns where the next frame begins, or the end of the chunk. */
   #begin(chunk: Buffer, at: number, chunkEnd: number, length: number): number {
     this.#lengthFilled = 0
+    const frameBytesMax = frameBytesMaxOf(this.#protocol())
     if (length === 0 || length > frameBytesMax)
       throw new MalformedFrameError(0, `a frame has 1 to ${frameBytesMax} bytes, not ${length}`)
     const end = at + length

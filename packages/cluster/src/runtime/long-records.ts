@@ -1,5 +1,14 @@
 import { setImmediate } from 'node:timers/promises'
-import type { BorrowedEntry, Store } from '@caskade/engine'
+import {
+  hiddenPrefix,
+  hiddenSpace,
+  hiddenSpaceOf,
+  inSpace,
+  isPageKey,
+  type KeyRange,
+  type Store,
+  valueTag,
+} from '@caskade/engine'
 import { passedBytesMax } from '../strong/commands/command-format.js'
 
 /** Of a key with its value. The rest is for what commands, replies and entries put around them. */
@@ -8,6 +17,8 @@ export const clusterRecordBytesMax: number = passedBytesMax - 256
 const stepMs = 4
 const recordsPerLook = 64
 const shownKeyBytesMax = 200
+/** A store alone leaves the history out of a scan of all keys. */
+const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]
 
 /**
  * Looks for a record that one node can keep, but that nodes cannot send each other. A program may have stored it, or a node
@@ -51,11 +62,22 @@ export class LongRecords {
     const key = this.#found
     const record = key && this.#store.borrow(key, 0, key.length)
     const valueBytes = record === undefined ? 0 : record.valueEnd - record.valueStart
-    if (key === undefined || key.length + valueBytes <= clusterRecordBytesMax) {
+    if (key === undefined || record === undefined || !isLong(key.length + valueBytes, record.tag)) {
       this.#found = undefined
       return undefined
     }
-    const shown = JSON.stringify(Buffer.from(key.subarray(0, shownKeyBytesMax)).toString())
+    if (hiddenSpaceOf(key, 0, key.length) === hiddenSpace.history)
+      return (
+        `the history has a change of ${valueBytes} bytes, and in a cluster a key with its value has at most ${clusterRecordBytesMax}: ` +
+        'wait until the history has dropped it, or run "caskade history off" and "caskade history on". Readers and backups then begin again'
+      )
+    const head = isPageKey(key) ? this.#store.getSync(inSpace(key, hiddenSpace.owner)) : undefined
+    const shown = JSON.stringify(Buffer.from((head ?? key).subarray(0, shownKeyBytesMax)).toString())
+    if (head !== undefined)
+      return (
+        `the collection ${shown} has members that take ${valueBytes} bytes in one record, and in a cluster a record has ` +
+        `at most ${clusterRecordBytesMax}: remove its longest members, so that other nodes can get the records`
+      )
     return (
       `the key ${shown} has a value of ${valueBytes} bytes, and in a cluster a key with its value has ` +
       `at most ${clusterRecordBytesMax}, whatever --value-bytes-max says: split or delete it, so that other nodes can get the records`
@@ -74,7 +96,9 @@ export class LongRecords {
     this.#cleanSequence = undefined
     try {
       while (!this.#isClosed && !this.#store.prepareScan()) await setImmediate()
-      for (let after = this.#step(undefined); after !== undefined; after = this.#step(after)) await setImmediate()
+      for (const range of searched)
+        for (let after = this.#step(range, undefined); after !== undefined; after = this.#step(range, after))
+          await setImmediate()
     } catch {
       // What cannot be read here cannot be copied either, and is reported there.
     }
@@ -82,14 +106,15 @@ export class LongRecords {
   }
 
   /** Returns the key after which the next step begins, if there is one. */
-  #step(after: Uint8Array | undefined): Uint8Array | undefined {
-    if (this.#isClosed) return undefined
+  #step(range: KeyRange, after: Uint8Array | undefined): Uint8Array | undefined {
+    if (this.#isClosed || this.#found !== undefined) return undefined
     const untilMs = performance.now() + stepMs
     let count = 0
-    for (const record of this.#store.borrowRange(after === undefined ? {} : { after })) {
-      if (!isLong(record) && (++count % recordsPerLook !== 0 || performance.now() < untilMs)) continue
+    for (const record of this.#store.borrowRange(after === undefined ? range : { ...range, after })) {
+      const isFound = isLong(record.keyEnd - record.keyStart + record.valueEnd - record.valueStart, record.tag)
+      if (!isFound && (++count % recordsPerLook !== 0 || performance.now() < untilMs)) continue
       const key = Uint8Array.prototype.slice.call(record.keyBytes, record.keyStart, record.keyEnd)
-      if (!isLong(record)) return key
+      if (!isFound) return key
       this.#found = key
       break
     }
@@ -101,5 +126,6 @@ export class LongRecords {
   }
 }
 
-const isLong = ({ keyStart, keyEnd, valueStart, valueEnd }: BorrowedEntry) =>
-  keyEnd - keyStart + valueEnd - valueStart > clusterRecordBytesMax
+/** The history of the longest record is a little longer than that. */
+const isLong = (bytes: number, tag: number): boolean =>
+  bytes > (tag === valueTag.derived ? passedBytesMax : clusterRecordBytesMax)

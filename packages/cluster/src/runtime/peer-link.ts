@@ -5,6 +5,8 @@ import type { Hello } from './handshake-format.js'
 import { receiveBytes, receiveInto, sendNow } from './socket-io.js'
 
 export interface PeerLinkSink {
+  /** Of the cluster. It limits the length of frames. */
+  protocol(): number
   received(frame: Uint8Array): void
   /** Everything that was sent has left the process. */
   writable(): void
@@ -34,7 +36,7 @@ export class PeerLink {
     this.run = run
     this.highest = highest
     this.#socket = socket
-    const stream = new FrameStream(sink.received)
+    const stream = new FrameStream(sink.received, sink.protocol)
     let reason: string | undefined
     const receive = (chunk: Buffer, length = chunk.length) => {
       this.receivedAtMs = performance.now()

@@ -439,6 +439,7 @@ export class PeerTransport {
     const { sink } = this.#options
     const before = peer.link
     const link = new PeerLink(hello, socket, {
+      protocol: () => this.#protocol,
       received: (frame) => sink.received(id, frame),
       writable: () => sink.writable(id),
       ended: (reason) => {

@@ -42,7 +42,7 @@ import type { PageRange } from '../strong/commands/page-format.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
 import { type Transaction, transactionMemory } from '../strong/commands/transactions.js'
 import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
-import { frameBytesMax } from '../wire/frame-format.js'
+import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { ClusterFinder } from './cluster-finder.js'
 import { ClusterHistory } from './cluster-history.js'
@@ -620,7 +620,7 @@ export class RunningNode {
           transport.send(to, frame)
         },
         sendBulk: (to, frame) => {
-          if (frame.length <= frameBytesMax) transport.sendBulk(to, frame)
+          if (frame.length <= frameBytesMaxOf(protocolOf(this.topology ?? {}))) transport.sendBulk(to, frame)
           else this.#longRecords.report((reason) => sink.event('record-not-copied', { reason }))
         },
         isFull: (to) => transport.isFull(to),

@@ -22,6 +22,8 @@ test('a node alone ends the transactions of a cluster from whose node it has the
     const list = new WriteListBuilder()
     list.put(bytes(key), 0, key.length, bytes('new'), 0, 3, expiresAt, valueTag.text)
     list.delete(bytes(deleted), 0, deleted.length)
+    // A lock names no pages.
+    list.put(bytes(`page of ${key}`), 0, 9, bytes('new'), 0, 3, 0, valueTag.page)
     return list.copy()
   }
   const lock = (...keys: string[]) => writeLock({ home: 3, limitMs: 1, keys: keys.map(bytes) })
@@ -42,6 +44,6 @@ test('a node alone ends the transactions of a cluster from whose node it has the
   endStoredTransactions(store)
   const content = Array.from(store.scan(), ({ key, value }) => `${Buffer.from(key)}=${Buffer.from(value)}`)
   const token = expect.stringMatching(/token=reply$/)
-  expect(content).toEqual([token, `${like}=old`, 'a=new', 'c=old', 'd=old', 'e=old'])
+  expect(content).toEqual([token, `${like}=old`, 'a=new', 'c=old', 'd=old', 'e=old', 'page of a=new'])
   expect(store.getEntry(bytes('a'))).toMatchObject({ expiresAt, tag: valueTag.text, version: versionMin + 7 })
 })

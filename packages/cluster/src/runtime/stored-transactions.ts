@@ -27,17 +27,22 @@ export function endStoredTransactions(store: Store): void {
   store.atomic(() => {
     for (const { id, parts, version } of outcomes) {
       const missing = new Set(locked.get(id))
-      for (const { writes } of readParts(parts)) writeMissing(store, writes, missing, version)
+      for (const { writes } of readParts(parts)) if (isMissing(writes, missing)) writeAll(store, writes, version)
     }
     for (const key of hidden) store.deleteSync(key)
   })
 }
 
-/** A partition without the lock has the writes already. */
-function writeMissing(store: Store, writes: Uint8Array, missing: ReadonlySet<string>, version: number): void {
+/** A partition without the lock has the writes already. A lock names the head of a collection, and not its pages. */
+function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
+  for (const cursor = new WriteCursor().begin(writes); cursor.next(); )
+    if (locked.has(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))) return true
+  return false
+}
+
+function writeAll(store: Store, writes: Uint8Array, version: number): void {
   for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
-    if (!missing.has(keyText(bytes, keyStart, keyEnd))) continue
     if (isDelete) store.deleteFrom(bytes, keyStart, keyEnd)
     else store.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, version)
   }

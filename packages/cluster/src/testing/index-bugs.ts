@@ -4,7 +4,7 @@ const view = inFile('command-view.js')
 
 /** Each lets the entries of an index differ from a full scan. */
 export const indexBugs = {
-  'a deletion leaves its entries': view('this.#derived?.delete(source, start, end);', ''),
+  'a deletion leaves its entries': view('this.#derived?.delete(source, start, end);', ';'),
   'the old record is read past the writes that are not committed': view(
     '=> this.borrow(source, start, end)',
     '=> this.#records.borrow(source, start, end)',
@@ -12,3 +12,6 @@ export const indexBugs = {
   'an entry outlives its record': view('value, valueStart, valueEnd, expiresAt, tag);', 'value, 0, 0, 0, tag);'),
   'a leader keeps its first catalog': view('this.#derived.catalog = catalog', 'this.#derived.catalog ??= catalog'),
 } satisfies Record<string, StrongBug>
+
+/** A lock ends with the first part of its writes. */
+export const unlockBug: StrongBug = inFile('transaction-steps.js')('view.isUnfinished = true;', '')

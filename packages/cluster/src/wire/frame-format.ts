@@ -13,8 +13,10 @@ import { MalformedFrameError } from './malformed-frame-error.js'
 export const frameMagic = 0x32465043
 export const frameHeaderBytes = 32
 export const messageHeaderBytes = 5
-/** The largest frame that is sent or accepted. */
-export const frameBytesMax = 32 << 20
+/** The largest frame that is sent or accepted. Any record of a store fits. */
+const frameBytesMax = 512 << 20
+/** The same in a cluster with this protocol. */
+export const frameBytesMaxOf = (protocol: number): number => (protocol >= 7 ? frameBytesMax : 32 << 20)
 /** The largest record. Two of them fit into a frame. */
 export const recordBytesMax = 15 << 20
 

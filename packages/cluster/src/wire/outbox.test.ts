@@ -108,3 +108,20 @@ test('a frame with any damaged or missing byte is refused', () => {
   for (let end = 0; end < frame.length; end++)
     expect(() => readFrameHeader(frame.subarray(0, end), new ByteReader(), { ...header })).toThrow(MalformedFrameError)
 })
+
+test('one message that is longer than the room waits besides the others, if the protocol has such frames', () => {
+  const outbox = new Outbox({ ...header }, 10_000)
+  const queue = new PeerQueue('00')
+  const push = (bytes: number) => {
+    const writer = outbox.begin(queue, 40, bytes, false)
+    writer?.bytes(new Uint8Array(bytes))
+    if (writer !== undefined) outbox.end()
+    return writer !== undefined
+  }
+  expect([4000, 20_000, 20_000, 4000, 4000].map(push)).toEqual([true, true, false, true, false])
+  outbox.flush(0, { send: () => {} })
+  outbox.protocol = 6
+  expect(push(32 << 20)).toBe(false)
+  outbox.protocol = 7
+  expect(push(32 << 20)).toBe(true)
+})

@@ -1,12 +1,13 @@
 import { OwnedMemory } from '@caskade/engine'
 import type { NodeId } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
+import { lowestProtocol } from '../port/protocol.js'
 import { ByteWriter } from './byte-writer.js'
 import {
   beginMessage,
   endMessage,
   type FrameHeader,
-  frameBytesMax,
+  frameBytesMaxOf,
   frameHeaderBytes,
   messageHeaderBytes,
   sealFrame,
@@ -30,6 +31,8 @@ export class PeerQueue {
    * Pairs (ticket, offset in `unsynced`), ascending: messages before the offset may be sent once the ticket is durable.
    */
   readonly marks: number[] = []
+  /** Of the one long message in `ready`, if it has one. */
+  longBytes = 0
   listed = false
   /** How many frames were sent. */
   frames = 0
@@ -45,11 +48,14 @@ export class PeerQueue {
  * the turn.
  *
  * The memory for each peer is bounded. Messages that do not fit are dropped and counted, as if the network had lost
- * them. The state machines send them again or give up.
+ * them. The state machines send them again or give up. A message that takes more than half of the room might never fit,
+ * so one such message may wait besides the others.
  */
 export class Outbox {
   /** Messages that were dropped because a peer's queue was full. */
   dropped = 0
+  /** Of the cluster. It limits the length of frames. */
+  protocol: number = lowestProtocol
   readonly #header: FrameHeader
   readonly #bytesMax: number
   /** Queues that are not empty. */
@@ -60,7 +66,7 @@ export class Outbox {
   /** The caller may change `header.epoch` between turns. */
   constructor(header: FrameHeader, bytesMax: number) {
     this.#header = header
-    this.#bytesMax = Math.min(bytesMax, frameBytesMax)
+    this.#bytesMax = bytesMax
   }
 
   /**
@@ -70,10 +76,13 @@ export class Outbox {
   begin(queue: PeerQueue, type: number, bytesMax: number, afterSync: boolean, canWait = false): ByteWriter | undefined {
     const waiting = queue.ready.length + queue.unsynced.length
     if (canWait && waiting > this.#bytesMax / waitingShare) return undefined
-    if (waiting + frameHeaderBytes + messageHeaderBytes + bytesMax > this.#bytesMax) {
+    const frameBytes = waiting + frameHeaderBytes + messageHeaderBytes + bytesMax
+    const isLong = 2 * bytesMax > this.#bytesMax && queue.longBytes === 0 && !afterSync
+    if (frameBytes > frameBytesMaxOf(this.protocol) || (!isLong && frameBytes - queue.longBytes > this.#bytesMax)) {
       this.dropped++
       return undefined
     }
+    if (isLong) queue.longBytes = bytesMax
     if (!queue.listed) {
       queue.listed = true
       this.#busy.push(queue)
@@ -128,6 +137,7 @@ export class Outbox {
         const frame = frameMemory.copy(ready.buffer, 0, ready.length)
         sealFrame(frame)
         ready.clear()
+        queue.longBytes = 0
         queue.frames++
         sink.send(queue.id, frame)
       }

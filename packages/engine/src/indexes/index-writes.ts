@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { compareBytes, prefixSuccessor } from '../bytes/bytes.js'
+import { compareBytes, prefixSuccessor, sameSlices } from '../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../bytes/copy-bytes.js'
 import type { Catalog, CatalogIndex } from '../catalog.js'
 import type { BorrowedEntry, BorrowedRecord, KeyRange, Store } from '../store.js'
@@ -74,6 +74,7 @@ export class IndexWrites {
     const shapes = this.#shapes.filter((shape) => shape.covers(key, 0, key.length))
     const old = target.borrow(key, 0, key.length)
     const keepsExpiry = old?.expiresAt === next?.expiresAt
+    if (isSameRecord(old, next)) return
     const allBefore = shapes.map((shape) => entriesOf(shape, key, old))
     for (const [i, shape] of shapes.entries()) {
       const before = allBefore[i]!
@@ -82,6 +83,11 @@ export class IndexWrites {
       for (const values of keepsExpiry ? without(after, before) : after)
         putEntry(target, shape, values, key, next!.expiresAt)
     }
+  }
+
+  /** Whether `write` may add or delete entries. */
+  changes(key: Uint8Array, next: BorrowedRecord | undefined): boolean {
+    return this.covers(key, 0, key.length) && !isSameRecord(this.#target.borrow(key, 0, key.length), next)
   }
 
   /** About so many bytes the entries of a record take. */
@@ -115,6 +121,15 @@ export class IndexWrites {
       }
     }
   }
+}
+
+function isSameRecord(a: BorrowedRecord | undefined, b: BorrowedRecord | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  return (
+    a.tag === b.tag &&
+    a.expiresAt === b.expiresAt &&
+    sameSlices(a.bytes, a.valueStart, a.valueEnd, b.bytes, b.valueStart, b.valueEnd)
+  )
 }
 
 function without(all: readonly string[], others: readonly string[]): readonly string[] {

@@ -48,9 +48,8 @@ export class BatchSender {
   /** A promise, if the caller is to wait before the next write. */
   add(write: Write): Promise<void> | undefined {
     const { recordsMax, bytesMax, onRefused } = this.#options
-    const { conditions, context, siblings } = write.operation
     // Only the node can tell whether it takes such a line. It must not take others down with it.
-    const mayBeRefused = conditions.length > 0 || context !== undefined || siblings !== undefined
+    const mayBeRefused = !isPlain(write)
     if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAlone(write)
     const sent = this.#bytes + write.bytes.length >= bytesMax ? this.#flush() : undefined
     this.#push(write, 1)
@@ -103,6 +102,11 @@ export class BatchSender {
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
+    // Entries of indexes may have made it too large.
+    if (answer.status === 413 && refused === undefined && writes.every(isPlain)) {
+      await this.#send(writes.slice(0, writes.length >> 1))
+      return this.#send(writes.slice(writes.length >> 1))
+    }
     if (onRefused === undefined)
       throw new RefusedError(
         refused ? `line ${refused.line}: ${cause}` : `lines ${writes[0]!.line} to ${writes.at(-1)!.line}: ${cause}`,
@@ -112,3 +116,7 @@ export class BatchSender {
     else for (const write of writes) await this.#send([write])
   }
 }
+
+/** Whether it can be stored twice. */
+const isPlain = ({ operation: { conditions, context, siblings } }: Write): boolean =>
+  conditions.length === 0 && context === undefined && siblings === undefined

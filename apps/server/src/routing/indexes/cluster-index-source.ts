@@ -6,6 +6,7 @@ import { RequestError } from '../../keyspace/request-error.js'
 import type { NodeHistory } from '../node-history.js'
 import { indexesByPartition, type Partitions } from '../partitions.js'
 import { WriteCopies } from '../write-copies.js'
+import { WriteSteps } from '../write-steps.js'
 
 /** Of all partitions together, in one step of the background. */
 const keysPerStep = 4000
@@ -16,6 +17,8 @@ const syncMs = 30_000
 export class ClusterIndexSource implements IndexSource {
   readonly #partitions: Partitions
   readonly #history: NodeHistory
+  /** Of the index that was built last. */
+  #build: { readonly number: number; readonly steps: WriteSteps } | undefined
 
   constructor(partitions: Partitions, history: NodeHistory) {
     this.#partitions = partitions
@@ -58,6 +61,13 @@ export class ClusterIndexSource implements IndexSource {
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {
+    if (work.action !== 'add') return this.#work(work)
+    if (this.#build?.number !== work.index.number) this.#build = { number: work.index.number, steps: new WriteSteps() }
+    await this.#build.steps.run(work.keys, (keys) => this.#work({ ...work, keys }))
+    return []
+  }
+
+  async #work(work: IndexWork): Promise<Uint8Array[]> {
     const partitions = this.#partitions
     const { keys, action } = work
     const found: Uint8Array[] = []

@@ -170,7 +170,7 @@ interface Guest {
   readonly deadlineMs: number
   /** If it is one of this node. */
   readonly command: Command | undefined
-  /** Until it has run. */
+  /** Until it has run for the last time. */
   bytes: Uint8Array
   /** Since then. It must wait until the entry is committed. */
   reply: Uint8Array
@@ -212,6 +212,8 @@ const isLong = ({ bytes }: Command) => bytes.length > passedBytesMax
  */
 export class CommandRouter {
   prefetch: PrefetchCommands | undefined
+  /** See `runStep`. */
+  unlockBytes: number | undefined
   readonly #self: MemberNumber
   /** Added to the ids of commands on their way, so that nobody answers a command of an earlier process. */
   readonly #firstId: number
@@ -333,7 +335,7 @@ export class CommandRouter {
   endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     const { view, isHealing } = this.#strong
     const mustWait = view.blocked !== undefined || isHealing
-    if (mustWait || view.writtenBytes > passedBytesMax) {
+    if (mustWait || view.isTooLong) {
       this.#strong.abort()
       return mustWait ? 'submit' : 'too long'
     }
@@ -441,12 +443,12 @@ export class CommandRouter {
     }
     const hasLongReply = guest.command === undefined && reply.length > passedBytesMax
     // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
-    if (hasLongReply || (!isStep && store.writtenBytes > passedBytesMax)) {
+    if (hasLongReply || (!isStep && store.isTooLong)) {
       this.#strong.abort()
       this.#tell(guest, 'too long')
       return
     }
-    guest.bytes = nothing
+    if (!store.isUnfinished) guest.bytes = nothing
     if (hasJustArrived && !isStep && store.effect === undefined && this.#strong.endNow()) {
       const version = this.#strong.appliedTime(partition)
       this.#answer(guest.from, { id: guest.id, partition, status: 'ok', version, reply })
@@ -460,7 +462,7 @@ export class CommandRouter {
   /** `undefined`: the store could not be read. */
   #replyTo(store: CommandView, { isStep, bytes, partition }: Guest): Uint8Array | undefined {
     try {
-      return isStep ? runStep(store, bytes, partition, this.#run) : this.#run(store, bytes, partition)
+      return isStep ? runStep(store, bytes, partition, this.#run, this.unlockBytes) : this.#run(store, bytes, partition)
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
       return undefined
@@ -597,9 +599,12 @@ export class CommandRouter {
     else this.#answeredGuest(guest, status)
   }
 
-  #answeredGuest({ from, id, partition, reply, command, effect }: Guest, status: StrongAnswer): void {
+  #answeredGuest(guest: Guest, status: StrongAnswer): void {
+    const { from, id, partition, reply, command, effect } = guest
     this.#guestBytes -= overheadBytes + reply.length
     const isOk = status === 'ok'
+    // See `CommandView.isUnfinished`.
+    if (isOk && guest.bytes.length > 0) return void this.#hold(guest)
     if (isOk) effect?.()
     // What the command has read or written has been applied.
     const version = isOk ? this.#strong.appliedTime(partition) : 0

@@ -233,6 +233,7 @@ export class StrongPartitions implements ColdReceiver {
       sendAnswers: (to, body) => pass(to, strongType.answers, body),
     })
     this.#router.prefetch = options.prefetch
+    this.#router.unlockBytes = config.messageBytes
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
     this.#transactions = new Transactions(self, boot, this.#router, this.#node, count, partitionOf, now)

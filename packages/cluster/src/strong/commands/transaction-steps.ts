@@ -1,6 +1,7 @@
 import { type BorrowedRecord, defaultPageBytes } from '@caskade/engine'
 import { type CommandView, notLent, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
+import { defaultStrongConfig } from '../journal/strong-parts.js'
 import {
   type LockedKey,
   lockedKeys,
@@ -22,10 +23,7 @@ import { SpanningStore } from './spanning-store.js'
 
 type StepOf<Kind extends Step['kind']> = Extract<Step, { readonly kind: Kind }>
 
-/**
- * An unlock cannot be refused, and must fit into a message with the entries of indexes that it deletes and adds. So each of
- * these has at most so many bytes in a partition.
- */
+/** Keys stay locked until their entries of indexes are written. The old and the new ones each have at most so many bytes in a partition. */
 const indexBytesMax = 4 << 20
 
 /** Shared by all steps: a new one costs more than a short list. */
@@ -35,14 +33,20 @@ const builder = new WriteListBuilder()
  * Runs a step of a transaction at the leader of a partition, as one command. If `view.blocked` is set then, the step must
  * wait, and run again. docs/cluster/transactions.md has the protocol, and the numbers of rules in comments.
  */
-export function runStep(view: CommandView, bytes: Uint8Array, partition: number, run: RunCommand): Uint8Array {
+export function runStep(
+  view: CommandView,
+  bytes: Uint8Array,
+  partition: number,
+  run: RunCommand,
+  unlockBytes: number = defaultStrongConfig.messageBytes,
+): Uint8Array {
   const { step, forgotten } = readStep(bytes)
-  const result = runAny(view, step, partition, run)
+  const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blocked !== undefined
   if (isBlocked && ('waits' in step ? step.waits : step.kind === 'read')) return result
-  // The end of a transaction writes no more than its beginning.
-  const isTooLong = view.writtenBytes > passedBytesMax && (step.kind === 'lock' || step.kind === 'run')
+  // The end of a transaction cannot be refused.
+  const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run')
   if (!isBlocked && !isTooLong) return result
   view.clear()
   view.blocked = undefined
@@ -50,12 +54,12 @@ export function runStep(view: CommandView, bytes: Uint8Array, partition: number,
   return writeResult(isBlocked ? 'busy' : 'too long')
 }
 
-function runAny(view: CommandView, step: Step, partition: number, run: RunCommand): Uint8Array {
+function runAny(view: CommandView, step: Step, partition: number, run: RunCommand, unlockBytes: number): Uint8Array {
   if (step.kind === 'lock') return lock(view, step)
   if (step.kind === 'read') return read(view, step)
   if (step.kind === 'pages') return pages(view, step)
   if (step.kind === 'run') return runAtHome(view, step, partition, run)
-  if (step.kind === 'unlock') unlock(view, step)
+  if (step.kind === 'unlock') unlock(view, step, unlockBytes)
   else if (step.kind === 'reset') view.reset()
   else if (step.kind === 'ask') return ask(view, step)
   return writeResult('done')
@@ -117,8 +121,7 @@ function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): U
   const records = recordsOf(view, keys)
   if (records === undefined) return writeResult('too long')
   const hasEntries = view.hasIndexes && view.blocked === undefined
-  if (hasEntries && keys.reduce((bytes, { key }) => bytes + view.indexBytes(key), 0) > indexBytesMax)
-    return writeResult('too long')
+  if (hasEntries && hasManyEntries(view, keys)) return writeResult('too long')
   // Rule 14: the attempt may have keys here already.
   const known = view.getHidden(hiddenKind.lock, id)
   const before =
@@ -144,7 +147,7 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
     return writeResult('wants', store.wanted)
   }
   const others = store.parts(after === undefined ? 0 : view.version)
-  if (view.hasIndexes && others.some(({ writes }) => indexBytesOf(view, writes) > indexBytesMax)) {
+  if (view.hasIndexes && others.some(({ writes }) => hasManyEntries(view, putsIn(writes)))) {
     view.clear()
     return writeResult('too long')
   }
@@ -167,32 +170,70 @@ function replyIn(store: SpanningStore, run: () => Uint8Array): Uint8Array | unde
   }
 }
 
-function indexBytesOf(view: CommandView, writes: Uint8Array): number {
-  let sum = 0
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
-    const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
-    if (!isDelete) sum += view.indexBytes(bytes.subarray(keyStart, keyEnd), record)
-  }
-  return sum
+/** Whether the entries of these records take too many bytes. Without a record: the one that the key has now. */
+function hasManyEntries(
+  view: CommandView,
+  all: readonly { readonly key: Uint8Array; readonly record?: BorrowedRecord | undefined }[],
+): boolean {
+  let bytes = 0
+  for (let i = 0; i < all.length && bytes <= indexBytesMax; i++) bytes += view.indexBytes(all[i]!.key, all[i]!.record)
+  return bytes > indexBytesMax
 }
 
-/** Rule 5. Without the lock this has already happened. */
-function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>): void {
+interface Write {
+  readonly key: Uint8Array
+  /** `undefined`: it is a deletion. */
+  readonly record: BorrowedRecord | undefined
+}
+
+function writesIn(list: Uint8Array): Write[] {
+  const writes: Write[] = []
+  for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
+    const record = isDelete ? undefined : { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
+    writes.push({ key: bytes.subarray(keyStart, keyEnd), record })
+  }
+  return writes
+}
+
+const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record }) => record !== undefined)
+
+/**
+ * Rule 5. Without the lock this has already happened. It cannot be refused, and an index may have been created since the lock. So
+ * the writes that change indexes go first, about `unlockBytes` in each run. The others have no entries to derive.
+ */
+function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
   view.ignoreLocks()
   view.follow(after)
-  view.deleteHidden(hiddenKind.lock, id)
-  const cursor = new WriteCursor().begin(writes)
-  while (cursor.next()) {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
-    if (isDelete) view.deleteFrom(bytes, keyStart, keyEnd)
-    else view.putStamped(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-    view.follow(stamp)
+  const others: Write[] = []
+  const bytesMax = view.writtenBytes + unlockBytes
+  for (const given of writesIn(writes)) {
+    const { key, record } = given
+    // The next run would not find such a record, and write its entries again.
+    const hasExpired = record !== undefined && record.expiresAt !== 0 && record.expiresAt <= view.nowMs
+    const write = hasExpired && view.isIndexed(key) ? { key, record: undefined } : given
+    if (!view.changesIndexes(key, write.record)) others.push(write)
+    else if (view.writtenBytes < bytesMax) apply(view, write)
+    else {
+      view.isUnfinished = true
+      break
+    }
+  }
+  if (!view.isUnfinished) {
+    view.deleteHidden(hiddenKind.lock, id)
+    for (const write of others) apply(view, write)
   }
   view.forgetRecorded()
   // They are committed already.
   view.addsValues = false
+}
+
+function apply(view: CommandView, { key, record }: Write): void {
+  if (record === undefined) return void view.deleteSync(key)
+  const { bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
+  view.putStamped(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+  view.follow(stamp)
 }
 
 /** Rule 4. The result has the writes for the partition that asks. */

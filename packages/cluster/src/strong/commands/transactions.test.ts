@@ -1,3 +1,4 @@
+import { isIndexKey, newCatalog } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
@@ -6,6 +7,7 @@ import { runTransactionHistory, TransactionWorld } from '../../testing/transacti
 import type { PartitionStore } from '../journal/command-view.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
+import { WriteCursor } from '../journal/write-list.js'
 import { Command, type CommandOutcome } from './command-router.js'
 import { StrongPartitions } from './strong-partitions.js'
 import type { Transaction } from './transactions.js'
@@ -42,10 +44,11 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
   const commands = new Map<string, Run>()
+  const topology = { ...created, rows, target: rows.map(([row]) => row!.owners) }
   const partitions = new StrongPartitions({
     self: 1,
     boot: 1,
-    topology: { ...created, rows, target: rows.map(([row]) => row!.owners) },
+    topology,
     liveness: { of: (id) => (isDead && id === 'node2' ? 'dead' : 'alive') },
     config: defaultStrongConfig,
     storage,
@@ -79,6 +82,8 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     now,
     turn,
     store,
+    partitions,
+    topology,
     entries: () => [0, 1, 2, 3].reduce((sum, partition) => sum + partitions.status(partition)!.applied, 0),
     /** Returns the answers, which come later. */
     submit(key: string, run: Run, client?: number): string[] {
@@ -326,4 +331,38 @@ test('transactions that need the same 100 partitions do not ask them one after a
   const last = transact(keys, (store) => read(store, keys[50]!))
   turn(20)
   expect([...answers, last].flat()).toEqual([...answers.map(() => 'ok'), 'ok -xxxxxxxxx'])
+})
+
+test.each([
+  ['puts', 0, 6000],
+  ['deletions', undefined, 3000],
+  ['puts that have expired', 1, 3000],
+])('an index that is created before the unlock of %s gets its entries in short pieces', (_, expiresAt, wanted) => {
+  const { submit, transact, turn, store, partitions, topology, now } = node()
+  const keys = Array.from({ length: 50 }, (_, i) => a + String(i).padStart(4000, '0'))
+  const tagged = (first: number) => JSON.stringify({ tags: Array.from({ length: 60 }, (_, i) => first + i) })
+  for (const key of keys) submit(key, (view) => void write(view, key, tagged(0)))
+  let hasRun = false
+  const answers = transact([...keys, b], (view) => {
+    for (const key of keys)
+      if (expiresAt === undefined) view.deleteSync(bytes(key))
+      else view.putSync(bytes(key), bytes(tagged(100)), { expiresAt })
+    hasRun = true
+    return 'done'
+  })
+  while (!hasRun) turn()
+  const value = { ...newCatalog(), indexCount: 1, indexes: [{ name: 'tags', number: 1, prefix: '', paths: ['tags'] }] }
+  partitions.adopt({ ...topology, catalog: { revision: 1, value } }, now)
+  let [longest, entries] = [0, 0]
+  store.onApply = (_partition, _number, { writes }) => {
+    longest = Math.max(longest, writes.length)
+    for (const cursor = new WriteCursor().begin(writes); cursor.next(); )
+      if (isIndexKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) entries++
+  }
+  const seen = submit(a, (view) => [...new Set(keys.map((key) => read(view, key)))].join())
+  turn(3000)
+  expect([answers, seen]).toEqual([['ok done'], [`ok ${expiresAt === 0 ? tagged(100) : '-'}`]])
+  expect(longest).toBeLessThan(2 * defaultStrongConfig.messageBytes)
+  expect(entries).toBe(wanted)
+  expect(store.openRecords()).toEqual([])
 })

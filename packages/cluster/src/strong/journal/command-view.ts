@@ -51,6 +51,9 @@ export interface PartitionStore extends CommandStore {
 /** Such a store throws it for a record that it does not have yet. Then the command has no effect, whatever it does, and runs again. */
 export const notLent = Symbol('the record is in another partition')
 
+/** A command that writes more is refused. Entries of indexes count, and the history does not. */
+const writtenBytesMax = 12 << 20
+
 /** A postponed command waits as if it had met this lock, which is never open. */
 const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [] }
 
@@ -136,6 +139,8 @@ export class CommandView implements PartitionStore {
   wroteHidden = false
   /** It has put a record of a user, and may still be refused. */
   addsValues = false
+  /** It has done a part of its work. When that is committed it runs again, and only the last run is answered. */
+  isUnfinished = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
   /** Only if the cluster has a catalog. */
@@ -183,6 +188,15 @@ export class CommandView implements PartitionStore {
     return indexes.bytesFor(key, record ?? this.borrow(key, 0, key.length))
   }
 
+  isIndexed(key: Uint8Array): boolean {
+    return this.#derived?.indexes.covers(key, 0, key.length) === true
+  }
+
+  /** See `IndexWrites.changes`. */
+  changesIndexes(key: Uint8Array, next: BorrowedRecord | undefined): boolean {
+    return this.#derived?.indexes.changes(key, next) === true
+  }
+
   get hasIndexes(): boolean {
     return (this.#derived?.catalog?.indexes?.length ?? 0) > 0
   }
@@ -217,6 +231,7 @@ export class CommandView implements PartitionStore {
     this.#openTransactions = locks
     this.wroteHidden = false
     this.addsValues = false
+    this.isUnfinished = false
     // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
     // Records from before the cluster may have the first version of that millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0
@@ -237,6 +252,11 @@ export class CommandView implements PartitionStore {
 
   get writtenBytes(): number {
     return this.#writes.length
+  }
+
+  /** From then on nothing is derived: a few short writes can have gigabytes of entries. */
+  get isTooLong(): boolean {
+    return this.#writes.length > writtenBytesMax
   }
 
   /** The next entry of the journal, with the writes. */
@@ -384,7 +404,7 @@ export class CommandView implements PartitionStore {
       valueStart = 0
       valueEnd = valueSource.length
     }
-    if (this.#derived !== undefined && tag !== valueTag.hidden)
+    if (this.#derived !== undefined && tag !== valueTag.hidden && !this.isTooLong)
       this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
     this.#writes.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
   }
@@ -398,7 +418,7 @@ export class CommandView implements PartitionStore {
     this.#owner!.removesAtMs = 0
     // Of a transaction that puts a lent key and deletes it again, only the deletion comes here.
     this.#marks.notePut(source, start, end)
-    this.#derived?.delete(source, start, end)
+    if (!this.isTooLong) this.#derived?.delete(source, start, end)
     this.#writes.delete(source, start, end)
     return this.version
   }

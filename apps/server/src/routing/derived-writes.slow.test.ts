@@ -1,0 +1,64 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { hiddenPrefix, hiddenSpace } from '@caskade/engine'
+import { expect, onTestFinished, test } from 'vitest'
+import { createTestCluster } from '../test-cluster/index.js'
+import { caskade } from '../testing/caskade-process.js'
+import { patiently } from '../testing/fixed-nodes.js'
+import { redisClient } from '../testing/redis-client.js'
+
+const MiB = 1 << 20
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
+
+/** With such a key, the entries of the value take 250 KB. */
+const longKey = (i: number): string => `post:{b}:${String(i).padStart(4000, '0')}`
+const tagged = (first: number): string => JSON.stringify({ tags: times(60, (i) => first + i) })
+
+async function threeNodes(partitions: number) {
+  const cluster = await createTestCluster({ nodes: 3, partitions, config: { requestTimeoutMs: 30_000 } })
+  onTestFinished(() => cluster.close())
+  const ask = async (method: string, path: string, body?: object): Promise<unknown> => {
+    const sent = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    return (await fetch(`${cluster.url}/api/v1/${path}`, { method, ...sent })).json()
+  }
+  const { server } = cluster.node(1)
+  return {
+    cluster,
+    ask,
+    redis: await redisClient(server),
+    createIndex: () => ask('PUT', 'indexes/tags', { prefix: 'post:', paths: ['tags'] }),
+    untilIndexed: () => expect.poll(() => ask('GET', 'indexes/tags'), patiently).toMatchObject({ isReady: true }),
+    untilEntries: (count: number) =>
+      expect
+        .poll(() => [...server.store.borrowRange({ prefix: hiddenPrefix(hiddenSpace.index) })].length, patiently)
+        .toBe(count),
+  }
+}
+
+test('with history, the longest writes are committed, and copied to a new node', async () => {
+  const { cluster, ask, redis } = await threeNodes(4)
+  expect(await ask('PUT', 'history', {})).toMatchObject({ isOn: true })
+  const [long, rest] = ['x'.repeat(8 * MiB), 'y'.repeat(4 * MiB - 1000)]
+  expect(await redis.last(`SET a ${long}`)).toBe('+OK')
+  expect(await redis.last(`MSET a ${long} b ${rest}`)).toBe('+OK')
+  expect(await redis.last(`HSET c ${rest} ${long}`)).toBe(':1')
+  await cluster.add()
+  await cluster.ready()
+  expect(await redis.all('STRLEN a', 'HLEN c', 'DEL a b c')).toEqual([`:${8 * MiB}`, ':1', ':3'])
+})
+
+test.each(['FLUSHALL', 'del --prefix'])('%s deletes what an import has stored, with 25 MB of entries', async (way) => {
+  const { cluster, redis, untilEntries, createIndex, untilIndexed } = await threeNodes(1)
+  await createIndex()
+  await untilIndexed()
+  const file = join(cluster.directory, 'posts.ndjson')
+  writeFileSync(file, times(100, (i) => `{"key":"${longKey(i)}","value":${tagged(0)}}\n`).join(''))
+  expect(await caskade(['import', file, '--url', cluster.url])).toMatchObject({ code: 0 })
+  expect(await redis.last(`DEL ${times(100, longKey).join(' ')}`)).toContain('at most 12 MiB')
+  expect(await redis.last('DBSIZE')).toBe(':100')
+  await untilEntries(6000)
+  if (way.startsWith('FLUSH')) expect(await redis.last(way)).toBe('+OK')
+  else expect(await caskade(['del', '--prefix', 'post:', '--url', cluster.url])).toMatchObject({ code: 0 })
+  expect(await redis.last('DBSIZE')).toBe(':0')
+  await untilEntries(0)
+})

@@ -1,0 +1,44 @@
+import type { RequestError } from '../keyspace/request-error.js'
+
+const firstCount = 16
+/** Steps grow while they take less than this beyond the quickest, and shrink at twice as much. Leaders must renew their leases. */
+const stepMs = 100
+
+/**
+ * Divides writes whose cost only the leaders know: a record may have no entry in an index, or thousands. So the first step is
+ * short, and each later one follows the time of the one before.
+ */
+export class WriteSteps {
+  #count = firstCount
+  /** About the time of the network and the disks. */
+  #quickestMs = Number.POSITIVE_INFINITY
+
+  /** `write`: see `orInHalves`. */
+  async run<T>(items: readonly T[], write: (some: readonly T[]) => Promise<unknown>): Promise<void> {
+    for (let at = 0; at < items.length; ) {
+      const some = items.slice(at, at + this.#count)
+      const startMs = performance.now()
+      await orInHalves(some, write)
+      const tookMs = performance.now() - startMs
+      this.#quickestMs = Math.min(this.#quickestMs, tookMs)
+      const ms = tookMs - this.#quickestMs
+      if (ms > 2 * stepMs) this.#count = Math.max(firstCount, some.length >> 1)
+      else if (ms < stepMs) this.#count = Math.max(this.#count, 2 * some.length)
+      at += some.length
+    }
+  }
+}
+
+/** Writes all items, in halves if they are too large together. Other partitions may have taken theirs, so a repetition must do no harm. */
+export async function orInHalves<T>(
+  items: readonly T[],
+  write: (some: readonly T[]) => Promise<unknown>,
+): Promise<void> {
+  try {
+    await write(items)
+  } catch (error) {
+    if ((error as RequestError).code !== 'CASKADE_TOO_LARGE' || items.length < 2) throw error
+    await orInHalves(items.slice(0, items.length >> 1), write)
+    await orInHalves(items.slice(items.length >> 1), write)
+  }
+}
