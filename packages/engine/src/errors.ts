@@ -146,3 +146,6 @@ export class NewerFormatError extends CaskadeError {
     )
   }
 }
+
+/** What was asked for is valid, but more than a limit allows. */
+export class LimitError extends RangeError {}

@@ -44,6 +44,7 @@ export { checkEncryption, encryptStore, fileKeys } from './encrypt-store.js'
 export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encrypted-blocks.js'
 export type { FileKey } from './encryption/rewrite-run.js'
 export * from './errors.js'
+export { LimitError } from './errors.js'
 export { EventTurn } from './event-turn.js'
 export * from './hidden-key-format.js'
 export {

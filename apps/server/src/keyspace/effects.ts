@@ -1,9 +1,11 @@
+import { LimitError } from '@caskade/engine'
+
 /** One command, script or transaction may hold back effects of so many bytes. */
 const heldBytesMax = 64 * 1024 * 1024
 /** Estimated memory of an effect besides its own bytes. */
 const effectBytes = 200
 
-export class TooManyEffectsError extends RangeError {}
+export class TooManyEffectsError extends LimitError {}
 
 /**
  * What commands do besides writing, such as publishing a message. It cannot be taken back, so it waits while the command

@@ -6,6 +6,7 @@ import {
   type Entry,
   isHiddenKey,
   keyBytesMax,
+  LimitError,
   prefixSuccessor,
   type ScanOptions,
   type Store,
@@ -50,7 +51,7 @@ export function keyProblem(
 export function storedKey(database: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
   const prefix = databasePrefixes[database]!
   const length = prefix.length + end - start
-  if (length > keyBytesMax) throw new RangeError(`invalid key: ${keyProblem(database, source, start, end)}`)
+  if (length > keyBytesMax) throw new LimitError(`invalid key: ${keyProblem(database, source, start, end)}`)
   const key = Buffer.allocUnsafe(length)
   key.set(prefix)
   Buffer.prototype.copy.call(source, key, prefix.length, start, end)

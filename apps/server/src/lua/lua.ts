@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { LimitError } from '@caskade/engine'
 import { withLoopChecks } from './loop-checks.js'
 
 /** TypeScript has these types only together with those of browsers. */
@@ -37,7 +38,7 @@ export const registryIndex = -10_000
 export const globalsIndex = -10_002
 
 /** A script has reached a limit. Lua cannot catch it. */
-export class LimitError extends RangeError {
+export class ScriptLimitError extends LimitError {
   constructor(problem: string) {
     super(`The script has changed nothing: ${problem}`)
   }
@@ -45,7 +46,7 @@ export class LimitError extends RangeError {
 
 /** All memory of an interpreter. */
 export const luaBytesMax = 128 * 1024 * 1024
-export const outOfMemory = () => new LimitError(`it needs more than ${luaBytesMax} bytes of memory`)
+export const outOfMemory = () => new ScriptLimitError(`it needs more than ${luaBytesMax} bytes of memory`)
 
 /** Work is counted in rounds of loops. So many take about 0.1 ms. */
 export const workPerCheck = 20_000

@@ -1,9 +1,10 @@
-import { valueTag } from '@caskade/engine'
+import { LimitError, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { integerAt, syntaxError } from './collections/arguments.js'
 import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import { lookupString } from './command-replies.js'
 import { readInteger } from './integer-text.js'
+import { redisValueBytesMax } from './own-limits.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { keyRight } from './users/uses.js'
 
@@ -26,8 +27,9 @@ function fieldAt(args: CommandArguments, at: number, bitsMax: number): Pick<Fiel
     throw new RangeError('Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.')
   const isIndex = args.text(at + 1)[0] === '#'
   const offset = readInteger(args.bytes, args.start(at + 1) + Number(isIndex), args.end(at + 1)) * (isIndex ? bits : 1)
-  if (!(offset >= 0 && offset < bitsMax)) throw new RangeError('bit offset is not an integer or out of range')
-  return { isSigned: sign === 'i', bits, offset }
+  if (offset >= 0 && offset < bitsMax) return { isSigned: sign === 'i', bits, offset }
+  const isLimit = offset >= 0 && offset < 8 * redisValueBytesMax
+  throw new (isLimit ? LimitError : RangeError)('bit offset is not an integer or out of range')
 }
 
 function fieldsOf(args: CommandArguments, bitsMax: number): Field[] {

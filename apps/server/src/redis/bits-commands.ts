@@ -3,6 +3,7 @@ import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import { integerArgument, lookupString, syntaxError } from './command-replies.js'
 import { readInteger } from './integer-text.js'
+import { limitReply, redisValueBytesMax } from './own-limits.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 const badOffset = 'ERR bit offset is not an integer or out of range'
@@ -18,7 +19,7 @@ const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
 function bitOffset(context: CommandContext, args: CommandArguments, out: ReplyWriter): number {
   const offset = readInteger(args.bytes, args.start(2), args.end(2))
   if (offset >= 0 && offset < context.valueBytesMax * 8) return offset
-  out.error(badOffset)
+  limitReply(out, badOffset, offset >= 0 && offset < redisValueBytesMax * 8)
   return Number.NaN
 }
 

@@ -16,6 +16,7 @@ import { wrongArity } from './command-replies.js'
 import { CommandRequest } from './command-request.js'
 import { namedDatabase } from './databases/database-argument.js'
 import { errorReply, storeFailure } from './error-replies.js'
+import { execAbort, isOwnFailure } from './own-limits.js'
 import { refusedToSubscriber } from './pubsub/subscribe-commands.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { countError } from './resp-counters.js'
@@ -165,7 +166,7 @@ export function refuse(session: Session, command: Command | undefined, message: 
   if (command !== undefined) node.statistics.rejected[command.number]!++
   if (command?.name === 'exec') {
     session.endTransaction()
-    out.error(`EXECABORT Transaction discarded because of: ${message.replace(/^ERR /, '')}`)
+    out.error(execAbort(message))
   } else {
     if (transaction !== undefined) transaction.broken = true
     out.error(message)
@@ -310,13 +311,14 @@ export function runOnKeys(
     if (error === notLent) return void out.error('ERR the key is in another partition')
     // The command has met damage, and runs again at another owner.
     if (node.router.strong?.isHealing === true) return
+    if (out.canBeUndone && isOwnFailure(error)) throw error
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)
   account(node, noClient, command, args, started)
 }
 
-/** Runs the command and counts it. Errors it throws become its reply. */
+/** Runs the command and counts it. Errors it throws become its reply, unless they undo an EXEC or a script. */
 export function runCommand(session: Session, command: Command, args: CommandArguments, out: ReplyWriter): void {
   const { node } = session
   const started = node.mark
@@ -335,6 +337,7 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
   } catch (error) {
     out.length = start
     if (error === postponed) return void postpone(session)
+    if (out.canBeUndone && isOwnFailure(error)) throw error
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)

@@ -3,6 +3,7 @@ import {
   collectionTypeOf,
   encodeStreamId,
   Fields,
+  LimitError,
   Members,
   SortedMembers,
   Stream,
@@ -133,7 +134,7 @@ const restoring = (commands: () => CommandIndex) => (call: Call) => {
   } catch (error) {
     throw error instanceof RdbError ? badData() : error
   }
-  if (value.problem !== undefined) throw new RangeError(`the value cannot be kept: ${value.problem}`)
+  if (value.problem !== undefined) throw new LimitError(`the value cannot be kept: ${value.problem}`)
   if (value.input.offset < value.input.size || heads.borrow(key, 0, key.length) === undefined) throw badData()
   if (ttl > 0) run([isAbsolute ? 'pexpireat' : 'pexpire', key, `${ttl}`])
   out.ok()

@@ -26,7 +26,7 @@ export const errorReply = ({ code, message }: RequestError): string =>
 export function storeFailure(node: RespNode, command: string, error: unknown): string {
   if (error instanceof ReplyError) return error.message
   if (error instanceof ReplyTooLargeError)
-    return `ERR the reply is larger than ${node.limits.outputBytesMax} bytes (client-output-buffer-limit): ask for less at a time`
+    return `ERR ${error.message} (client-output-buffer-limit): ask for less at a time`
   if (error instanceof CaskadeError) {
     switch (error.code) {
       case 'CASKADE_DISK_FULL':

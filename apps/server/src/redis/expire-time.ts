@@ -1,10 +1,12 @@
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { integerArgument } from './command-replies.js'
 import { fitsInteger64, readInteger64 } from './integer-text.js'
+import { limitReply } from './own-limits.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 /** Latest expiry the store can hold, ms since the epoch (year 287396). */
 export const expiresAtMax = Number.MAX_SAFE_INTEGER
+const redisTimeEnd = 2 ** 63
 
 export const invalidExpireTime = (fullName: string) => `ERR invalid expire time in '${fullName}' command`
 
@@ -26,7 +28,7 @@ export function positiveExpireTime(
   if (Number.isNaN(amount)) return Number.NaN
   const time = base + (unit === 'seconds' ? amount * 1000 : amount)
   if (amount > 0 && time <= expiresAtMax) return time
-  out.error(invalidExpireTime(fullName))
+  limitReply(out, invalidExpireTime(fullName), amount > 0 && time < redisTimeEnd)
   return Number.NaN
 }
 
@@ -50,6 +52,6 @@ export function expireTime(
     amount < Number.MIN_SAFE_INTEGER &&
     !fitsInteger64(1000n * readInteger64(args.bytes, args.start(index), args.end(index)))
   if (!overflows && time <= expiresAtMax) return time
-  out.error(invalidExpireTime(fullName))
+  limitReply(out, invalidExpireTime(fullName), !overflows && time < redisTimeEnd)
   return Number.NaN
 }

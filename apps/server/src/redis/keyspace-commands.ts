@@ -11,6 +11,7 @@ import { databaseArgument, namedDatabase } from './databases/database-argument.j
 import { Glob } from './glob.js'
 import { readInteger } from './integer-text.js'
 import { countKeys, findKeys } from './key-search.js'
+import { limitReply } from './own-limits.js'
 import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
@@ -95,7 +96,7 @@ function type(context: CommandContext, args: CommandArguments, out: ReplyWriter)
 function globArgument(args: CommandArguments, index: number, out: ReplyWriter): Glob | undefined {
   const glob = Glob.compile(args.view(index))
   if (glob instanceof Glob) return glob
-  out.error(`ERR ${glob.reason}`)
+  limitReply(out, `ERR ${glob.reason}`)
   return undefined
 }
 

@@ -18,6 +18,8 @@ import { RequestError } from '../keyspace/request-error.js'
 import { loadCommand } from './command-loading.js'
 import { findCommand, listsAtLeader, runOnKeys } from './command-run.js'
 import { listAtLeader } from './leader-listing.js'
+import { limitReply, wholeOrNothing } from './own-limits.js'
+import { ReplyError } from './record-type.js'
 import { ReplyWriter } from './reply-writer.js'
 import { ScriptFetches } from './scripts/cluster-scripts.js'
 import type { RespNode } from './session.js'
@@ -39,11 +41,11 @@ export function commandRunner(node: RespNode): RunCommand {
     if (command?.script !== undefined) {
       if (fetches.mustWait(command, args)) return context.store.postpone()
       scripts.caller = flagged === database ? node.users.unrestricted : node.users.named(args.text(--args.count))
-      if (scripts.caller === undefined) return void out.error('NOPERM the leader of this key does not know this user')
+      if (scripts.caller === undefined) return limitReply(out, 'NOPERM the leader of this key does not know this user')
     }
     if (command !== undefined && listsAtLeader(node, command)) listAtLeader(node, command, database, args, out)
     else if (command?.runOnKeys === undefined)
-      out.error(`ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
+      limitReply(out, `ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
     else if (context.store.loader === undefined || !loadCommand(context.store.loader, command, database, args))
       runOnKeys(node, command, context, database, args, out)
   }
@@ -74,10 +76,12 @@ export function commandRunner(node: RespNode): RunCommand {
     )
       return noReply
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
-    const ends = commands.map((command) => {
-      run(command)
-      return out.length
-    })
+    const runAll = () =>
+      commands.map((command) => {
+        run(command)
+        return out.length
+      })
+    const ends = node.effects.atomic(() => context.store.atomic(() => wholeOrNothing(node, out, runAll)))
     return encodeReplies(ends.map((end, i) => out.bytes.subarray(ends[i - 1] ?? 0, end)))
   }
   return (store, bytes, partition) => {
@@ -87,6 +91,7 @@ export function commandRunner(node: RespNode): RunCommand {
       if (bytes[0] === commandKind.versions) return versions(bytes)
       if (bytes[0] === commandKind.transaction) return scripts.time.together(() => transaction(bytes))
     } catch (error) {
+      if (error instanceof ReplyError) return encodeFailure({ code: 'CASKADE_TOO_LARGE', message: error.message })
       // The store has failed before a command has run.
       if (error instanceof CaskadeError || error instanceof RequestError) return encodeFailure(error)
       throw error

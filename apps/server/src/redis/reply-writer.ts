@@ -27,6 +27,10 @@ export const doubleText = (value: number): string => numberText(value, 17)
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {
   override readonly name = 'ReplyTooLargeError'
+
+  constructor(bytesMax: number) {
+    super(`the reply is larger than ${bytesMax} bytes`)
+  }
 }
 
 /**
@@ -42,6 +46,8 @@ export class ReplyWriter {
   errors = 0
   /** Of the latest error reply, such as `ERR`. */
   errorCode = ''
+  /** The replies are those of an EXEC or a script that can still be undone: see own-limits.ts. */
+  canBeUndone = false
   readonly #bytesMax: number
   #view = viewOf(this.bytes)
   readonly #copier = new SliceCopier()
@@ -52,7 +58,7 @@ export class ReplyWriter {
 
   /** @throws ReplyTooLargeError if so many more bytes will not fit, before they take memory */
   expect(count: number): void {
-    if (this.length + count > this.#bytesMax) throw new ReplyTooLargeError()
+    if (this.length + count > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
   }
 
   release(): void {
@@ -83,6 +89,12 @@ export class ReplyWriter {
     return ownedMemory.take(at, size)
   }
 
+  /** Without the limit: for the reply of a command that is committed. */
+  rawAnyway(bytes: Uint8Array): void {
+    this.#reserveAnyway(bytes.length)
+    this.raw(bytes)
+  }
+
   #reserve(count: number): void {
     const needed = this.length + count
     if (needed > this.bytes.length) this.#grow(needed, this.#bytesMax)
@@ -95,7 +107,7 @@ export class ReplyWriter {
   }
 
   #grow(needed: number, bytesMax: number): void {
-    if (needed > bytesMax) throw new ReplyTooLargeError()
+    if (needed > bytesMax) throw new ReplyTooLargeError(bytesMax)
     const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(this.#bytesMax, 2 * this.bytes.length)))
     this.bytes.copy(larger, 0, 0, this.length)
     this.bytes = larger

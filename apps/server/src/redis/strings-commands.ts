@@ -16,6 +16,7 @@ import { type ExpireUnit, positiveExpireTime } from './expire-time.js'
 import { fitsInteger64, readInteger, readInteger64 } from './integer-text.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './long-double.js'
 import { longestCommonSubsequence } from './longest-common-subsequence.js'
+import { limitReply, redisValueBytesMax } from './own-limits.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { keyRight } from './users/uses.js'
@@ -287,7 +288,7 @@ function append(context: CommandContext, args: CommandArguments, out: ReplyWrite
   const { valueStart, valueEnd, expiresAt } = record
   const old = valueEnd - valueStart
   if (old + added > context.valueBytesMax) {
-    out.error(stringTooLong)
+    limitReply(out, stringTooLong)
     return
   }
   const value = Buffer.allocUnsafe(old + added)
@@ -330,7 +331,7 @@ function setrange(context: CommandContext, args: CommandArguments, out: ReplyWri
     return
   }
   if (offset + added > context.valueBytesMax) {
-    out.error(stringTooLong)
+    limitReply(out, stringTooLong, offset + added <= redisValueBytesMax)
     return
   }
   const value = Buffer.alloc(Math.max(old, offset + added))
@@ -428,8 +429,13 @@ function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter):
     out.error('ERR If you want both the length and indexes, please just use IDX.')
     return
   }
-  if ((a.length + 1) * (b.length + 1) * 4 > context.valueBytesMax) {
-    out.error('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
+  const tableBytes = (a.length + 1) * (b.length + 1) * 4
+  if (tableBytes > context.valueBytesMax) {
+    limitReply(
+      out,
+      'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
+      tableBytes <= redisValueBytesMax,
+    )
     return
   }
   const common = longestCommonSubsequence(a, b)

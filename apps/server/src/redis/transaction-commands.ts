@@ -1,3 +1,4 @@
+import { CaskadeError } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
 import { hasChanged, watchedVersionIn } from '../keyspace/operations.js'
@@ -6,6 +7,9 @@ import { partitionError } from '../routing/partition-error.js'
 import type { Command, CommandSpec, Reply } from './command.js'
 import { lockedKeys, mayUseOtherKeys } from './command-request.js'
 import { listsAtLeader, notTogether, runCommand } from './command-run.js'
+import { execAbort, wholeOrNothing } from './own-limits.js'
+import { messageRefusal } from './pubsub/publish-commands.js'
+import { ReplyError } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { encodeForLeader, fetchScripts, lacksScript } from './scripts/cluster-scripts.js'
 import type { QueuedCommand, Session, Transaction } from './session.js'
@@ -133,10 +137,15 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
     out.noneArray()
     return
   }
-  const runAll = () => runQueue(session, queue, out)
-  // One atomic batch: after a crash, all of it is there or nothing.
-  if (queue.some(({ command }) => command.isWrite)) session.node.effects.atomic(() => session.node.store.atomic(runAll))
-  else runAll()
+  const { node, database } = session
+  const runAll = () => wholeOrNothing(node, out, () => runQueue(session, queue, out))
+  try {
+    // One atomic batch: after a crash, all of it is there or nothing.
+    node.effects.atomic(queue.some(({ command }) => command.isWrite) ? () => node.store.atomic(runAll) : runAll)
+  } catch (error) {
+    session.database = database
+    throw error
+  }
 }
 
 /** Whether the command goes to the leader with an EXEC. */
@@ -154,11 +163,22 @@ function runQueue(
   try {
     out.array(queue.length)
     for (const { command, args } of queue)
-      if (replies !== undefined && isPassed(session, command)) out.raw(replies.next().value)
+      if (replies !== undefined && isPassed(session, command)) out.rawAnyway(replies.next().value)
       else runCommand(session, command, args, out)
   } finally {
     session.executing = false
   }
+}
+
+function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): string | undefined {
+  for (const { command, args } of queue) {
+    // It was queued while this node was alone.
+    if (command.usesStore === true && !isPassed(session, command)) return notTogether(command)
+    // Messages are published after the commit, which cannot be undone then.
+    const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined
+    if (refusal !== undefined) return refusal
+  }
+  return undefined
 }
 
 /** The commands over keys run together at a leader, the others then here. */
@@ -166,11 +186,10 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   const { transaction, watched } = session
   if (transaction === undefined || transaction.broken) return void exec(session, args, out)
   const { queue } = transaction
-  // They were queued while this node was alone.
-  const refused = queue.find(({ command }) => command.usesStore === true && !isPassed(session, command))
-  if (refused !== undefined) {
+  const refusal = refusalInCluster(session, queue)
+  if (refusal !== undefined) {
     session.endTransaction()
-    out.error(`EXECABORT Transaction discarded because of: ${notTogether(refused.command).replace(/^ERR /, '')}`)
+    out.error(execAbort(refusal))
     return undefined
   }
   if (endOwnMarks(session)) {
@@ -209,6 +228,10 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     })
     replies = decodeReplies(reply)
     if (!session.closed) session.gather(bytes + reply.length)
+  } catch (error) {
+    throw error instanceof CaskadeError && error.message.startsWith('EXECABORT ')
+      ? new ReplyError(error.message)
+      : error
   } finally {
     session.endTransaction()
   }

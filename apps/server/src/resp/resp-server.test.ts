@@ -87,16 +87,16 @@ describe('keys and limits', () => {
     expect(await client.call('PING')).toBe('+PONG\r\n')
   })
 
-  test('inside EXEC, a reply that does not fit any more is an error', async () => {
+  test('a reply that does not fit any more undoes its EXEC', async () => {
     const { connect } = await start({ valueBytesMax: 100_000, limits: { outputBytesMax: 1 } })
     const client = await connect()
     // The limit is 200,000 bytes. Not even the text of an error fits into the rest.
     await client.call('SET', 'a', 'x'.repeat(99_980))
     await client.call('SET', 'b', 'x'.repeat(99_970))
-    client.send('MULTI\r\nGET a\r\nGET b\r\nGET a\r\nINCR n\r\nEXEC\r\nGET n\r\n')
+    client.send('MULTI\r\nINCR n\r\nGET a\r\nGET b\r\nGET a\r\nEXEC\r\nGET n\r\n')
     const [exec, after] = (await client.replies(7)).slice(-2)
-    expect(exec).toMatch(/\r\n-ERR the reply is larger than 200000 bytes[^\r]*\r\n:1\r\n$/)
-    expect(after).toBe('$1\r\n1\r\n')
+    expect(exec).toMatch(/^-EXECABORT .*the reply is larger than 200000 bytes[^\r]*\r\n$/)
+    expect(after).toBe('$-1\r\n')
   })
 
   test('a client over the limit gets an error', async () => {
@@ -247,7 +247,7 @@ describe('the store', () => {
     expect(await client.call('SET', 'a', '2')).toMatch(/^-MISCONF The disk is full/)
     expect(await client.call('GET', 'a')).toBe('$1\r\n1\r\n')
     client.send('MULTI\r\nSET a 3\r\nGET a\r\nEXEC\r\n')
-    expect((await client.replies(4))[3]).toMatch(/^\*2\r\n-MISCONF [^\r]*\r\n\$1\r\n1\r\n$/)
+    expect((await client.replies(4))[3]).toMatch(/^-EXECABORT .*: MISCONF [^\r]*\r\n$/)
     store.error = new CaskadeError('CASKADE_READ_ONLY', 'fsync failed')
     expect(await client.call('INCR', 'a')).toMatch(/^-MISCONF The store is read-only/)
     store.error = new CaskadeError('CASKADE_CORRUPTION', 'unreadable')

@@ -1,4 +1,5 @@
 import { applySync } from '../apply-sync.js'
+import { LimitError } from '../errors.js'
 import { SegmentChain, type SegmentChainHost } from './segment-chain.js'
 import { segmentBytesMax, segmentCapacityFor } from './segment-format.js'
 import type { SegmentWriter } from './segment-writer.js'
@@ -97,7 +98,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     const records = old.openRecords()
     const capacity = segmentCapacityFor(2 * (old.end - old.openFrameStart + bytes))
     if (capacity > segmentBytesMax)
-      throw new RangeError(`an atomic batch holds less than ${segmentBytesMax / 2} bytes: write it in several`)
+      throw new LimitError(`an atomic batch holds less than ${segmentBytesMax / 2} bytes: write it in several`)
     const next = this.host.create(capacity)
     this.takeBack(0)
     old.abortFrame()

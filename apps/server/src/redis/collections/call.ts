@@ -6,6 +6,7 @@ import {
   type CollectionType,
   collectionTypeOf,
   DamagedCollection,
+  LimitError,
 } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { databaseOf, hiddenIn, noteEvent } from '../../keyspace/key-view.js'
@@ -57,7 +58,7 @@ export class Call implements CollectionPlace {
     if (++this.#pages % 64 !== 0 || this.context.partition === undefined) return
     this.#startMs ||= performance.now()
     if (this.#pages > untimedPages && performance.now() - this.#startMs > clusterMsMax)
-      throw new RangeError(
+      throw new LimitError(
         `The command has changed nothing: it did not end within ${clusterMsMax} ms. Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT`,
       )
   }

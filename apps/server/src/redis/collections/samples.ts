@@ -1,4 +1,5 @@
 import type { Members, TreeEntry } from '@caskade/engine'
+import { LimitError } from '@caskade/engine'
 import { Glob } from '../glob.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { integerAt, signedCountAt, syntaxError } from './arguments.js'
@@ -68,7 +69,7 @@ export function scanMembers(call: Call, open: () => Members, writeValue?: WriteV
   for (let i = 3; i < args.count && members.size > 0; i += 2) {
     if (i + 1 < args.count && args.is(i, 'match')) {
       const compiled = Glob.compile(args.view(i + 1))
-      if (!(compiled instanceof Glob)) throw new RangeError(compiled.reason)
+      if (!(compiled instanceof Glob)) throw new LimitError(compiled.reason)
       glob = compiled
     } else count = i + 1 < args.count && args.is(i, 'count') ? integerAt(args, i + 1) : 0
     if (count < 1) throw syntaxError()

@@ -1,3 +1,4 @@
+import { LimitError } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { relayedBytesMax } from '../../routing/published-message-format.js'
 import type { CommandSpec, Reply } from '../command.js'
@@ -21,7 +22,7 @@ type WriteCounts = (out: ReplyWriter, counts: Map<string, number>, question: Cha
 /** Throws a RangeError if the pattern is too long. */
 function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelQuestion): Counts {
   const glob = pattern === undefined ? undefined : Glob.compile(Buffer.from(pattern, 'latin1'))
-  if (glob !== undefined && !(glob instanceof Glob)) throw new RangeError(glob.reason)
+  if (glob !== undefined && !(glob instanceof Glob)) throw new LimitError(glob.reason)
   return [...new Set(names ?? subscribers[kind].keys())]
     .filter((name) => glob?.matches(Buffer.from(name, 'latin1')) !== false)
     .map((name) => [name, subscribers[kind].get(name)?.size ?? 0])

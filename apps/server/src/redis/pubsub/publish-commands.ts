@@ -1,6 +1,7 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { type Message, messageBytes } from '../../routing/published-message-format.js'
 import type { CommandSpec } from '../command.js'
+import { limitReply } from '../own-limits.js'
 import type { PartitionReplies } from '../partition-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../session.js'
@@ -16,7 +17,11 @@ const messageOf = (args: CommandArguments): Message => ({
 })
 
 /** `fullCode`: the code of the error if there is no room for the message. */
-function refusal({ router, pubsub }: RespNode, args: CommandArguments, fullCode: string): string | undefined {
+export function messageRefusal(
+  { router, pubsub }: RespNode,
+  args: CommandArguments,
+  fullCode: string,
+): string | undefined {
   if (args.length(1) > channelBytesMax) return `ERR the name of a channel has at most ${channelBytesMax} bytes`
   const { messageBytesMax } = router.route
   if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message has at most ${messageBytesMax} bytes`
@@ -26,9 +31,9 @@ function refusal({ router, pubsub }: RespNode, args: CommandArguments, fullCode:
 /** At a node alone, inside MULTI and in a script. It cannot wait for other nodes, and counts the receivers at this one. */
 function publish({ node, executing }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
-  // After TRYAGAIN, a client would send the whole script or transaction again, and repeat its writes.
-  const problem = refusal(node, args, 'ERR')
-  if (problem !== undefined) out.error(problem)
+  // An EXEC that a leader has committed was checked before.
+  const problem = executing && !out.canBeUndone ? undefined : messageRefusal(node, args, 'ERR')
+  if (problem !== undefined) limitReply(out, problem)
   else if (!executing) out.integer(pubsub.publish(messageOf(args)))
   else {
     const message = messageOf(args.own())
@@ -47,7 +52,7 @@ export function submitMessage(
   const message = messageOf(args)
   const place = replies.add(messageBytes(message), isSilent)
   const answer = (reply: string) => replies.answered(place, 'ok', Buffer.from(`${reply}\r\n`))
-  const problem = refusal(node, args, 'TRYAGAIN')
+  const problem = messageRefusal(node, args, 'TRYAGAIN')
   if (problem !== undefined) answer(`-${problem}`)
   else node.pubsub.publish(message, (receivers) => answer(`:${receivers}`))
 }

@@ -1,3 +1,4 @@
+import { LimitError } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Command, CommandSpec } from '../command.js'
 import { Glob } from '../glob.js'
@@ -40,10 +41,7 @@ function subscribe(kind: SubscriptionKind, session: Session, args: CommandArgume
   const { subscriber, node } = session
   const names = args.texts(1)
   const problem = subscriptionProblem(subscriber, kind, names)
-  if (problem !== undefined) {
-    out.error(`ERR ${problem}`)
-    return
-  }
+  if (problem !== undefined) throw new LimitError(problem)
   for (const name of names) {
     subscriber.add(kind, name)
     confirm(out, args, name, subscriber.count(kind))

@@ -101,7 +101,7 @@ export class ResultWriter {
   write(depth = 0): void {
     const lua = this.#lua
     const out = this.#out
-    if (out.length > this.#bytesMax) throw new ReplyTooLargeError()
+    if (out.length > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
     const type = lua.type(-1)
     lua.work(20)
     if (type === luaType.string) {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { LimitError } from '@caskade/engine'
 
 export interface Script {
   readonly sha: string
@@ -20,7 +21,7 @@ export const sha1Of = (text: string): string => createHash('sha1').update(text, 
 /** Throws a `RangeError` if it is too long, or its first line is wrong. */
 export function scriptOf(source: string): Script {
   if (source.length > sourceBytesMax)
-    throw new RangeError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
+    throw new LimitError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
   const sha = sha1Of(source)
   if (!source.startsWith('#!')) return { sha, source, body: source, flags: undefined }
   const end = source.indexOf('\n')

@@ -1,10 +1,11 @@
 import { type PartitionStore, protocolOf } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
-import { LimitError, luaBytesMax } from '../../lua/lua.js'
+import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
 import { type Command, type CommandContext, firstScriptKey, hasArity, keyIndexes } from '../command.js'
 import { findCommand, listsAtLeader, refuse, refused, runCommand, runOnKeys } from '../command-run.js'
 import { listAtLeader } from '../leader-listing.js'
+import { limitReply } from '../own-limits.js'
 import { ReplyWriter } from '../reply-writer.js'
 import { noConnection, type RespNode, Session } from '../session.js'
 import { denialOf } from '../users/session-rights.js'
@@ -18,6 +19,9 @@ export interface ScriptRequest {
   readonly keyCount: number
   readonly mayWrite: boolean
 }
+
+/** Redis takes any key. */
+const refusedKey = /^(?:ERR invalid key|WRONGBUCKET)/
 
 /** The limits of a client's command. That of Lua's memory is not enough: a script can pass one string thousands of times. */
 function tooLarge({ valueBytesMax, limits }: RespNode, args: CommandArguments): string | undefined {
@@ -52,6 +56,7 @@ export class ScriptClient {
     this.#session = new Session(0, node, noConnection)
     this.#session.authenticated = true
     this.#session.executing = true
+    this.out.canBeUndone = true
   }
 
   /** A script begins. All its commands run at the time `now`. */
@@ -81,7 +86,7 @@ export class ScriptClient {
     else if (command!.runOnKeys === undefined) runCommand(this.#session, command!, args, out)
     else runOnKeys(node, command!, this.#context, this.#session.database, args, out)
     const bytesMax = node.limits.transactionBytesMax
-    if (this.#counter.writtenBytes > bytesMax) throw new LimitError(`it writes more than ${bytesMax} bytes`)
+    if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
   }
 
   /** Whether the user of the script has the rights for a command. */
@@ -91,13 +96,21 @@ export class ScriptClient {
     return hasArity(command, args.count) && denialOf(user, this.#session, command, args) === undefined
   }
 
+  /** Throws if Redis would run the command, and this node cannot. */
   #refused(command: Command, args: CommandArguments): string | undefined {
     if (!hasArity(command, args.count)) return 'ERR Wrong number of args calling Redis command from script'
     if (command.flagNames.includes('noscript')) return 'ERR This Redis command is not allowed from script'
     if ((command.isWrite || command.publishes) && !this.#request.mayWrite)
       return 'ERR Write commands are not allowed from read-only scripts.'
-    const refusal = tooLarge(this.node, args) ?? refused(this.#session, command, args)
-    if (refusal !== undefined || this.#context.partition === undefined) return refusal
+    const refusal = refused(this.#session, command, args)
+    if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
+    const limit = refusal ?? tooLarge(this.node, args) ?? this.#refusedInCluster(command, args)
+    if (limit !== undefined && !this.needsTransaction) limitReply(this.out, limit)
+    return limit
+  }
+
+  #refusedInCluster(command: Command, args: CommandArguments): string | undefined {
+    if (this.#context.partition === undefined) return undefined
     if (command.usesStore === true && !listsAtLeader(this.node, command))
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes`
     const { count, node } = this.node.partitions!

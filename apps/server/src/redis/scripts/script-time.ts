@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { LimitError } from '../../lua/lua.js'
+import { ScriptLimitError } from '../../lua/lua.js'
 import { postponed } from '../command.js'
 
 export interface ScriptTimeOptions {
@@ -183,8 +183,8 @@ export class ScriptTime {
     this.#compilingMs = 0
   }
 
-  #tooLong(): LimitError {
-    return new LimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
+  #tooLong(): ScriptLimitError {
+    return new ScriptLimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
   }
 
   /** Ends all scripts that wait for another attempt. False: there are none. */

@@ -90,12 +90,13 @@ describe('limits', () => {
     expect(await other.call('SCRIPT', 'KILL')).toMatch(/^-NOTBUSY/)
   })
 
-  test('inside EXEC, only the writes of the endless script are taken back', async () => {
+  test('an endless script takes back its whole EXEC', async () => {
     const client = await alone({ scriptTimeoutMs: 60 })
     const all = [['MULTI'], ['INCR', 'a'], ['EVAL', endless, '1', 'a'], ['INCR', 'a'], ['EXEC']]
     // The second EXEC must wait for the pause after the first.
     const replies = await pipeline(client, ...all, ...all)
-    expect(replies[9]).toMatch(/^\*3\r\n:3\r\n-ERR The script has changed nothing.*\r\n:4\r\n$/)
+    expect(replies[9]).toMatch(/^-EXECABORT .*it did not end within 60 ms/)
+    expect(await client.call('GET', 'a')).toBe(none)
   })
 
   test('a full cache forgets scripts of EVAL before those of SCRIPT LOAD', () => {
@@ -192,12 +193,13 @@ describe('in a cluster', () => {
     expect(asked.flatMap(({ mock }) => mock.calls)).toContainEqual([partitionOf(key), 0])
   })
 
-  test('a script that has written does not end with TRYAGAIN when its message has no room', async () => {
+  test('a script is undone when its message has no room', async () => {
     const [client] = await clients()
     const isFull = vi.spyOn(PubSub.prototype, 'isFull', 'get').mockReturnValue(true)
     onTestFinished(() => isFull.mockRestore())
     const source = "redis.call('incr', KEYS[1]) redis.call('publish', 'c', 'm')"
     expect(await client.call('EVAL', source, '1', 'published')).toMatch(/^-ERR Too many messages/)
+    expect(await client.call('GET', 'published')).toBe(none)
     expect(await client.call('PUBLISH', 'c', 'm')).toMatch(/^-TRYAGAIN Too many messages/)
   })
 

@@ -1,0 +1,47 @@
+import { LimitError } from '@caskade/engine'
+import { storeFailure } from './error-replies.js'
+import { ReplyError } from './record-type.js'
+import type { ReplyWriter } from './reply-writer.js'
+import type { RespNode } from './session.js'
+
+/*
+ * In Redis, a command that fails does not undo the others of its EXEC or script, and programs expect that. They do not expect a
+ * command to fail that Redis would have run. So such a failure undoes all of them.
+ */
+
+/** The longest string of Redis. */
+export const redisValueBytesMax: number = 512 << 20
+
+class LimitReply extends ReplyError {}
+
+const limitsOfNode = /^(?:Maximum call stack|Array buffer allocation|Invalid [\w ]+ length$|\w+ maximum size)/
+
+/** Whether a command has failed for a reason that Redis does not have: a limit, the disk, or the state of the cluster. */
+export function isOwnFailure(error: unknown): boolean {
+  if (error instanceof ReplyError) return error instanceof LimitReply
+  if (error instanceof RangeError) return error instanceof LimitError || limitsOfNode.test(error.message)
+  return error instanceof Error
+}
+
+/** In place of `out.error`, for a limit. `isOwn`: Redis would have run the command. */
+export function limitReply(out: ReplyWriter, message: string, isOwn = true): void {
+  if (isOwn && out.canBeUndone) throw new LimitReply(message)
+  out.error(message)
+}
+
+export const execAbort = (reason: string): string =>
+  `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, '')}`
+
+/** Runs the commands of an EXEC, inside an atomic batch if they write. After an own failure it throws a `ReplyError`. */
+export function wholeOrNothing<T>(node: RespNode, out: ReplyWriter, run: () => T): T {
+  out.canBeUndone = true
+  try {
+    return run()
+  } catch (error) {
+    // DBSIZE may have counted writes that are taken back.
+    node.counted.clear()
+    throw isOwnFailure(error) ? new ReplyError(execAbort(storeFailure(node, 'exec', error))) : error
+  } finally {
+    out.canBeUndone = false
+  }
+}
