@@ -55,6 +55,7 @@ export type { PageRange } from './strong/commands/page-format.js'
 export type { Transaction } from './strong/commands/transactions.js'
 export {
   type CommandStore,
+  handBack,
   hasEffect,
   notLent,
   type PartitionStore,

@@ -32,6 +32,8 @@ const reservedMax = 1024
 const keptPlacesMax = 128
 const minus = 0x2d
 const none = new Uint8Array()
+/** In the place of a reply that has not come. */
+const awaited = new Uint8Array()
 
 /** Connections share the memory for held replies: few of them wait at the same time. */
 const spares: ByteWriter[] = []
@@ -69,6 +71,9 @@ export class PartitionReplies implements Asker {
   readonly lastByKey = new Map<number, QuorumRun>()
   /** Later commands must wait until these replies have come. */
   isClosed = false
+  /** Only commands for this partition may follow. -1: any. */
+  onlyPartition = -1
+  #turn: { readonly place: number; readonly begin: () => void } | undefined
   /** One of the commands has got no answer from its leader. */
   hasFailed = false
   scripts: OpenScripts | undefined
@@ -121,7 +126,7 @@ export class PartitionReplies implements Asker {
   add(bytes: number, isSilent: boolean, start = this.#out.length): number {
     const place = this.nextPlace++
     const before = (this.#held?.length ?? 0) - this.heldFrom
-    this.#replies[place] = none
+    this.#replies[place] = awaited
     this.#bounds[2 * place] = before + start
     this.#bounds[2 * place + 1] = before + this.#out.length
     this.#missing++
@@ -174,7 +179,21 @@ export class PartitionReplies implements Asker {
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
     this.#missing--
     this.#count(bytes.length)
+    if (this.#turn !== undefined) this.#giveTurn()
     if (this.#missing === 0 && this.nextPlace > 0) this.#complete()
+  }
+
+  /** Calls `begin` in a microtask, when the commands before this place have their replies. For one place at a time. */
+  afterEarlier(place: number, begin: () => void): void {
+    this.#turn = { place, begin }
+    this.#giveTurn()
+  }
+
+  #giveTurn(): void {
+    const { place, begin } = this.#turn!
+    if (place > 0 && this.#replies.lastIndexOf(awaited, place - 1) >= 0) return
+    this.#turn = undefined
+    queueMicrotask(begin)
   }
 
   /** Writes the replies to `out`, and forgets them. `written` is called after each that was not held. */
@@ -215,6 +234,8 @@ export class PartitionReplies implements Asker {
     this.#held = undefined
     this.#missing = 0
     this.isClosed = false
+    this.onlyPartition = -1
+    if (this.#turn !== undefined) this.#giveTurn()
     this.hasFailed = false
     this.scripts = undefined
     this.#uncount()

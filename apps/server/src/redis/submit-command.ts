@@ -13,7 +13,7 @@ import { prepareAtQuorum } from './quorum-command.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { encodeForLeader, lacksScript } from './scripts/cluster-scripts.js'
 import { OpenScripts } from './scripts/open-scripts.js'
-import { hasOtherKeys, orAsTransaction, submitAsTransaction } from './scripts/undeclared-keys.js'
+import { hasOtherKeys, mayFollow, orAsTransaction, submitAsTransaction } from './scripts/undeclared-keys.js'
 import { type Session, writeState } from './session.js'
 
 /* The router tells where a command runs. This file keeps the order of the commands in a pipeline. */
@@ -52,6 +52,7 @@ export function submitCommand(
   }
   const request = submitted.of(session, command, args)
   const site = node.router.locate(request)
+  if (replies.onlyPartition >= 0 && !mayFollow(replies, site)) return false
   if (site === atQuorum) return submitToQuorum(session, request, replies)
   if (lacksScript(node, command, args)) return false
   const isInLane = command.script !== undefined && request.writes && node.partitions!.hasLanes
@@ -78,7 +79,7 @@ export function submitCommand(
     session.redirects.hold(args, command.firstKey, site, bytes, replies)
     return true
   }
-  const answered = command.script === undefined ? asker : orAsTransaction(session, request, bytes, replies)
+  const answered = command.script === undefined ? asker : orAsTransaction(session, request, site, bytes, replies)
   const place = replies.add(bytes.length, isSilent)
   if (isInLane) {
     replies.scripts ??= new OpenScripts(replies.client, node.partitions!)

@@ -35,6 +35,10 @@ const mends: readonly ProtocolMend[] = [
   { protocol: 6, text: 'History can be switched on, for change streams.' },
   { protocol: 6, text: 'Clients with TLS learn the TLS ports of all nodes, and go straight to the leaders.' },
   { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
+  {
+    protocol: 7,
+    text: 'In a pipeline, commands do not wait for the reply to a script of their partition that makes its own keys.',
+  },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

@@ -86,7 +86,7 @@ export class Interpreter {
     }
     client.out.clear()
     this.#isRunning = false
-    if (client.needsTransaction) throw undeclaredKey()
+    if (client.needsTransaction) throw undeclaredKey(request.context.store)
   }
 
   #setList(name: string, args: CommandArguments, first: number, count: number): void {

@@ -9,6 +9,8 @@ export interface Script {
   readonly body: string
   /** Of that line, if there is one. */
   readonly flags: readonly string[] | undefined
+  /** See `usesOnlyDeclaredKeys`. Absent until a cluster needs it. */
+  hasOnlyDeclaredKeys?: boolean
 }
 
 const scriptsMax = 10_000

@@ -1,5 +1,6 @@
-import type { Asker } from '@caskade/cluster'
+import { type Asker, type CommandStore, handBack, protocolOf } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { storeBelow } from '../../keyspace/key-view.js'
 import { outcomeOf } from '../../routing/partition-error.js'
 import { severalPartitions } from '../../routing/request.js'
 import { runOnce } from '../../routing/run-once.js'
@@ -8,16 +9,31 @@ import { CommandRequest } from '../command-request.js'
 import type { PartitionReplies } from '../partition-replies.js'
 import { ReplyError } from '../record-type.js'
 import type { RespNode, Session } from '../session.js'
+import { usesOnlyDeclaredKeys } from './declared-keys-policy.js'
 
 /*
  * A script whose declared keys are in one partition is an ordinary command. If it reaches for a key of another one, it has no
  * effect, and the node of its client runs it as a transaction: this time, and from then on.
+ *
+ * It keeps its place in a pipeline. Unless its source shows that this cannot happen, only commands of its partition are sent behind
+ * it, and the leader hands those back with it. The transaction begins after all earlier commands, and the later ones wait for it.
  */
 
 const needsTransaction = 'UNDECLARED the script uses keys of other partitions'
 const needsTransactionReply = Buffer.from(`-${needsTransaction}\r\n`)
 
-export const undeclaredKey = (): ReplyError => new ReplyError(needsTransaction)
+/** Commands that are sent together with such a script. Each of them may be handed back with all behind it. */
+const togetherMax = 256
+
+/** At the leader: hands the script back. Throw the result. */
+export function undeclaredKey(store: CommandStore): ReplyError {
+  handBack(storeBelow(store))
+  return new ReplyError(needsTransaction)
+}
+
+/** Whether a command for this site may be sent behind a script that may be handed back. */
+export const mayFollow = ({ onlyPartition, count }: PartitionReplies, site: number): boolean =>
+  site === onlyPartition && count < togetherMax
 
 const scriptIn = ({ scripts: { cache } }: RespNode, { script }: Command, args: CommandArguments) =>
   script!.bySha ? cache.bySha.get(args.text(1).toLowerCase()) : cache.bySource.get(args.text(1))
@@ -50,24 +66,41 @@ export function submitAsTransaction(
   )
 }
 
-/** The asker of a script that is submitted as an ordinary command with these bytes. */
+/** The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. */
 export function orAsTransaction(
   session: Session,
   { command, args }: CommandRequest,
+  partition: number,
   bytes: Uint8Array,
   replies: PartitionReplies,
 ): Asker {
   const { node } = session
-  if (node.partitionCount === 1) return replies
+  const { hasLanes, node: member } = node.partitions!
+  // Without lanes, no key is fetched for a script.
+  if (node.partitionCount === 1 || !hasLanes) return replies
+  const script = scriptIn(node, command, args)
+  if (script !== undefined) script.hasOnlyDeclaredKeys ??= usesOnlyDeclaredKeys(script.body, node.commands)
+  const keepsPlace = script?.hasOnlyDeclaredKeys !== true
+  if (keepsPlace) {
+    replies.onlyPartition = partition
+    // Leaders of the release before would run the later commands.
+    replies.isClosed = protocolOf(member.topology!) < 7
+  }
   const request = new CommandRequest().of(session, command, args.own())
   return {
     client: replies.client,
     answered(place, outcome, reply) {
       if (outcome !== 'ok' || !needsTransactionReply.equals(reply)) return replies.answered(place, outcome, reply)
-      const script = scriptIn(node, command, request.args)
       if (script !== undefined) node.scripts.cache.spanning.add(script)
+      // Its source was misread. Later commands may have run, so it must not.
+      if (!keepsPlace) return replies.answered(place, 'unavailable', reply)
       if (request.writes) session.noteWritten(request.lockedKeys())
-      queueMicrotask(() => submitAsTransaction(session, request, bytes, replies, place))
+      const release = member.strong!.holdBack()
+      const answered: Asker['answered'] = (_, ended, result) => {
+        release()
+        replies.answered(place, ended, result)
+      }
+      replies.afterEarlier(place, () => submitAsTransaction(session, request, bytes, { answered }, place))
     },
   }
 }

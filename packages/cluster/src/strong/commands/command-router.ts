@@ -77,7 +77,7 @@ export class Command {
   readonly bytes: Uint8Array
   /** If its outcome is unknown, it must not run again. */
   readonly writes: boolean
-  readonly deadlineMs: number
+  deadlineMs: number
   /** It is a step of a transaction. It does not wait for other commands, which may wait for the end of the transaction. */
   readonly isStep: boolean
 
@@ -181,6 +181,12 @@ interface Guest {
   readonly heldUntilMs: number
 }
 
+/** The commands of a client that wait for an earlier one of their partition, which runs as a transaction. */
+interface HeldBack {
+  readonly after: Command
+  waiting: Command[]
+}
+
 const nothing = new Uint8Array()
 /** After a refusal the next attempt waits so long: a new leader may be about to take office. */
 const retryMs = 10
@@ -240,6 +246,10 @@ export class CommandRouter {
   /** By partition: commands that wait for transactions, oldest first. */
   readonly #held = new Map<number, Guest[]>()
   #heldBytes = 0
+  /** By client. */
+  readonly #heldBack = new Map<number, HeldBack>()
+  /** Whose asker is being answered. */
+  #answering: Command | undefined
   /** Partitions in which some of them wait for the disk, and when they are tried again. */
   readonly #loading = new Set<number>()
   #loadedAtMs = 0
@@ -293,6 +303,7 @@ export class CommandRouter {
     const route = this.#routeAt(partition, isStep)
     command.id = ++this.#lastId
     this.#bytes += command.memory
+    if (this.#heldBack.size > 0 && this.#holdsBack(command)) return
     if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runOwn(route, command)) return
     if (this.#bytes > waitingBytesMax) {
       // Its client may be gone long before the deadline, and the next one may send as much.
@@ -441,6 +452,7 @@ export class CommandRouter {
       this.#hold(guest)
       return
     }
+    if (store.isHandedBack) this.#refuseLater(guest)
     const hasLongReply = guest.command === undefined && reply.length > passedBytesMax
     // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
     if (hasLongReply || (!isStep && store.isTooLong)) {
@@ -479,6 +491,40 @@ export class CommandRouter {
     }
   }
 
+  // Commands that are handed back
+
+  /** Its node sends the later commands of the route again when it has all answers. */
+  #refuseLater(guest: Guest): void {
+    if (guest.command !== undefined) this.#refuse(this.#routeOf(guest.command))
+    else this.#refusedOf(guest.from).add(routeNumber(guest))
+  }
+
+  /**
+   * Call it in `Asker.answered` for a command that was handed back. The later commands of its client for its partition wait until
+   * the result is called, and then get that time back. A client has one such command at a time.
+   */
+  holdBack(): () => void {
+    const after = this.#answering!
+    const held: HeldBack = { after, waiting: [] }
+    const sinceMs = this.#now.monotonicMs
+    this.#heldBack.set(after.client, held)
+    return () => {
+      this.#heldBack.delete(after.client)
+      for (const command of held.waiting) {
+        command.deadlineMs += this.#now.monotonicMs - sinceMs
+        this.#waitAgain(this.#routeOf(command), command)
+      }
+    }
+  }
+
+  /** Keeps the command if it must wait so. */
+  #holdsBack(command: Command): boolean {
+    const held = this.#heldBack.get(command.client)
+    if (held === undefined || held.after.partition !== command.partition || command.id < held.after.id) return false
+    held.waiting.push(command)
+    return true
+  }
+
   // Commands that wait for a transaction
 
   /** Whether an earlier command of its client waits. */
@@ -509,13 +555,16 @@ export class CommandRouter {
   /** A transaction may have ended. Those that have waited for it run before later commands. */
   #runHeld(partition: number): void {
     let store: CommandView | undefined
+    const handedBack: Guest[] = []
     for (const guest of this.#takeHeld(partition)) {
       store ??= this.#begin(partition)
-      if (store === undefined) this.#tell(guest, 'elsewhere')
+      if (store === undefined || handedBack.some(({ from, client }) => from === guest.from && client === guest.client))
+        this.#tell(guest, 'elsewhere')
       else if (guest.heldUntilMs <= this.#now.monotonicMs) this.#tell(guest, 'locked')
       else if (guest.lock !== undefined && store.isOpen(guest.lock)) this.#hold(guest)
       else {
         this.#runHere(store, guest)
+        if (store.isHandedBack && store.blocked === undefined) handedBack.push(guest)
         store = undefined
       }
     }
@@ -674,7 +723,9 @@ export class CommandRouter {
 
   #reply(command: Command, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
     this.#bytes -= command.memory
+    this.#answering = command
     command.asker.answered(command.place, outcome, reply, version)
+    this.#answering = undefined
   }
 
   /** Nobody waits any more for what the leader answers. */
@@ -731,6 +782,7 @@ export class CommandRouter {
     // Sending may add routes.
     for (let i = 0; i < routes.length; i++) {
       const route = routes[i]!
+      if (this.#heldBack.size > 0) route.waiting = route.waiting.filter((command) => !this.#holdsBack(command))
       if (route.waiting.length > 0 && now.monotonicMs >= route.retryAtMs) this.#send(route)
       route.isListed = route.waiting.length > 0
       if (route.isListed) routes[kept++] = route
@@ -773,7 +825,7 @@ export class CommandRouter {
     // Earlier ones that have waited for a transaction may come back.
     route.waiting = []
     let ran = 0
-    while (ran < waiting.length && this.#runOwn(route, waiting[ran]!)) ran++
+    while (ran < waiting.length && (ran === 0 || !route.isRefused) && this.#runOwn(route, waiting[ran]!)) ran++
     route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
   }
 
@@ -795,7 +847,7 @@ export class CommandRouter {
   /** `StrongNode` answers the commands that run here in time. */
   #expire(): void {
     const isLate = ({ deadlineMs }: Command) => deadlineMs <= this.#now.monotonicMs
-    for (const route of this.#waiting) {
+    for (const route of [...this.#waiting, ...this.#heldBack.values()]) {
       if (!route.waiting.some(isLate)) continue
       const late = route.waiting.filter(isLate)
       route.waiting = route.waiting.filter((command) => !isLate(command))
@@ -844,7 +896,10 @@ export class CommandRouter {
   get wakeAtMs(): number {
     if (this.#hasMore) return 0
     if (this.#loading.size > 0) return this.#loadedAtMs
-    return this.#waiting.length > 0 || this.#sent.size > 0 || this.#held.size > 0 || this.#unsentBytes > 0
+    return this.#waiting.length > 0 ||
+      this.#sent.size > 0 ||
+      this.#held.size + this.#heldBack.size > 0 ||
+      this.#unsentBytes > 0
       ? this.#now.monotonicMs + retryMs
       : Number.POSITIVE_INFINITY
   }

@@ -536,6 +536,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#router.readNow(partition, source, start, end, now)
   }
 
+  /** See `CommandRouter.holdBack`. */
+  holdBack(): () => void {
+    return this.#router.holdBack()
+  }
+
   /** Whether this node is to lead the partition. */
   isLeader(partition: number): boolean {
     return this.#leaders[partition] === this.#options.self

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
 import { runTransactionHistory, TransactionWorld } from '../../testing/transaction-world.js'
-import type { PartitionStore } from '../journal/command-view.js'
+import { handBack, type PartitionStore } from '../journal/command-view.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import { WriteCursor } from '../journal/write-list.js'
@@ -84,6 +84,7 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     store,
     partitions,
     topology,
+    begin,
     entries: () => [0, 1, 2, 3].reduce((sum, partition) => sum + partitions.status(partition)!.applied, 0),
     /** Returns the answers, which come later. */
     submit(key: string, run: Run, client?: number): string[] {
@@ -365,4 +366,30 @@ test.each([
   expect(longest).toBeLessThan(2 * defaultStrongConfig.messageBytes)
   expect(entries).toBe(wanted)
   expect(store.openRecords()).toEqual([])
+})
+
+test('commands that wait behind one that is handed back run after its transaction, and other clients go on', () => {
+  const { submit, turn, partitions, now, begin } = node()
+  let postponements = 2
+  let release = () => {}
+  const { name } = begin((store) => void (postponements-- > 0 ? store.postpone() : handBack(store)))
+  const asker = { client: 7, answered: () => (release = partitions.holdBack()) }
+  partitions.submit(new Command(asker, 0, 0, name, true, now.monotonicMs + 1000), now)
+  const append = (text: string, client: number) =>
+    submit(
+      a,
+      (store) => {
+        write(store, a, read(store, a) + text)
+        return read(store, a)
+      },
+      client,
+    )
+  const later = [append('1', 7), append('2', 7)]
+  turn(100)
+  const other = append('0', 8)
+  turn(100)
+  expect([other, ...later]).toEqual([['ok -0'], [], []])
+  release()
+  turn(100)
+  expect(later).toEqual([['ok -01'], ['ok -012']])
 })

@@ -82,6 +82,15 @@ export function writeNothing(store: PartitionStore): void {
   view.deleteHidden(hiddenKind.token, new Uint8Array())
 }
 
+/**
+ * The command has written nothing, and its reply asks its node to run it as a transaction. So that it keeps its place, the commands
+ * that this node has sent after it go back too: see `CommandRouter.holdBack`. Not for transactions.
+ */
+export function handBack(store: CommandStore): void {
+  const view = store as CommandView
+  view.isHandedBack = true
+}
+
 /** Whether the running command has written anything, or called `afterCommit`. Not for transactions. */
 export function hasEffect(store: PartitionStore): boolean {
   const view = store as CommandView
@@ -141,6 +150,8 @@ export class CommandView implements PartitionStore {
   addsValues = false
   /** It has done a part of its work. When that is committed it runs again, and only the last run is answered. */
   isUnfinished = false
+  /** See `handBack`. */
+  isHandedBack = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
   /** Only if the cluster has a catalog. */
@@ -232,6 +243,7 @@ export class CommandView implements PartitionStore {
     this.wroteHidden = false
     this.addsValues = false
     this.isUnfinished = false
+    this.isHandedBack = false
     // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
     // Records from before the cluster may have the first version of that millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0

@@ -1,0 +1,52 @@
+import { PeerTransport } from '@caskade/cluster/testing'
+import { rounds, SeededRandom } from '@caskade/engine/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { Node } from '../../node.js'
+import { createTestCluster } from '../../test-cluster/index.js'
+import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
+import { redisClient } from '../../testing/redis-client.js'
+
+/** Random pipelines that count. Each reply tells how many commands with its key have run before. */
+async function expectOrder(node: Node, seed: number): Promise<void> {
+  const random = new SeededRandom(seed)
+  const redis = await redisClient(node)
+  const keys = ['a', 'b', 'c'].map((tag) => `{${tag}}${seed}`)
+  const counts = new Map(keys.map((key) => [key, 0]))
+  const count = (key: string) => counts.set(key, counts.get(key)! + 1).get(key)
+  await redis.all(...keys.map((key) => `SET ${key} 0`))
+  for (let round = 0; round < rounds(30, 8); round++) {
+    const usual = random.pick(keys)
+    const pick = () => (random.chance(0.6) ? usual : random.pick(keys))
+    const steps = Array.from({ length: 20 }, (): [command: string, reply: string] => {
+      const [key, other] = [pick(), pick()]
+      // Some are new, some have stayed in their partition so far, and some have left it.
+      const rest = `--${seed}.${round}.${random.below(4)} 1 ${key} ${other}`
+      const kind = random.below(6)
+      if (kind === 0) return [`INCR ${key}`, `:${count(key)}`]
+      if (kind === 1) return [`GET ${key}`, `${counts.get(key)}`]
+      if (kind === 2) return [`EVAL return(redis.call('incr',KEYS[1])) 1 ${key}`, `:${count(key)}`]
+      if (kind === 3) return [`EVAL_RO return(redis.call('get',ARGV[1]))${rest}`, `${counts.get(other)}`]
+      return [
+        `EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',ARGV[1])}${rest}`,
+        `*2 :${count(key)} :${count(other)}`,
+      ]
+    })
+    expect(await redis.all(...steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply))
+  }
+}
+
+test('a script that reaches for an undeclared key keeps its place in the pipeline', async () => {
+  const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })
+  onTestFinished(() => cluster.close())
+  await Promise.all([1, 2, 3, 4, 5, 6].map((seed) => expectOrder(cluster.node(1 + (seed % 3)).server, seed)))
+})
+
+test('so it does with protocol 6', async () => {
+  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
+  onTestFinished(() => spoken.mockRestore())
+  const { start, peer } = await fixedNodes()
+  const nodes = [await start(0), await start(1, { join: [peer(0)] })]
+  await untilWhole(nodes[1]!, [1, 2])
+  expect(nodes[1]!.partitions!.node.topology!.protocol).toBe(6)
+  await Promise.all(nodes.map((node, i) => expectOrder(node, i + 1)))
+})
