@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { createRequire, syncBuiltinESMExports } from 'node:module'
 
 const [place, store, order] = process.argv.slice(2) as [string, 'lsm' | 'bitcask', 'before import' | 'after open']
-let nowMs = Date.now()
+let nowMs = 0
 
 function fakeTimers(): void {
+  nowMs = Date.now()
   const timer = { unref: () => timer }
   const fakes = { setTimeout: () => timer, setImmediate: () => timer, setInterval: () => timer }
   const never = () => new Promise(() => {})
