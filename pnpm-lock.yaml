@@ -12,6 +12,9 @@ catalogs:
     '@aws-sdk/client-s3':
       specifier: ~3.1194.0
       version: 3.1194.0
+    '@aws-sdk/credential-provider-node':
+      specifier: ~3.973.2
+      version: 3.973.2
     '@biomejs/biome':
       specifier: 2.6.8
       version: 2.6.8
@@ -33,6 +36,9 @@ catalogs:
     '@peculiar/x509':
       specifier: ^3.1.0
       version: 3.1.0
+    '@smithy/core':
+      specifier: ~3.43.2
+      version: 3.43.3
     '@socket.io/redis-adapter':
       specifier: ^8.3.0
       version: 8.3.0
@@ -452,9 +458,15 @@ importers:
       '@aws-sdk/client-s3':
         specifier: 'catalog:'
         version: 3.1194.0
+      '@aws-sdk/credential-provider-node':
+        specifier: 'catalog:'
+        version: 3.973.2
       '@caskade/engine':
         specifier: workspace:^
         version: link:../engine
+      '@smithy/core':
+        specifier: 'catalog:'
+        version: 3.43.3
     devDependencies:
       '@types/node':
         specifier: 'catalog:'

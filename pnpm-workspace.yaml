@@ -10,6 +10,8 @@ catalog:
   "@arethetypeswrong/cli": ^0.18.5
   # Releases from January 2027 on need Node 22.
   "@aws-sdk/client-s3": ~3.1194.0
+  "@aws-sdk/credential-provider-node": ~3.973.2
+  "@smithy/core": ~3.43.2
   "@biomejs/biome": 2.6.8
   "@changesets/cli": ^2.29.0
   "@fastify/rate-limit": ^11.3.0

@@ -120,6 +120,14 @@ groups:
           summary: The newest moment that the backup of node {{ $labels.instance }} can restore is more than ten minutes old.
           description: Read the output of "caskade backup run". After a gap it must first make a new base.
 
+      - alert: CaskadeBackupProblem
+        expr: caskade_backup_problems > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The backup of node {{ $labels.instance }} has had a problem for five minutes.
+          description: Run "caskade status", which names it.
+
       - alert: CaskadeBackupNotProven
         expr: time() - (caskade_backup_proven_time_seconds != 0) > 8 * 86400
         for: 5m

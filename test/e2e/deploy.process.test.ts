@@ -45,6 +45,7 @@ const histories = {
   CaskadeClockDiffers: ['caskade_cluster_clock_offset_seconds', '0.1x30 -3600x30'],
   CaskadeNoBackup: ['caskade_backup_time_seconds', '-91800x60'],
   CaskadeBackupBehind: ['caskade_backup_restorable_time_seconds', '1+60x30 1801x30'],
+  CaskadeBackupProblem: ['caskade_backup_problems', '0x30 1x30'],
   CaskadeBackupNotProven: ['caskade_backup_proven_time_seconds', '-689400x60'],
   CaskadeCertificateExpires: ['caskade_certificate_expiry_timestamp_seconds', '1211460x60'],
 }

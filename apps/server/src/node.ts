@@ -269,7 +269,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
           residentMemoryBytes: process.memoryUsage.rss(),
           store: store.stats(),
-          backup: backups.target.times,
+          backup: backups.target.reported,
           history: router.history.figures(config.clock()),
         }),
       },

@@ -1,179 +1,169 @@
 import { Buffer } from 'node:buffer'
-import { hybridTimeOf } from '@caskade/engine'
+import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
+import type { BackupOptions, Timing } from './backup-options.js'
 import { type ListedBase, listBase, settingsHashOf, unfinishedBase } from './base-run.js'
-import { type Base, type Contents, chainsOf, pruneBefore, usableBases, wholeMsOf } from './coverage-policy.js'
-import { codeOf } from './errors.js'
+import { type Chain, chainsOf, isKeptByAnother } from './chain-policy.js'
+import { aliveSpan, basesOn, endOfMs, restorableSpans, sureParts, sureUpTo, wholeMsOf } from './coverage-policy.js'
+import { BackupError, PassingRefusal } from './errors.js'
 import { temporaryKeepMs } from './node-side.js'
+import { type Base, type Contents, type Point, takeoverName } from './object-name-format.js'
 import { pause } from './pace.js'
-import { PieceWriter } from './piece-writer.js'
-import { Repository, type Settings, type TargetOptions } from './repository.js'
-import { type Database, type Source, sourceOf } from './source.js'
-
-export type BackupEvent =
-  /** So many records of a base are listed. */
-  | { readonly type: 'progress'; readonly records: number }
-  | { readonly type: 'base'; readonly records: number; readonly at: Date }
-  /** The newest moment that can be restored. */
-  | { readonly type: 'restorable'; readonly at: Date }
-  /** The moments until the next base cannot be restored. */
-  | { readonly type: 'gap'; readonly reason: string }
-  | { readonly type: 'pruned'; readonly objects: number }
-  /** It tries again. */
-  | { readonly type: 'failure'; readonly error: Error }
-
-export interface BackupOptions extends TargetOptions {
-  /** Without `key` it must be false. */
-  encryption?: boolean | undefined
-  /** Makes one base and resolves, or rejects at the first failure. Otherwise it runs until `signal` aborts. */
-  once?: boolean | undefined
-  /** After each base, removes what older moments need. Default: nothing is removed. */
-  keepMs?: number | undefined
-  /** Default a day. */
-  baseEveryMs?: number | undefined
-  /** Default 5 s. */
-  pieceEveryMs?: number | undefined
-  /** So fast a base is read. Default 32 MiB. 0: no limit. */
-  bytesPerSecond?: number | undefined
-  /** Of the records in one object of a base. Default 8 MiB. */
-  partBytes?: number | undefined
-  /** So often a base notes how far it is, for the next run. Default a minute. */
-  progressEveryMs?: number | undefined
-  onEvent?: ((event: BackupEvent) => void) | undefined
-}
-
-const defaults = {
-  baseEveryMs: 86_400_000,
-  pieceEveryMs: 5000,
-  bytesPerSecond: 32 << 20,
-  partBytes: 8 << 20,
-  progressEveryMs: 60_000,
-}
-type Timing = typeof defaults
+import { gapReasons, PieceWriter } from './piece-writer.js'
+import { pruneRepository } from './pruning.js'
+import type { Repository, Settings } from './repository.js'
+import type { RunnerReport } from './runner-report.js'
+import type { Source } from './source.js'
+import { SourcePast, StartAgain } from './source-past.js'
+import { TargetWatch } from './target-watch.js'
+import { UnsureWriter } from './unsure-writer.js'
 
 const proofsEveryMs = 60_000
+/** A base that is listed waits for its last piece. The first look for it comes after this time, and later ones more slowly. */
 const closingMs = 20
-/** Trying again cannot help. */
-const finalCodes: ReadonlySet<unknown> = new Set([
-  'CASKADE_BAD_TARGET',
-  'CASKADE_WRONG_KEY',
-  'CASKADE_WRONG_STORE',
-  'CASKADE_BAD_CURSOR',
-  'CASKADE_CLOSED',
-  'CASKADE_UNAUTHORIZED',
-  'CASKADE_UPGRADE_NEEDED',
-])
-
-export function checkAmount(name: string, value: unknown): void {
-  if (value !== undefined && !(typeof value === 'number' && value >= 0))
-    throw new RangeError(`${name} is a number from 0, not ${value}`)
-}
-
-/** Backs up a database to `s3://BUCKET/PATH` or a directory. It switches the history on, and leaves it on. */
-export async function backup(database: Database, target: string, options: BackupOptions = {}): Promise<void> {
-  const { key, encryption = true, once = false, signal, onEvent } = options
-  if ((key !== undefined) !== encryption)
-    throw new TypeError('give a key, or encryption: false for a backup that anyone with the objects can read; not both')
-  const timing = { ...defaults }
-  for (const name of [...(Object.keys(defaults) as (keyof Timing)[]), 'keepMs'] as const) {
-    checkAmount(name, options[name])
-    if (name !== 'keepMs') timing[name] = options[name] ?? defaults[name]
-  }
-  timing.partBytes ||= 1
-  const source = sourceOf(database, signal)
-  using repository = await Repository.open(target, options)
-  for (let hasBegun = false; ; ) {
-    try {
-      const run = new BackupRun(source, repository, timing, options)
-      await run.begin()
-      hasBegun = true
-      return await run.run()
-    } catch (error) {
-      if (signal?.aborted && !once) return
-      if (once || !hasBegun || codeOf(error) === undefined || finalCodes.has(codeOf(error))) throw error
-      onEvent?.({ type: 'failure', error: error as Error })
-    }
-    await pause(timing.pieceEveryMs, signal).catch(() => {})
-  }
-}
+/** With `once`, it waits so long for times that are ahead of the clock. After a power cut they are by 10 s. */
+const aheadWaitMs = 12_000
+/** A prune that has failed is tried again after so many times `pieceEveryMs`. */
+const pruneRetryPieces = 120
 
 /** A base that is being listed. */
 interface RunningBase {
   readonly stop: AbortController
   /** Never rejects. */
   ended: Promise<void>
-  result?: { listed: ListedBase } | { error: unknown }
+  result?: ({ listed: ListedBase } | { error: unknown }) & { readonly atMs: number }
 }
 
-/** Writes pieces all the time, and a base beside them when one is due. After a failure, a new one goes on from the target. */
-class BackupRun {
+const endOf = ({ to, timeline }: Chain): Point => ({ time: to, timeline })
+
+/**
+ * Writes pieces all the time, and a base beside them when one is due. It lasts for one timeline of the database. After that,
+ * or after a failure, a new one goes on from what the target holds.
+ */
+export class BackupRun {
   readonly #source: Source
   readonly #repository: Repository
+  readonly #report: RunnerReport
   readonly #timing: Timing
   readonly #options: BackupOptions
   readonly #signal: AbortSignal
+  readonly #watch: TargetWatch
+  #past!: SourcePast
+  #unsure!: UnsureWriter
   #pieces!: PieceWriter
   /** The newest one that the pieces go on from. */
   #base: Base | undefined
   #running: RunningBase | undefined
+  #pruning: Promise<unknown> | undefined
+  #prunesAtMs = Number.POSITIVE_INFINITY
+  #proofsAtMs = 0
   #wake = (): void => {}
-  #proofs = { provenAt: 0, listedAtMs: Number.NEGATIVE_INFINITY }
 
-  constructor(source: Source, repository: Repository, timing: Timing, options: BackupOptions) {
+  constructor(source: Source, repository: Repository, report: RunnerReport, timing: Timing, options: BackupOptions) {
     this.#source = source
     this.#repository = repository
+    this.#report = report
     this.#timing = timing
     this.#options = options
     this.#signal = options.signal ?? new AbortController().signal
+    this.#watch = new TargetWatch(repository, timing.pieceEveryMs)
+    if (report.hasFailed('prune')) this.#prunesAtMs = 0
   }
 
   async begin(): Promise<void> {
     const { history } = this.#source
     const repository = this.#repository
-    await repository.probe(async () => (await this.#source.settings()).catalog?.id)
+    const isDescribed = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
+    if (!isDescribed) this.#report.restorableAt = 0
     const status = await history.status()
-    await history.set(status.isOn && status.keepMs === temporaryKeepMs ? { keepMs: temporaryKeepMs - 1 } : {})
-    const { id, end } = await history.read({ signal: this.#signal })
-    await repository.claim(id)
+    if (!status.isOn) await history.set({})
+    else if (status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
+    await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
-    const chain = chainsOf(contents).at(-1) ?? (await this.#firstChain(contents, end.time))
-    this.#base = usableBases(contents).findLast(({ base }) => base.from >= chain.from)?.base
-    this.#pieces = new PieceWriter(history, repository, chain, (reason) => {
-      this.#base = undefined
-      this.#running?.stop.abort()
-      this.#options.onEvent?.({ type: 'gap', reason })
-    })
+    const newest = restorableSpans(contents).at(-1)
+    this.#report.restorableAt = newest === undefined ? 0 : wholeMsOf(newest.to)
+    const { catalog } = await this.#source.settings()
+    if (catalog?.id !== repository.databaseId) throw new StartAgain()
+    this.#past = new SourcePast(this.#source, catalog)
+    // After the listing, so that no piece of this past is later.
+    const now = await history.read({ signal: this.#signal })
+    const settings = await this.#past.confirm()
+    await this.#takeOver(contents, now.end.time)
+    const chain = this.#chainToContinue(contents, now)
+    this.#base = chain && basesOn(contents, chain).findLast(({ base }) => base.isWhole)?.base
+    const end = chain
+      ? endOf(chain)
+      : this.#past.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
+    const agreed = newest === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
+    this.#unsure = new UnsureWriter(repository, contents.unsure, agreed)
+    const parts = { source: this.#source, past: this.#past, repository, unsure: this.#unsure }
+    this.#pieces = new PieceWriter(parts, chain?.from ?? end.time, end, (reason) => this.#noteGap(reason))
+  }
+
+  /** Makes this past the present one of the target. */
+  async #takeOver(contents: Contents, now: number): Promise<void> {
+    const { id, began } = this.#past.newest
+    const last = contents.takeovers.at(-1)
+    if ((last?.timeline ?? '') === id) return
+    if (isKeptByAnother(contents, id, Math.max(began, now - aliveSpan))) {
+      this.#report.restorableAt = 0
+      throw new PassingRefusal(
+        `another copy of this database is being backed up to ${this.#repository.place}: name another path for this one`,
+      )
+    }
+    await this.#repository.write(takeoverName((last?.number ?? 0) + 1, id), new Uint8Array())
+  }
+
+  #chainToContinue(contents: Contents, { latest }: HistoryPage): Chain | undefined {
+    const past = this.#past
+    const chains = chainsOf(contents)
+    const chain = chains.findLast(({ timeline }) => timeline === past.newest.id) ?? chains.at(-1)
+    if (chain === undefined) return undefined
+    if (!past.isKept(endOf(chain))) this.#noteGap(gapReasons.tooOld)
+    else if (!past.mayHave(endOf(chain)) || chain.to > latest) this.#noteGap(gapReasons.otherPast)
+    else return chain
+    return undefined
   }
 
   /** The first base may have been stopped before the first piece was written. Then the pieces begin where it began. */
-  async #firstChain({ bases }: Contents, now: number): Promise<{ from: number; to: number }> {
-    const settingsHash = settingsHashOf(await this.#source.settings())
-    const unfinished = bases.length === 0 ? await unfinishedBase(this.#repository, 0, settingsHash) : undefined
-    const from = unfinished?.from ?? now
-    return { from, to: from }
+  async #firstBaseStart({ bases, pieces }: Contents, settings: Settings): Promise<number | undefined> {
+    if (bases.length + pieces.length > 0) return undefined
+    return (await unfinishedBase(this.#repository, this.#past, 0, settingsHashOf(settings)))?.from
+  }
+
+  #noteGap(reason: string): void {
+    this.#base = undefined
+    this.#running?.stop.abort()
+    this.#options.onEvent?.({ type: 'gap', reason })
   }
 
   async run(): Promise<void> {
     try {
       // No piece is of use before the first base.
-      if (this.#pieces.written === this.#pieces.chainStart) await this.#beginBaseIfDue()
+      if (this.#pieces.written.time === this.#pieces.chainStart) await this.#beginBaseIfDue()
       for (;;) {
-        await this.#pieces.catchUp(await this.#source.settings(), this.#signal)
-        const isComplete = await this.#endBase()
-        await this.#report()
-        if (isComplete && this.#options.once) return
-        if (this.#running === undefined) await this.#beginBaseIfDue()
+        await this.#pieces.catchUp(this.#signal)
+        const listed = await this.#endBase()
+        await this.#lookAtTarget()
+        if (listed !== undefined) this.#announce(listed)
+        // A base that has failed is a problem until the next one is complete.
+        if (this.#running === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
+        if (this.#running === undefined) this.#report.succeed('backup')
+        await this.#tell()
+        if (listed !== undefined && this.#options.once) return await this.#prune()
+        this.#pruneIfDue()
         await this.#wait()
       }
     } finally {
       this.#running?.stop.abort()
-      await this.#running?.ended
+      await Promise.all([this.#running?.ended, this.#pruning])
     }
   }
 
   /** Until the next piece is due, or a base has been listed. */
   async #wait(): Promise<void> {
-    const running = this.#running
-    if (running?.result !== undefined) return pause(closingMs, this.#signal)
+    const result = this.#running?.result
+    const lookMs = result && closingMs + (performance.now() - result.atMs) / 4
+    if (lookMs !== undefined) return pause(Math.min(lookMs, this.#timing.pieceEveryMs), this.#signal)
     this.#signal.throwIfAborted()
     const woken = new AbortController()
     const wake = () => woken.abort()
@@ -185,10 +175,10 @@ class BackupRun {
   }
 
   async #beginBaseIfDue(): Promise<void> {
-    const settings = await this.#source.settings()
+    const settings = await this.#past.confirm()
     const base = this.#base
     const isRecent =
-      base !== undefined && wholeMsOf(this.#pieces.written) - wholeMsOf(base.to) < this.#timing.baseEveryMs
+      base !== undefined && wholeMsOf(this.#pieces.written.time) - wholeMsOf(base.to) < this.#timing.baseEveryMs
     if (isRecent && base.settingsHash === settingsHashOf(settings) && !this.#options.once) return
     const running: RunningBase = { stop: new AbortController(), ended: Promise.resolve() }
     running.ended = this.#list(settings, running.stop.signal)
@@ -197,7 +187,7 @@ class BackupRun {
         (error: unknown) => ({ error }),
       )
       .then((result) => {
-        running.result = result
+        running.result = { ...result, atMs: performance.now() }
         this.#wake()
       })
     this.#running = running
@@ -207,62 +197,93 @@ class BackupRun {
     const { chainStart, written } = this.#pieces
     const settingsHash = settingsHashOf(settings)
     const fromMin = Math.max(chainStart, (this.#base?.from ?? 0) + 1)
-    const unfinished = await unfinishedBase(this.#repository, fromMin, settingsHash)
-    const begun = unfinished ?? { from: written, settingsHash, parts: [], after: '' }
+    const unfinished = await unfinishedBase(this.#repository, this.#past, fromMin, settingsHash)
+    const begun = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
     const onRecords = (records: number) => this.#options.onEvent?.({ type: 'progress', records })
-    return listBase(this.#source, this.#repository, settings, begun, { ...this.#timing, signal, onRecords })
+    return listBase(this.#source, this.#past, this.#repository, settings, begun, { ...this.#timing, signal, onRecords })
   }
 
-  /** Writes the summary of a base that is listed and has its pieces. Returns whether it has. */
-  async #endBase(): Promise<boolean> {
+  /** Writes the summary of a base that is listed and has its pieces, and resolves to that base. */
+  async #endBase(): Promise<ListedBase | undefined> {
     const running = this.#running
     if (running?.stop.signal.aborted) {
       await running.ended
       this.#running = undefined
-      return false
+      return undefined
     }
-    if (running?.result === undefined) return false
+    if (running?.result === undefined) return undefined
     if ('error' in running.result) throw running.result.error
-    const { name, from, to, summary } = running.result.listed
-    if (this.#pieces.written < to) return false
-    await this.#repository.write(name, Buffer.from(JSON.stringify(summary)))
-    this.#base = { name, from, to, settingsHash: settingsHashOf(summary) }
+    const { listed, atMs } = running.result
+    const { time } = this.#pieces.written
+    const problem = this.#unsure.problemAt(listed.base.to)
+    const hasWaited = performance.now() - atMs > aheadWaitMs
+    if (time < listed.base.to) {
+      if (this.#options.once && hasWaited && problem) throw new BackupError('CASKADE_UNAVAILABLE', problem)
+      return undefined
+    }
+    // If the clocks have caught up, a moment that is sure follows soon.
+    if (!hasWaited && !this.#unsure.isAhead && this.#restorableFrom(listed.base) === undefined) return undefined
+    await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
+    this.#base = listed.base
     this.#running = undefined
-    const { keepMs, onEvent } = this.#options
+    return listed
+  }
+
+  #announce({ base, summary }: ListedBase): void {
     const records = summary.parts.reduce((sum, part) => sum + part.records, 0)
-    onEvent?.({ type: 'base', records, at: new Date(wholeMsOf(to)) })
-    const objects = keepMs === undefined ? 0 : await pruneRepository(this.#repository, wholeMsOf(to) - keepMs)
+    this.#options.onEvent?.({ type: 'base', records, at: new Date(wholeMsOf(base.to)) })
+    this.#prunesAtMs = 0
+  }
+
+  /** The newest hybrid time that this base gives exactly. */
+  #restorableFrom(base: Base): number | undefined {
+    return sureParts([{ from: base.to, to: this.#pieces.written.time }], this.#unsure.spans).at(-1)?.to
+  }
+
+  async #lookAtTarget(): Promise<void> {
+    const look = () => this.#watch.look(this.#past.newest.id, this.#base, this.#pieces.written)
+    const found = await (this.#options.once ? look() : this.#report.aside('target', this.#signal, look))
+    if (found === 'taken') throw new StartAgain()
+    if (found !== 'lost') return
+    this.#report.restorableAt = 0
+    throw new BackupError('CASKADE_CORRUPTION', `objects of the backup have disappeared from ${this.#repository.place}`)
+  }
+
+  #pruneIfDue(): void {
+    if (this.#pruning !== undefined || performance.now() < this.#prunesAtMs) return
+    this.#prunesAtMs = Number.POSITIVE_INFINITY
+    this.#pruning = this.#report
+      .aside('prune', this.#signal, () => this.#prune())
+      .finally(() => {
+        this.#pruning = undefined
+        const retryAtMs = performance.now() + pruneRetryPieces * this.#timing.pieceEveryMs
+        if (this.#report.hasFailed('prune')) this.#prunesAtMs = Math.min(this.#prunesAtMs, retryAtMs)
+      })
+  }
+
+  async #prune(): Promise<void> {
+    const { keepMs, onEvent } = this.#options
+    if (keepMs === undefined || this.#base === undefined) return
+    // By the earlier of two clocks, so that one that is far ahead does not remove all.
+    const nowMs = Math.min(wholeMsOf(this.#base.to), this.#source.clockMs())
+    const objects = await pruneRepository(this.#repository, nowMs - keepMs)
     if (objects > 0) onEvent?.({ type: 'pruned', objects })
-    return true
   }
 
-  async #report(): Promise<void> {
-    if (this.#base === undefined) return
-    if (performance.now() - this.#proofs.listedAtMs >= proofsEveryMs)
-      this.#proofs = { provenAt: await lastProof(this.#repository), listedAtMs: performance.now() }
-    const restorableAt = wholeMsOf(this.#pieces.written)
-    await this.#source.report({ restorableAt, provenAt: this.#proofs.provenAt })
-    this.#options.onEvent?.({ type: 'restorable', at: new Date(restorableAt) })
+  async #tell(): Promise<void> {
+    const report = this.#report
+    if (performance.now() >= this.#proofsAtMs) {
+      this.#proofsAtMs = performance.now() + proofsEveryMs
+      report.provenAt =
+        (await report.aside('proofs', this.#signal, () => this.#repository.lastProof())) ?? report.provenAt
+    }
+    report.noteClocks(this.#unsure.problemAt(this.#pieces.written.time))
+    // A target that cannot be listed may have lost anything.
+    const time = this.#base && !report.hasFailed('target') ? this.#restorableFrom(this.#base) : undefined
+    if (time !== undefined) report.restorableAt = wholeMsOf(time)
+    else if (report.restorableAt !== 0)
+      report.restorableAt = wholeMsOf(sureUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
+    await report.aside('report', this.#signal, () => report.send())
+    if (time !== undefined) this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt) })
   }
-}
-
-/** When a restore has last proven the target, in milliseconds since 1970. 0: never. */
-export async function lastProof({ target }: Repository): Promise<number> {
-  const times = (await target.list('proofs')).map((name) => Number(/^proofs\/(\d+)$/.exec(name)?.[1] ?? 0))
-  return times.reduce((a, b) => Math.max(a, b), 0)
-}
-
-/** Removes what only moments before `oldestMs` need. Resolves to the number of objects. */
-export async function pruneRepository(repository: Repository, oldestMs: number): Promise<number> {
-  const contents = await repository.contents()
-  const before = pruneBefore(contents, hybridTimeOf(oldestMs))
-  const parts = await repository.target.list('parts')
-  // In this order, so that an interruption leaves no base without its parts.
-  const groups = [
-    contents.bases.filter(({ from }) => from < before).map(({ name }) => name),
-    parts.filter((name) => Number(/^parts\/(\d{16})\//.exec(name)?.[1]) < before),
-    contents.pieces.filter(({ to }) => to <= before).map(({ name }) => name),
-  ]
-  for (const names of groups) await repository.remove(names)
-  return groups.flat().length
 }

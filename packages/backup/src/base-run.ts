@@ -2,12 +2,14 @@ import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
 import { wallMsOf } from '@caskade/engine'
 import { decodeRecords, isCounted } from './backup-record-format.js'
-import { baseName, endOfMs, partsFolder } from './coverage-policy.js'
+import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { definitionsIn } from './index-definitions.js'
+import { type Base, baseName, type Point, partName } from './object-name-format.js'
 import { Pace } from './pace.js'
 import type { Part, Repository, Settings, Summary } from './repository.js'
 import type { Source } from './source.js'
+import type { SourcePast } from './source-past.js'
 
 export interface BaseOptions {
   readonly partBytes: number
@@ -25,13 +27,13 @@ export interface BaseProgress {
   readonly parts: readonly Part[]
   /** In base64: the listing goes on after it. */
   readonly after: string
+  /** No part has a later version. Absent: the release before has written it. */
+  readonly latest?: Point
 }
 
 /** All parts are in the target. The summary may follow when the pieces up to `to` are. */
 export interface ListedBase {
-  readonly name: string
-  readonly from: number
-  readonly to: number
+  readonly base: Base
   readonly summary: Summary
 }
 
@@ -45,20 +47,26 @@ export function settingsHashOf({ catalog, buckets }: Settings): string {
     .slice(0, 8)
 }
 
-/** The furthest progress of the newest base that began at `fromMin` or later, if it has these settings. */
+/** The furthest progress of the newest base that began at `fromMin` or later, if it is of this past and these settings. */
 export async function unfinishedBase(
   repository: Repository,
+  past: SourcePast,
   fromMin: number,
   settingsHash: string,
 ): Promise<BaseProgress | undefined> {
-  const name = (await repository.target.list('parts'))
+  const names = new Set(await repository.target.list('parts'))
+  const name = [...names]
     .filter((each) => each.endsWith('.progress'))
     .sort()
     .at(-1)
   if (name === undefined || Number(name.split('/')[1]) < fromMin) return undefined
   try {
     const progress: BaseProgress = JSON.parse((await repository.read(name)).toString())
-    return progress.settingsHash === settingsHash ? progress : undefined
+    const isOfUse =
+      progress.settingsHash === settingsHash &&
+      (progress.latest === undefined || past.mayHave(progress.latest)) &&
+      progress.parts.every((part) => names.has(part.name))
+    return isOfUse ? progress : undefined
   } catch (error) {
     if (codeOf(error) === 'CASKADE_CORRUPTION') return undefined
     throw error
@@ -68,6 +76,7 @@ export async function unfinishedBase(
 /** Lists the records into parts. The history must have been closed up to `begun.from` before the first one was listed. */
 export async function listBase(
   source: Source,
+  past: SourcePast,
   repository: Repository,
   settings: Settings,
   begun: BaseProgress,
@@ -77,7 +86,12 @@ export async function listBase(
   const parts = [...begun.parts]
   // Another run may be at the same base.
   const run = randomBytes(6).toString('hex')
-  const nameOf = (number: number) => `${partsFolder(from)}/${String(number).padStart(8, '0')}-${run}`
+  const nameOf = (number: number) => partName(from, number, run)
+  const latestTime = async () => {
+    const { latest } = await source.history.read({ signal })
+    await past.confirm()
+    return latest
+  }
   const pace = new Pace(bytesPerSecond)
   const uploads: Promise<Part>[] = []
   const awaitUploads = async (left: number) => {
@@ -111,7 +125,13 @@ export async function listBase(
       await awaitUploads(uploadsMax - 1)
       if (after === undefined || performance.now() - notedAtMs < progressEveryMs) continue
       await awaitUploads(0)
-      const progress: BaseProgress = { from, settingsHash, parts, after: Buffer.from(after).toString('base64') }
+      const progress: BaseProgress = {
+        from,
+        settingsHash,
+        parts,
+        after: Buffer.from(after).toString('base64'),
+        latest: past.pointAt(await latestTime()),
+      }
       await repository.write(`${nameOf(parts.length)}.progress`, Buffer.from(JSON.stringify(progress)))
       notedAtMs = performance.now()
     }
@@ -120,6 +140,8 @@ export async function listBase(
     await Promise.allSettled(uploads)
   }
   // Partitions can be ahead of the clock. Moments are whole milliseconds.
-  const to = endOfMs(wallMsOf(Math.max(from + 1, (await source.history.read({ signal })).latest)))
-  return { name: baseName(from, to, settingsHash), from, to, summary: { ...settings, parts } }
+  const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))
+  const { timeline } = past.pointAt(to)
+  const name = baseName(from, to, settingsHash, timeline, parts.length)
+  return { base: { name, from, to, timeline, settingsHash, isWhole: true }, summary: { ...settings, parts } }
 }

@@ -1,15 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import {
-  baseName,
-  type Contents,
-  chooseMoment,
-  contentsOf,
-  endOfMs,
-  pieceName,
-  piecesBetween,
-  pruneBefore,
-} from './coverage-policy.js'
+import { piecesBetween } from './chain-policy.js'
+import { chooseMoment, endOfMs, pruneBefore } from './coverage-policy.js'
+import { baseName, type Contents, contentsOf, partName, pieceName } from './object-name-format.js'
 
 const startMs = Date.UTC(2027, 0)
 const timeOf = (ms: number) => endOfMs(startMs + ms)
@@ -19,6 +12,7 @@ const contentsWith = (bases: number[][], pieces: number[][]) =>
   contentsOf([
     'changes/something else',
     ...bases.map(([from, to]) => baseName(timeOf(from!), timeOf(to!), '00000000')),
+    ...bases.map(([from]) => partName(timeOf(from!), 0, 'run')),
     ...pieces.map(([from, to]) => pieceName(timeOf(from!), timeOf(to!))),
   ])
 
@@ -50,9 +44,9 @@ test('exactly the covered moments are chosen, each with pieces that have no gap'
           )
           continue
         }
-        const { base, time } = chooseMoment(contents, startMs + ms)
+        const { base, chain, time } = chooseMoment(contents, startMs + ms)
         let at = base.from
-        for (const { from, to } of piecesBetween(contents, base.from, time)) {
+        for (const { from, to } of piecesBetween(chain, base.from, time)) {
           expect(from <= at && to > at).toBe(true)
           at = to
         }
@@ -68,6 +62,7 @@ test('pruning keeps every moment from the oldest wanted one on, and the newest',
     fc.property(anyContents, fc.nat(44), (contents, oldest) => {
       const before = pruneBefore(contents, timeOf(oldest))
       const left = {
+        ...contents,
         bases: contents.bases.filter(({ from }) => from >= before),
         pieces: contents.pieces.filter(({ to }) => to > before),
       }

@@ -1,38 +1,24 @@
-import { hybridTimeOf, wallMsOf } from '@caskade/engine'
+import { hybridTimeOf, joinedSpans, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
+import { type Base, type Contents, pieceName } from './object-name-format.js'
 
 /* What the names of the objects tell: which moments can be restored, and what may go. All times are hybrid times. */
 
-/** Has all commits after `from`, up to `to`. */
-export interface Piece {
-  readonly name: string
-  readonly from: number
-  readonly to: number
+/** The base and the chain give every time from `from` to `to`, both included. */
+export interface UsableBase extends TimeSpan {
+  readonly base: Base
+  readonly chain: Chain
 }
 
-/** Was listed after `from`, and has no version later than `to`. */
-export interface Base extends Piece {
-  /** Changes with the settings of buckets and the catalog. */
-  readonly settingsHash: string
+export interface Moment {
+  readonly base: Base
+  readonly chain: Chain
+  readonly time: number
 }
 
-export interface Contents {
-  /** Both ascend by `from`. */
-  readonly bases: readonly Base[]
-  readonly pieces: readonly Piece[]
-}
-
-/** Every time from `from` to `to`, both included. */
-export interface Span {
-  readonly from: number
-  readonly to: number
-}
-
-export const timeText = (time: number): string => String(time).padStart(16, '0')
-export const pieceName = (from: number, to: number): string => `changes/${timeText(from)}-${timeText(to)}`
-export const baseName = (from: number, to: number, settingsHash: string): string =>
-  `bases/${timeText(from)}-${timeText(to)}-${settingsHash}`
-export const partsFolder = (from: number): string => `parts/${timeText(from)}`
+/** A runner that is alive writes more often. */
+export const aliveSpan: number = 60_000 * 4096
 
 /** The last hybrid time of a millisecond. */
 export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
@@ -40,66 +26,47 @@ export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
 export const wholeMsOf = (time: number): number => wallMsOf(time + 1) - 1
 export const momentText = (time: number): string => new Date(wholeMsOf(time)).toISOString()
 
-/** Other names are ignored. */
-export function contentsOf(names: readonly string[]): Contents {
-  const bases: Base[] = []
-  const pieces: Piece[] = []
-  for (const name of names.toSorted()) {
-    const [, from, to, settingsHash] =
-      /^changes\/(\d{16})-(\d{16})$/.exec(name) ?? /^bases\/(\d{16})-(\d{16})-(\w{8})$/.exec(name) ?? []
-    if (from === undefined) continue
-    const piece = { name, from: Number(from), to: Number(to) }
-    if (settingsHash === undefined) pieces.push(piece)
-    else bases.push({ ...piece, settingsHash })
-  }
-  return { bases, pieces }
-}
-
-/** Joins those that touch or overlap. `spans` ascend by `from`. */
-function joined(spans: readonly Span[]): Span[] {
-  const all: { from: number; to: number }[] = []
-  for (const { from, to } of spans) {
-    const last = all.at(-1)
-    if (last !== undefined && from <= last.to) last.to = Math.max(last.to, to)
-    else all.push({ from, to })
-  }
-  return all
-}
-
-/** The stretches of history without a gap. */
-export const chainsOf = ({ pieces }: Contents): Span[] => joined(pieces)
-
-/** The bases that have their pieces, each with the times to which it can be restored. The newest is last. */
-export function usableBases(contents: Contents): (Span & { readonly base: Base })[] {
-  const chains = chainsOf(contents)
-  return contents.bases
-    .map((base) => {
-      const chain = chains.find(({ from, to }) => from <= base.from && base.from <= to)
-      return { base, from: base.to, to: chain?.to ?? base.from }
-    })
-    .filter(({ from, to }) => from <= to)
+/** The bases that have their pieces in the chain. The newest is last. */
+export const basesOn = ({ bases }: Contents, chain: Chain): UsableBase[] =>
+  bases
+    .filter(({ from, to, timeline }) => chain.from <= from && timelineIn(chain, to) === timeline)
+    .map((base) => ({ base, chain, from: base.to, to: chain.to }))
     .sort((a, b) => a.from - b.from)
+
+/** Those of all chains. The newest of the present past is last. */
+export const usableBases = (contents: Contents): UsableBase[] =>
+  chainsOf(contents).flatMap((chain) => basesOn(contents, chain))
+
+export const wholeBases = (contents: Contents): UsableBase[] => usableBases(contents).filter(({ base }) => base.isWhole)
+
+/** A restore to `time` has all writes that were acknowledged up to the result. */
+export const sureUpTo = (unsure: readonly TimeSpan[], time: number): number =>
+  joinedSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
+
+/** The whole milliseconds of the spans that are not unsure. */
+export function sureParts(spans: readonly TimeSpan[], unsure: readonly TimeSpan[]): TimeSpan[] {
+  let parts = joinedSpans(spans)
+  for (const hole of joinedSpans(unsure))
+    parts = parts
+      .flatMap(({ from, to }) => [
+        { from, to: Math.min(to, hole.from) },
+        { from: Math.max(from, endOfMs(wallMsOf(hole.to + 1))), to },
+      ])
+      .filter(({ from, to }) => from <= to)
+  return parts
 }
 
-export const restorableSpans = (contents: Contents): Span[] => joined(usableBases(contents))
+export const restorableSpans = (contents: Contents): TimeSpan[] => sureParts(wholeBases(contents), contents.unsure)
 
-/** Few pieces that have all commits after `from`, up to `to`. The chain must be there. */
-export function piecesBetween({ pieces }: Contents, from: number, to: number): Piece[] {
-  const chosen: Piece[] = []
-  for (let at = from, i = 0; at < to; at = chosen.at(-1)!.to) {
-    let best = pieces[i]!
-    for (; i < pieces.length && pieces[i]!.from <= at; i++) if (pieces[i]!.to > best.to) best = pieces[i]!
-    chosen.push(best)
-  }
-  return chosen
-}
+const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
-/** Without `atMs`, the newest moment. Throws `CASKADE_NO_SUCH_MOMENT`. */
-export function chooseMoment(contents: Contents, atMs: number | undefined): { base: Base; time: number } {
+/**
+ * Without `atMs`, all that the target has of the present past. `isInexact`: `atMs` may be unsure. Of a moment that two pasts
+ * have, the one that has taken the target over later counts. Throws `CASKADE_NO_SUCH_MOMENT`.
+ */
+export function chooseMoment(contents: Contents, atMs: number | undefined, isInexact = false): Moment {
   const usable = usableBases(contents)
-  const spans = restorableSpans(contents)
-  const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
-  const newest = spans.at(-1)?.to
+  const newest = usable.at(-1)
   if (newest === undefined) {
     const base = contents.bases.at(-1)
     throw refusal(
@@ -108,28 +75,48 @@ export function chooseMoment(contents: Contents, atMs: number | undefined): { ba
         : `the base ${base.name} is of no use: ${gapAfter(contents, base.from)} are missing`,
     )
   }
-  const time = atMs === undefined ? newest : endOfMs(atMs)
   // An older moment than the newest must be asked for.
-  if (atMs === undefined && [...contents.pieces, ...contents.bases].some(({ to }) => to > newest))
+  if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
-      `the target has later changes than ${momentText(newest)}, but ${gapAfter(contents, newest)} are missing, and no base ` +
+      `the target has later changes than ${momentText(newest.to)}, but ${gapAfter(contents, newest.to)} are missing, and no base ` +
         'follows them. To restore that moment, name it with --at',
     )
-  const found = usable.findLast(({ from, to }) => from <= time && time <= to)
-  if (found !== undefined) return { base: found.base, time }
+  const time = atMs === undefined ? newest.to : endOfMs(atMs)
+  const covering = usable.filter(({ from, to }) => from <= time && time <= to)
+  const last = covering.at(-1)
+  if (last === undefined) throw refusal(`${momentText(time)} cannot be restored${nearestText(contents, time)}`)
+  if (atMs !== undefined && !isInexact && sureUpTo(contents.unsure, time) < time)
+    throw refusal(
+      `${momentText(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack earlier writes. ` +
+        `--inexact restores it all the same${nearestText(contents, time)}`,
+    )
+  // If no base has all its parts, the restore names the missing one.
+  const { base, chain } = covering.findLast((each) => each.chain === last.chain && each.base.isWhole) ?? last
+  return { base, chain, time }
+}
+
+function hasLaterThan(contents: Contents, newest: Chain, usable: readonly UsableBase[]): boolean {
+  const isLater = ({ takeover, to, timeline }: Chain) =>
+    // Runners of the release before write no takeovers.
+    (takeover - newest.takeover || to - newest.to) > 0 || (timeline === '' && to > newest.to + aliveSpan)
+  const isStranded = (base: Base) => base.to > newest.to && !usable.some((each) => each.base === base)
+  return chainsOf(contents).some(isLater) || contents.bases.some(isStranded)
+}
+
+function nearestText(contents: Contents, time: number): string {
+  const spans = restorableSpans(contents)
   const nearest = [spans.findLast(({ to }) => to < time)?.to, spans.find(({ from }) => from > time)?.from]
-  throw refusal(
-    `${momentText(time)} cannot be restored. The nearest moments that can: ` +
-      nearest.flatMap((each) => (each === undefined ? [] : momentText(each))).join(' and '),
-  )
+  const texts = nearest.flatMap((each) => (each === undefined ? [] : momentText(each)))
+  return texts.length === 0 ? '' : `. The nearest moments that can: ${texts.join(' and ')}`
 }
 
 /** The first changes after this time that no piece has. */
-export function gapAfter(contents: Contents, time: number): string {
-  const chains = chainsOf(contents)
-  const from = chains.find((chain) => chain.from <= time && time <= chain.to)?.to ?? time
-  const to = chains.find((chain) => chain.from > from)?.from
-  return to === undefined ? `the changes after ${momentText(from)}` : `the changes of ${pieceName(from, to)}`
+export function gapAfter({ pieces }: Contents, time: number): string {
+  const from = joinedSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
+  const next = pieces.find((piece) => piece.from > from)
+  if (next === undefined) return `the changes after ${momentText(from)}`
+  const parent = pieces.find(({ to }) => to === from)?.timeline
+  return `the changes of ${pieceName(from, next.from, next.parent, parent)}`
 }
 
 /**
@@ -137,8 +124,9 @@ export function gapAfter(contents: Contents, time: number): string {
  * can the newest base. 0: nothing may go.
  */
 export function pruneBefore(contents: Contents, oldest: number): number {
-  const usable = usableBases(contents)
-  const older = usable.findLast(({ from, to }) => from <= oldest && to >= oldest)
-  const kept = usable.filter((each) => each.from > oldest || each === older || each === usable.at(-1))
+  const usable = wholeBases(contents)
+  const isNeeded = ({ chain, to }: UsableBase, next: UsableBase | undefined) =>
+    next === undefined || (to >= oldest && (next.chain !== chain || next.from > oldest))
+  const kept = usable.filter((each, i) => isNeeded(each, usable[i + 1]))
   return kept.length === 0 ? 0 : Math.min(...kept.map(({ base }) => base.from))
 }

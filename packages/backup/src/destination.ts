@@ -8,6 +8,8 @@ export interface RestorePlan {
   readonly base: string
   /** A hybrid time. */
   readonly time: number
+  /** That of `time`. */
+  readonly timeline?: string | undefined
   /** So many slices and their records are written. */
   readonly slices: number
   readonly records: number

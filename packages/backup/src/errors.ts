@@ -16,6 +16,13 @@ export class BackupError extends Error {
   }
 }
 
+/** The target refuses now, and may not later: rights and credentials change. A running backup tries again. */
+export class PassingRefusal extends BackupError {
+  constructor(message: string, options?: { cause?: unknown }) {
+    super('CASKADE_BAD_TARGET', message, options)
+  }
+}
+
 export const damaged = (object: string, what: string): BackupError =>
   new BackupError('CASKADE_CORRUPTION', `the object ${object} ${what}`)
 

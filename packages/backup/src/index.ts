@@ -1,4 +1,5 @@
-export { type BackupEvent, type BackupOptions, backup } from './backup-run.js'
+export { backup } from './backup.js'
+export type { BackupEvent, BackupOptions } from './backup-options.js'
 export { BackupError, type BackupErrorCode } from './errors.js'
 export {
   type BackupList,

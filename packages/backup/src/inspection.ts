@@ -2,23 +2,24 @@ import { createHash } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openStore } from '@caskade/engine'
+import { damagedCollections, joinedSpans, openStore, type Store, type TimeSpan } from '@caskade/engine'
+import { checkAmount } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { checkAmount, lastProof, pruneRepository } from './backup-run.js'
 import {
-  type Contents,
-  chainsOf,
+  basesOn,
   chooseMoment,
   gapAfter,
-  pieceName,
   restorableSpans,
   usableBases,
+  wholeBases,
   wholeMsOf,
 } from './coverage-policy.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
 import { MomentReader, type RestoreProgress, workEncryption } from './moment-reader.js'
+import type { Contents } from './object-name-format.js'
 import { pieceStart } from './piece-writer.js'
+import { pruneRepository } from './pruning.js'
 import { ahead } from './read-ahead.js'
 import { Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
@@ -28,6 +29,8 @@ import { restoreTo } from './restore-run.js'
 export interface BackupList {
   /** Every moment in these can be restored. */
   readonly spans: readonly { readonly from: Date; readonly to: Date }[]
+  /** The moments in these may lack earlier writes, because a clock was wrong or writes were lost. */
+  readonly unsure: readonly { readonly from: Date; readonly to: Date }[]
   /** The first moment of each base. */
   readonly bases: readonly Date[]
   /** When `verifyBackup` has last restored it. */
@@ -35,16 +38,18 @@ export interface BackupList {
 }
 
 const dateOf = (time: number) => new Date(wholeMsOf(time))
+const datesOf = (spans: readonly TimeSpan[]) => spans.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) }))
 
 /** Needs no key. */
 export async function listBackup(target: string, options: TargetOptions = {}): Promise<BackupList> {
   using repository = await Repository.open(target, options)
   await repository.attach('names')
   const contents = await repository.contents()
-  const provenAt = await lastProof(repository)
+  const provenAt = await repository.lastProof()
   return {
-    spans: restorableSpans(contents).map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) })),
-    bases: usableBases(contents).map(({ from }) => dateOf(from)),
+    spans: datesOf(restorableSpans(contents)),
+    bases: [...new Set(wholeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
+    unsure: datesOf(joinedSpans(contents.unsure)),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
 }
@@ -120,8 +125,8 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
       objects.set(name, sha256)
   }
   if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
-  const chains = chainsOf(contents)
-  const gapBefore = new Map(chains.slice(1).map(({ from }, i) => [from, pieceName(chains[i]!.to, from)]))
+  const chains = joinedSpans(contents.pieces)
+  const gapBefore = new Map(chains.slice(1).map(({ from }, i) => [from, gapAfter(contents, chains[i]!.to)]))
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({
     name,
@@ -131,8 +136,7 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
     options.signal?.throwIfAborted()
     const isPiece = name.startsWith('changes/')
     const gap = isPiece ? gapBefore.get(Number(name.slice(8, 24))) : undefined
-    if (gap !== undefined && content?.[0] === pieceStart.followsAnother)
-      problems.push(`the changes of ${gap} are missing`)
+    if (gap !== undefined && content?.[0] === pieceStart.followsAnother) problems.push(`${gap} are missing`)
     if (content !== undefined) for (const _ of decodeRecords(content.subarray(Number(isPiece)))) records++
     options.onProgress?.({ done: ++done, total: objects.size, records })
   }
@@ -158,11 +162,21 @@ class Digest {
   }
 }
 
-/** Restores the newest moment, and compares the store with what the base before gives, or the same base if it is the only one. */
+/** What `caskade check` finds. */
+async function damageIn(store: Store): Promise<string[]> {
+  const { errors, unusable } = await store.verify()
+  if (errors.length + unusable.length > 0) return [...errors, ...unusable].map(({ message }) => message)
+  return Array.from(
+    damagedCollections(store),
+    ({ key, message }) => `key ${JSON.stringify(Buffer.from(key).toString())}: ${message}`,
+  )
+}
+
+/** Restores the newest moment, checks the store, and compares it with what the base before gives, or the same base if it is the only one. */
 async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions) {
   const { key, signal, onProgress } = options
   const encryption = workEncryption(key)
-  const { base, time } = chooseMoment(contents, undefined)
+  const { base, chain, time } = chooseMoment(contents, undefined)
   const directory = join(work, 'restored')
   await using destination = new DirectoryDestination(directory, signal, encryption)
   const { at, records } = await restoreTo(destination, repository, contents, {
@@ -172,25 +186,27 @@ async function prove(repository: Repository, contents: Contents, work: string, o
     onProgress,
   })
   await using store = await openStore(directory, { readOnly: true, encryption })
+  const damage = await damageIn(store)
   const entries = store.scan()
   // A minute ahead, since a scan hides the records that have expired when it begins.
   const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
   const [found, wanted] = [new Digest(nowMs), new Digest(nowMs)]
   for await (const entry of entries) found.add(entry)
 
-  const other = usableBases(contents).findLast((each) => each.base !== base && each.to >= time)?.base ?? base
+  const other = basesOn(contents, chain).findLast((each) => each.base !== base)?.base ?? base
   await using reader = await MomentReader.open(
     repository,
     await repository.summaryOf(other),
     join(work, 'changes'),
     encryption,
   )
-  await reader.readChanges(contents, { base: other, time }, signal, onProgress)
+  await reader.readChanges({ base: other, chain, time }, signal, onProgress)
   for await (const slice of reader.slices(0)) {
     signal?.throwIfAborted()
     for (const record of slice.records) if (record.kind === 'put') wanted.add(record)
   }
-  const problems =
-    found.end() === wanted.end() ? [] : [`a restore from ${base.name} has other records than ${other.name} gives`]
+  const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
+  if (found.end() !== wanted.end())
+    problems.push(`a restore from ${base.name} has other records than ${other.name} gives`)
   return { problems, restored: { at, records, bases: other === base ? 1 : 2 } }
 }

@@ -2,15 +2,10 @@ import { Buffer } from 'node:buffer'
 import { rm } from 'node:fs/promises'
 import { compareBytes, type EncryptionOptions, newEncryptionKey, openStore, type Store } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { type Base, type Contents, piecesBetween } from './coverage-policy.js'
+import { piecesBetween } from './chain-policy.js'
+import type { Moment } from './coverage-policy.js'
 import { ahead } from './read-ahead.js'
 import type { Repository, Settings, Summary } from './repository.js'
-
-export interface Moment {
-  readonly base: Base
-  /** A hybrid time. */
-  readonly time: number
-}
 
 export interface RestoreProgress {
   /** Objects that are read, of all that are needed. */
@@ -30,13 +25,9 @@ const noKey = new Uint8Array()
 const isBefore = (key: Uint8Array, lt: Uint8Array) => lt.length === 0 || compareBytes(key, lt) < 0
 
 /** The last that a runner has noted up to the moment. `undefined`: none since its base began. */
-export async function settingsAt(
-  repository: Repository,
-  contents: Contents,
-  { base, time }: Moment,
-): Promise<Settings | undefined> {
-  for (const { name, to } of piecesBetween(contents, base.from, time).reverse()) {
-    if (to > time) continue
+export async function settingsAt(repository: Repository, { base, chain, time }: Moment): Promise<Settings | undefined> {
+  for (const { name, to, isCut } of piecesBetween(chain, base.from, time).toReversed()) {
+    if (to > time || isCut) continue
     const first = decodeRecords((await repository.read(name)).subarray(1)).next().value
     if (first?.kind === 'settings') return JSON.parse(Buffer.from(first.value).toString())
   }
@@ -82,18 +73,18 @@ export class MomentReader implements AsyncDisposable {
 
   /** Call it once, before `slices`. */
   async readChanges(
-    contents: Contents,
-    { base, time }: Moment,
+    { base, chain, time }: Moment,
     signal: AbortSignal | undefined,
     onProgress?: (progress: RestoreProgress) => void,
   ): Promise<void> {
-    const pieces = piecesBetween(contents, base.from, time)
+    const pieces = piecesBetween(chain, base.from, time)
     const ranges: Range[] = []
     let applied = base.from
     for await (const piece of ahead(pieces, objectsAhead, ({ name }) => this.#repository.read(name))) {
       signal?.throwIfAborted()
+      const end = Math.min(time, pieces[this.#pieces++]!.to)
       for (const change of decodeRecords(piece.subarray(1))) {
-        if (change.kind === 'settings' || change.time <= applied || change.time > time) continue
+        if (change.kind === 'settings' || change.time <= applied || change.time > end) continue
         const { kind, key, value } = change
         if (kind !== 'deleteRange') this.#changes.putSync(key, encodeRecords([change]))
         else {
@@ -101,7 +92,7 @@ export class MomentReader implements AsyncDisposable {
           ranges.push({ gte: key.slice(), lt: value.slice() })
         }
       }
-      applied = pieces[this.#pieces++]!.to
+      applied = end
       onProgress?.({ done: this.#pieces, total: pieces.length + this.sliceCount, records: 0 })
       await this.#changes.backpressure()
     }

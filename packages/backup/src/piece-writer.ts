@@ -1,9 +1,12 @@
 import { Buffer } from 'node:buffer'
-import { comparePositions, cursorOf, endOfTime, type HistoryChange, type StoreHistory } from '@caskade/engine'
+import { cursorOf, type HistoryChange, isEndOfTime } from '@caskade/engine'
 import { type BackupRecord, bytesOfRecord, encodeRecords } from './backup-record-format.js'
-import { pieceName } from './coverage-policy.js'
 import { codeOf } from './errors.js'
+import { type Point, pieceName } from './object-name-format.js'
 import type { Repository, Settings } from './repository.js'
+import type { Source } from './source.js'
+import type { SourcePast } from './source-past.js'
+import type { UnsureWriter } from './unsure-writer.js'
 
 /** A piece ends at the first commit beyond it. */
 const pieceBytes = 8 << 20
@@ -11,85 +14,118 @@ const pieceBytes = 8 << 20
 /** The first byte of a piece. */
 export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
+export const gapReasons = {
+  tooOld: 'the history no longer has the next changes',
+  reset: 'writes may be lost, or have gone past the history',
+  otherPast: 'the database has gone back or is a copy, and lacks changes that the target has',
+} as const
+
+interface Parts {
+  readonly source: Source
+  readonly past: SourcePast
+  readonly repository: Repository
+  readonly unsure: UnsureWriter
+}
+
 /** Writes the history to a target, piece by piece. */
 export class PieceWriter {
-  readonly #history: StoreHistory
-  readonly #repository: Repository
+  readonly #parts: Parts
   readonly #onGap: (reason: string) => void
   /** The target has all commits after `chainStart`, up to `written`. */
   chainStart: number
-  written: number
+  written: Point
+  /** Read, and not written yet. */
+  #changes: BackupRecord[] = []
+  #bytes = 0
 
-  constructor(
-    history: StoreHistory,
-    repository: Repository,
-    chain: { from: number; to: number },
-    onGap: (reason: string) => void,
-  ) {
-    this.#history = history
-    this.#repository = repository
+  constructor(parts: Parts, chainStart: number, written: Point, onGap: (reason: string) => void) {
+    this.#parts = parts
     this.#onGap = onGap
-    this.chainStart = chain.from
-    this.written = chain.to
+    this.chainStart = chainStart
+    this.written = written
   }
 
-  /**
-   * Writes all that was committed before the call, as far as its time is closed. The last piece gets the present `settings`.
-   * After a failure it can be called again.
-   */
-  async catchUp(settings: Settings, signal: AbortSignal): Promise<void> {
+  /** Writes all that was committed before the call, as far as its time is closed. The last piece gets the present settings. */
+  async catchUp(signal: AbortSignal): Promise<void> {
     try {
-      await this.#follow(settings, signal)
+      await this.#follow(signal)
     } catch (error) {
       if (codeOf(error) !== 'CASKADE_TOO_OLD') throw error
-      this.#beginChain((await this.#history.read({ signal })).end.time, 'the history no longer has the next changes')
+      this.#beginChain((await this.#parts.source.history.read({ signal })).end.time, gapReasons.tooOld)
     }
   }
 
-  async #follow(settings: Settings, signal: AbortSignal): Promise<void> {
-    let since = cursorOf(this.#repository.databaseId, endOfTime(this.written))
-    let changes: BackupRecord[] = []
-    let bytes = 0
-    const writeUpTo = async (time: number, first: readonly BackupRecord[] = []) => {
-      await this.#write([...first, ...changes.filter((change) => change.time <= time)], time)
-      changes = changes.filter((change) => change.time > time)
-      bytes = changes.reduce((sum, change) => sum + bytesOfRecord(change), 0)
-    }
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { source, past, unsure } = this.#parts
+    const settings = await past.confirm()
+    const start = this.written.time
+    let since = past.cursorOf(this.written)
+    this.#keep([])
     for (let wanted: number | undefined; ; ) {
-      const page = await this.#history.read({ since, limit: 10_000, signal })
+      const page = await source.history.read({ since, limit: 10_000, signal })
+      const clockMs = source.clockMs()
       wanted ??= page.latest
       for (const change of page.changes) {
-        if (change.type === 'reset') {
-          await writeUpTo(change.time - 1)
-          changes = []
-          this.#beginChain(change.time, 'writes may be lost, or have gone past the history')
-        } else if (change.time > this.written) {
-          changes.push(recordOfChange(change))
-          bytes += bytesOfRecord(changes.at(-1)!)
+        if (change.type === 'reset') await this.#endChain(change, start)
+        else if (change.time > this.written.time) {
+          this.#changes.push(recordOfChange(change))
+          this.#bytes += bytesOfRecord(this.#changes.at(-1)!)
         }
       }
-      const { time } = page.end
-      const closed = comparePositions(page.end, endOfTime(time)) === 0 ? time : time - 1
+      const closed = isEndOfTime(page.end) ? page.end.time : page.end.time - 1
       const isDone = page.isNewest || closed >= wanted
-      if (isDone) return await writeUpTo(closed, [recordOfSettings(settings)])
-      if (bytes >= pieceBytes) await writeUpTo(closed)
+      if (isDone || this.#bytes >= pieceBytes) {
+        await unsure.compareClocks(page.latest, clockMs)
+        await this.#writeUpTo(closed, isDone ? [recordOfSettings(settings)] : [])
+      }
+      if (isDone) return
       since = cursorOf(page.id, page.end)
     }
   }
 
-  async #write(changes: readonly BackupRecord[], to: number): Promise<void> {
-    if (to <= this.written) return
-    const start = this.written === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
-    await this.#repository.write(
-      pieceName(this.written, to),
-      Buffer.concat([Uint8Array.of(start), encodeRecords(changes)]),
-    )
-    this.written = to
+  /**
+   * Acknowledged writes may be lost before a reset. A store alone has lost those after its last commit. A partition may have
+   * lost any after `start`, while others went on.
+   */
+  async #endChain(reset: HistoryChange, start: number): Promise<void> {
+    const { past, unsure } = this.#parts
+    if (this.written.time > this.chainStart) {
+      const to = Math.min(this.#changes.at(-1)?.time ?? this.written.time, reset.time - 1)
+      if (past.isCluster) await unsure.add({ from: start, to })
+      await this.#writeUpTo(to)
+    }
+    // The reset for a cursor of another past is no commit.
+    this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherPast : gapReasons.reset)
+  }
+
+  /** One piece for each timeline. The last one begins with `first`. */
+  async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
+    const { past, unsure, repository } = this.#parts
+    await past.confirm()
+    for (const span of past.ahead) await unsure.add(span)
+    while (this.written.time < end) {
+      const from = this.written
+      const to = past.pointAt(Math.min(end, past.endOfTimelineAt(from.time + 1)))
+      const records = [...(to.time === end ? first : []), ...this.#changes.filter(({ time }) => time <= to.time)]
+      const start = from.time === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
+      await repository.write(
+        pieceName(from.time, to.time, to.timeline, from.timeline),
+        Buffer.concat([Uint8Array.of(start), encodeRecords(records)]),
+      )
+      this.written = to
+      this.#keep(this.#changes.filter(({ time }) => time > to.time))
+    }
+  }
+
+  #keep(changes: BackupRecord[]): void {
+    this.#changes = changes
+    this.#bytes = changes.reduce((sum, change) => sum + bytesOfRecord(change), 0)
   }
 
   #beginChain(time: number, reason: string): void {
+    this.#keep([])
     this.chainStart = time
-    this.written = time
+    this.written = this.#parts.past.pointAt(time)
     this.#onGap(reason)
   }
 }

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import type { Catalog } from '@caskade/engine'
 import { type ObjectPlace, openObject, sealObject } from './backup-object-format.js'
-import { type Base, type Contents, contentsOf } from './coverage-policy.js'
 import { BackupError, damaged } from './errors.js'
 import { type BackupKey, parseKey } from './keys.js'
+import { type Base, type Contents, contentsOf, timeText } from './object-name-format.js'
 import { ahead } from './read-ahead.js'
 import { openTarget, type S3Options, type Target } from './target.js'
 
@@ -59,8 +59,8 @@ export class Repository implements Disposable {
   readonly #key: BackupKey | undefined
   #databaseId = ''
 
-  private constructor(place: string, target: Target, key: BackupKey | undefined) {
-    this.place = place
+  private constructor(target: Target, key: BackupKey | undefined) {
+    this.place = target.place
     this.target = target
     this.#key = key
   }
@@ -68,7 +68,7 @@ export class Repository implements Disposable {
   /** Call `claim` or `attach` next. */
   static async open(place: string, { key, s3, signal }: TargetOptions): Promise<Repository> {
     const parsed = key === undefined ? undefined : parseKey(key)
-    return new Repository(place, await openTarget(place, s3, signal), parsed)
+    return new Repository(await openTarget(place, s3, signal), parsed)
   }
 
   get databaseId(): string {
@@ -79,7 +79,9 @@ export class Repository implements Disposable {
   async claim(databaseId: string): Promise<void> {
     let found = await this.#describe()
     if (found === undefined) {
-      if ((await this.target.list('bases')).length > 0) throw damaged(descriptionName, 'is missing')
+      // A runner that has seen the description knows whose bases these are.
+      if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
+        throw damaged(descriptionName, 'is missing')
       const description: Description = { format, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
       await this.target.put(descriptionName, Buffer.from(`${JSON.stringify(description)}\n`))
       found = (await this.#describe()) ?? description
@@ -100,10 +102,11 @@ export class Repository implements Disposable {
       throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: give the restore key')
   }
 
-  /** Refuses a target or key that cannot work, before the database gets a history and with it an id. */
-  async probe(databaseId: () => Promise<string | undefined>): Promise<void> {
+  /** Refuses a target or key that cannot work, before the database gets a history and with it an id. False: it has no description. */
+  async probe(databaseId: () => Promise<string | undefined>): Promise<boolean> {
     const found = await this.#describe()
     if (found !== undefined) this.#checkWriter(found, await databaseId())
+    return found !== undefined
   }
 
   #checkWriter(found: Description, databaseId: string | undefined): void {
@@ -136,10 +139,21 @@ export class Repository implements Disposable {
     throw damaged(descriptionName, 'is damaged')
   }
 
-  /** A base is written after its pieces, so it is listed before them. */
-  async contents(): Promise<Contents> {
-    const bases = await this.target.list('bases')
-    return contentsOf([...bases, ...(await this.target.list('changes'))])
+  /** With `from`, only the bases, and the pieces and parts from this hybrid time on. */
+  async contents(from?: number): Promise<Contents> {
+    const { target } = this
+    const newer = (folder: string) =>
+      target.list(folder, from === undefined ? undefined : `${folder}/${timeText(from)}`)
+    // In the reverse order of writing, so that nothing is listed without what it needs.
+    const lists = [await target.list('bases'), await newer('parts'), await newer('changes')]
+    if (from === undefined) lists.push(await target.list('unsure'), await target.list('takeovers'))
+    return contentsOf(lists.flat())
+  }
+
+  /** When a restore has last proven the target, in milliseconds since 1970. 0: never. */
+  async lastProof(): Promise<number> {
+    const times = (await this.target.list('proofs')).map((name) => Number(/^proofs\/(\d+)$/.exec(name)?.[1] ?? 0))
+    return times.reduce((a, b) => Math.max(a, b), 0)
   }
 
   #placeOf(name: string): ObjectPlace {

@@ -2,13 +2,15 @@ import { Buffer } from 'node:buffer'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import type { EncryptionOptions } from '@caskade/engine'
+import { checkAmount } from './backup-options.js'
 import type { BackupRecord } from './backup-record-format.js'
-import { checkAmount } from './backup-run.js'
-import { type Contents, chooseMoment, momentText, usableBases, wholeMsOf } from './coverage-policy.js'
+import { timelineIn } from './chain-policy.js'
+import { chooseMoment, type Moment, momentText, sureUpTo, usableBases, wholeMsOf } from './coverage-policy.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { BackupError } from './errors.js'
-import { type Moment, MomentReader, type RestoreProgress, settingsAt, workEncryption } from './moment-reader.js'
+import { MomentReader, type RestoreProgress, settingsAt, workEncryption } from './moment-reader.js'
+import type { Contents } from './object-name-format.js'
 import { Repository, type Settings, type TargetOptions } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
@@ -16,6 +18,8 @@ import { clientOf, type Database } from './source.js'
 export interface RestoreOptions extends TargetOptions {
   /** All writes up to the end of this millisecond. Default: the newest moment. */
   at?: Date | undefined
+  /** Also restores a moment `at` that may lack earlier writes, because a clock was wrong. */
+  inexact?: boolean | undefined
   /** A directory can have no buckets. A backup with some is restored to one only if this is false. */
   buckets?: boolean | undefined
   /** So fast records are sent to a server. Default 0: no limit. */
@@ -28,7 +32,10 @@ export interface RestoreOptions extends TargetOptions {
 }
 
 export interface Restored {
+  /** All writes that were acknowledged up to this moment are restored. */
   readonly at: Date
+  /** Only after a wrong clock: so are those later writes whose own times are up to this one. */
+  readonly inexactUpTo?: Date
   readonly records: number
   /** Prefixes of the buckets that a directory has not got. */
   readonly omittedBuckets: readonly string[]
@@ -62,13 +69,13 @@ export async function restoreTo(
   destination: Destination,
   repository: Repository,
   contents: Contents,
-  { at, buckets = true, key, fileEncryption, signal, onProgress }: RestoreOptions,
+  { at, inexact, buckets = true, key, fileEncryption, signal, onProgress }: RestoreOptions,
 ): Promise<Restored> {
   const { databaseId } = repository
   const begun = await destination.unfinished()
-  const moment = begun ? momentOf(begun, databaseId, contents, at) : chooseMoment(contents, at?.getTime())
+  const moment = begun ? momentOf(begun, databaseId, contents, at) : chooseMoment(contents, at?.getTime(), inexact)
   const summary = await repository.summaryOf(moment.base)
-  const settings = (await settingsAt(repository, contents, moment)) ?? summary
+  const settings = (await settingsAt(repository, moment)) ?? summary
   const deleted = deletedBuckets(summary, settings)
   const omittedBuckets = destination instanceof DirectoryDestination ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)
@@ -77,7 +84,15 @@ export async function restoreTo(
       `a directory cannot have the buckets ${omittedBuckets.join(', ')}: restore to a running node with --url. With ` +
         '--no-buckets, their settings and the keys of multi-master buckets are left out',
     )
-  let plan: RestorePlan = begun ?? { databaseId, base: moment.base.name, time: moment.time, slices: 0, records: 0 }
+  const { base, chain, time } = moment
+  let plan: RestorePlan = begun ?? {
+    databaseId,
+    base: base.name,
+    time,
+    timeline: timelineIn(chain, time),
+    slices: 0,
+    records: 0,
+  }
   await destination.begin(plan, settings)
   if (plan.slices <= summary.parts.length) {
     await using reader = await MomentReader.open(
@@ -86,7 +101,7 @@ export async function restoreTo(
       destination.workDirectory,
       workEncryption(key ?? fileEncryption),
     )
-    await reader.readChanges(contents, moment, signal, onProgress)
+    await reader.readChanges(moment, signal, onProgress)
     let batch: Iterable<BackupRecord>[] = []
     let batchBytes = 0
     for await (const { bytes, records } of reader.slices(plan.slices)) {
@@ -102,7 +117,9 @@ export async function restoreTo(
     }
   }
   await destination.finish(settings)
-  return { at: new Date(wholeMsOf(moment.time)), records: plan.records, omittedBuckets }
+  const sure = sureUpTo(contents.unsure, time)
+  const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
+  return { at: new Date(wholeMsOf(sure)), ...beyond, records: plan.records, omittedBuckets }
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
@@ -122,7 +139,7 @@ function* inTurn(lists: readonly Iterable<BackupRecord>[], deleted: readonly Buf
 
 /** That of an interrupted restore, which must be the one that is asked for. */
 function momentOf(plan: RestorePlan, databaseId: string, contents: Contents, at: Date | undefined): Moment {
-  const { time } = plan
+  const { time, timeline = '' } = plan
   const refusal = (why: string) =>
     new BackupError(
       'CASKADE_BAD_DESTINATION',
@@ -130,7 +147,9 @@ function momentOf(plan: RestorePlan, databaseId: string, contents: Contents, at:
     )
   if (plan.databaseId !== databaseId) throw refusal('from another target')
   if (at !== undefined && at.getTime() !== wholeMsOf(time)) throw refusal('which is another moment')
-  const found = usableBases(contents).find(({ base, to }) => base.name === plan.base && to >= time)
+  const found = usableBases(contents).find(
+    ({ base, chain }) => base.name === plan.base && timelineIn(chain, time) === timeline,
+  )
   if (found === undefined) throw refusal('and the target no longer has that moment')
-  return { base: found.base, time }
+  return { base: found.base, chain: found.chain, time }
 }

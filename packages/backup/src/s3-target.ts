@@ -1,60 +1,57 @@
 import { createHash } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   DeleteObjectCommand,
   GetObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
-  S3Client,
+  type S3Client,
 } from '@aws-sdk/client-s3'
-import { BackupError } from './errors.js'
+import { BackupError, PassingRefusal } from './errors.js'
+import { newS3Client } from './s3-client.js'
 import type { S3Options, Target } from './target.js'
 
-const attemptsMax = 8
-/** For one attempt with its body. An object of 8 MiB needs 70 KB a second. */
-const attemptMsMax = 120_000
+/** For a request with all its attempts. An object of 8 MiB needs 28 KB a second. */
+const requestMsMax = 300_000
 
 interface S3Error extends Error {
   readonly $metadata?: { readonly httpStatusCode?: number }
 }
 
+type Send<T> = (options: { abortSignal: AbortSignal }) => Promise<T>
+
+const isAboutCredentials = ({ name, $metadata }: S3Error): boolean =>
+  [401, 403].includes($metadata?.httpStatusCode ?? 0) || /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/.test(name)
+
 export class S3Target implements Target {
-  readonly #client: S3Client
+  readonly place: string
+  readonly #options: S3Options
+  #client: S3Client
   readonly #bucket: string
   /** Empty, or it ends with a slash. */
   readonly #prefix: string
   readonly #signal: AbortSignal | undefined
 
   constructor(bucket: string, path: string, options: S3Options, signal: AbortSignal | undefined) {
-    const { endpoint = process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL, credentials } = options
+    const { endpoint = process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL } = options
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new BackupError('CASKADE_BAD_TARGET', `an endpoint is a URL such as http://127.0.0.1:9000, not ${endpoint}`)
     this.#bucket = bucket
     this.#prefix = path.split('/').reduce((prefix, part) => (part === '' ? prefix : `${prefix}${part}/`), '')
     this.#signal = signal
-    this.#client = new S3Client({
-      region: options.region ?? process.env.AWS_REGION ?? process.env.AWS_DEFAULT_REGION ?? 'us-east-1',
-      followRegionRedirects: true,
-      ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),
-      ...(credentials !== undefined && { credentials }),
-      // Other stores refuse the SDK's own checksums.
-      requestChecksumCalculation: 'WHEN_REQUIRED',
-      responseChecksumValidation: 'WHEN_REQUIRED',
-      // The SDK would not repeat a request whose answer breaks off.
-      maxAttempts: 1,
-      requestHandler: { connectionTimeout: 10_000 },
-    })
+    this.place = `s3://${bucket}${path}${endpoint === undefined ? '' : ` at ${new URL(endpoint).origin}`}`
+    this.#options = { ...options, endpoint }
+    this.#client = newS3Client(this.#options)
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    const object = { ...this.#place(name), Body: bytes, ContentMD5: createHash('md5').update(bytes).digest('base64') }
-    await this.#repeating(name, (options) => this.#client.send(new PutObjectCommand(object), options))
+    const object = { ...this.#object(name), Body: bytes, ContentMD5: createHash('md5').update(bytes).digest('base64') }
+    await this.#request(name, (options) => this.#client.send(new PutObjectCommand(object), options))
   }
 
   get(name: string): Promise<Buffer | undefined> {
-    return this.#repeating(name, async (options) => {
+    return this.#request(name, async (options) => {
       try {
-        const { Body } = await this.#client.send(new GetObjectCommand(this.#place(name)), options)
+        const { Body } = await this.#client.send(new GetObjectCommand(this.#object(name)), options)
         const bytes = await Body!.transformToByteArray()
         return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
       } catch (error) {
@@ -64,12 +61,17 @@ export class S3Target implements Target {
     })
   }
 
-  async list(folder: string): Promise<string[]> {
+  async list(folder: string, after?: string): Promise<string[]> {
     const names = new Set<string>()
     let token: string | undefined
     do {
-      const request = { Bucket: this.#bucket, Prefix: `${this.#prefix}${folder}/`, ContinuationToken: token }
-      const page = await this.#repeating(folder, (options) =>
+      const request = {
+        Bucket: this.#bucket,
+        Prefix: `${this.#prefix}${folder}/`,
+        ContinuationToken: token,
+        StartAfter: token === undefined && after !== undefined ? this.#prefix + after : undefined,
+      }
+      const page = await this.#request(folder, (options) =>
         this.#client.send(new ListObjectsV2Command(request), options),
       )
       for (const { Key } of page.Contents ?? []) names.add(Key!.slice(this.#prefix.length))
@@ -84,48 +86,53 @@ export class S3Target implements Target {
   }
 
   async delete(name: string): Promise<void> {
-    await this.#repeating(name, (options) => this.#client.send(new DeleteObjectCommand(this.#place(name)), options))
+    await this.#request(name, (options) => this.#client.send(new DeleteObjectCommand(this.#object(name)), options))
   }
 
   close(): void {
     this.#client.destroy()
   }
 
-  #place(name: string): { Bucket: string; Key: string } {
+  #object(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#prefix + name }
   }
 
-  async #repeating<T>(name: string, send: (options: { abortSignal: AbortSignal }) => Promise<T>): Promise<T> {
+  async #request<T>(name: string, send: Send<T>, mayRenew = this.#options.credentials === undefined): Promise<T> {
     const signal = this.#signal
-    for (let attempt = 1; ; attempt++) {
+    signal?.throwIfAborted()
+    const client = this.#client
+    const stop = new AbortController()
+    const abort = () => stop.abort()
+    const timer = setTimeout(abort, requestMsMax)
+    signal?.addEventListener('abort', abort)
+    try {
+      return await send({ abortSignal: stop.signal })
+    } catch (error) {
       signal?.throwIfAborted()
-      const stop = new AbortController()
-      const abort = () => stop.abort()
-      const timer = setTimeout(abort, attemptMsMax)
-      signal?.addEventListener('abort', abort)
-      try {
-        return await send({ abortSignal: stop.signal })
-      } catch (error) {
-        signal?.throwIfAborted()
-        const failure = this.#explain(error as S3Error, name)
-        if (failure.code !== 'CASKADE_UNAVAILABLE' || attempt === attemptsMax) throw failure
-      } finally {
-        clearTimeout(timer)
-        signal?.removeEventListener('abort', abort)
-      }
-      await sleep(Math.random() * 50 * 2 ** attempt)
+      if (!mayRenew || !isAboutCredentials(error as S3Error)) throw this.#explain(error as S3Error, name)
+    } finally {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', abort)
     }
+    // The credentials may have been renewed in their file.
+    if (client === this.#client) {
+      this.#client = newS3Client(this.#options)
+      setTimeout(() => client.destroy(), requestMsMax).unref()
+    }
+    return this.#request(name, send, false)
   }
 
   #explain(cause: S3Error, name: string): BackupError {
     const status = cause.$metadata?.httpStatusCode ?? 0
     const what = `s3://${this.#bucket}/${this.#prefix}${name}`
     const reason = `${cause.name}: ${cause.message || (cause as NodeJS.ErrnoException).code}`
-    const refusal = (message: string) => new BackupError('CASKADE_BAD_TARGET', message, { cause })
+    const refusal = (message: string) => new PassingRefusal(message, { cause })
     if (cause.name === 'NoSuchBucket') return refusal(`there is no bucket ${this.#bucket}: create it first`)
     if (cause.name === 'CredentialsProviderError')
       return refusal(`there are no credentials for ${what}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`)
-    if (status === 401 || status === 403)
+    if (cause.name === 'RequestTimeTooSkewed')
+      return refusal(`the store refuses the time of the request for ${what}: set the clock of this machine`)
+    if (isAboutCredentials(cause))
       return refusal(`the store refuses these credentials for ${what} (${reason}): check the keys and their rights`)
     const isPassing = status === 408 || status === 429 || /^(RequestTimeout|BadDigest|IncompleteBody)$/.test(cause.name)
     if (status >= 300 && status < 500 && !isPassing)

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { historyOf, isDerivedKey, type Store, type StoreHistory, type StoreIndexes, valueTag } from '@caskade/engine'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
+import { codeOf } from './errors.js'
 import type { Settings } from './repository.js'
 
 /** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
@@ -30,16 +31,23 @@ export interface DumpPage {
   readonly last: Uint8Array | undefined
 }
 
-/** In milliseconds since 1970. 0: none. */
+/** Times are in milliseconds since 1970. 0: none. */
 export interface BackupState {
   readonly restorableAt: number
   readonly provenAt: number
+  /** What does not work now. */
+  readonly problems: readonly string[]
+  /** Since the start of the runner. */
+  readonly failures: number
+  readonly lastFailure?: { readonly at: number; readonly reason: string } | undefined
 }
 
 /** A database, as backups read it. */
 export interface Source {
   readonly history: StoreHistory
-  settings(): Promise<Settings>
+  /** The clock that the times of the database are compared with. */
+  clockMs(): number
+  settings(): Promise<Settings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
   /** For the metrics of its nodes. */
   report(state: BackupState): Promise<void>
@@ -63,13 +71,20 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
   const call = callWith(signal)
   return {
     history: client.history(call),
+    clockMs: () => Date.now(),
     settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS'], call))),
     async dump(after) {
       const [last, records] = (await client.rawCommand(['CASKADE.DUMP', after], call)) as [Buffer, Buffer]
       return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
     },
-    async report({ restorableAt, provenAt }) {
-      await client.rawCommand(['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt], call)
+    async report({ restorableAt, provenAt, ...health }) {
+      const args = ['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt]
+      if (health.failures + health.problems.length === 0) return void (await client.rawCommand(args, call))
+      await client.rawCommand([...args, JSON.stringify(health)], call).catch((error: unknown) => {
+        // A node of the release before takes only the times.
+        if (codeOf(error) === 'CASKADE_BAD_REQUEST') return client.rawCommand(args, call)
+        throw error
+      })
     },
   }
 }
@@ -77,6 +92,7 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
 function storeSource(store: Store): Source {
   return {
     history: historyOf(store),
+    clockMs: () => store.clock.now() - (store.clock.behindMs ?? 0),
     settings: async () => ({ catalog: store.catalog?.value, buckets: [] }),
     async dump(after) {
       const records: BackupRecord[] = []

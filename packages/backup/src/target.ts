@@ -1,16 +1,18 @@
 import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BackupError, codeOf } from './errors.js'
 import { syncDirectory, unfinished, writeWhole } from './whole-file.js'
 
 /** Where objects are kept. Names have `/` between their parts. */
 export interface Target {
+  /** A URL or an absolute path, for people. */
+  readonly place: string
   /** Afterwards it is durable. Nobody sees a part of it. */
   put(name: string, bytes: Uint8Array): Promise<void>
   get(name: string): Promise<Buffer | undefined>
-  /** The names below this folder, in any order. */
-  list(folder: string): Promise<string[]>
+  /** The names below this folder, in any order. Those up to `after` may be left out. */
+  list(folder: string, after?: string): Promise<string[]>
   /** Also if there is none. */
   delete(name: string): Promise<void>
   close(): void
@@ -19,20 +21,34 @@ export interface Target {
 export interface S3Options {
   /** Of a store other than Amazon's, such as `http://127.0.0.1:9000`. */
   endpoint?: string | undefined
-  /** Default: `AWS_REGION`, else us-east-1. A redirect to the region of the bucket is followed. */
+  /** Default: `AWS_REGION`, else that of the AWS profile, else us-east-1. A redirect to the region of the bucket is followed. */
   region?: string | undefined
   /** Default: as the AWS SDK finds them. */
   credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined
 }
 
+/**
+ * Whether this is meant as an address, and not as a path. So are near misses: `s3:bucket` and `remote:bucket` of other tools,
+ * `s3:/bucket` as `path.join` leaves it, and `s3//bucket`. One letter before a colon is a drive of Windows,
+ * and two digits after it are the minutes of a time.
+ */
+export const isAddress = (place: string): boolean =>
+  /^[\s"']*(s3(:|;?\/\/)|\w[\w+.@-]+:(?!\d\d(\D|$)))|[\\/]s3:[\\/]/i.test(place)
+
 export async function openTarget(place: string, s3: S3Options = {}, signal?: AbortSignal): Promise<Target> {
-  const [, scheme, bucket = '', path = ''] = /^([a-z][a-z0-9+.-]+):\/\/([^/]*)(.*)$/is.exec(place) ?? []
-  if (scheme === 'file') return new DirectoryTarget(fileURLToPath(place))
-  if (scheme === undefined && place !== '') return new DirectoryTarget(resolve(place))
-  if (scheme !== 's3' || bucket === '')
-    throw new BackupError(
-      'CASKADE_BAD_TARGET',
-      `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(place)}`,
+  const [, scheme, bucket = '', path = ''] = /^(s3|file):\/\/([^/]*)(.*)$/s.exec(place) ?? []
+  const refusal = (message: string) => new BackupError('CASKADE_BAD_TARGET', message)
+  if (scheme === 'file' || (place !== '' && !isAddress(place))) {
+    // A relative path looks like BUCKET/PATH.
+    if (s3.endpoint !== undefined && scheme === undefined && !isAbsolute(place) && !place.startsWith('.'))
+      throw refusal(
+        `${JSON.stringify(place)} is a directory, but an S3 endpoint is given: write s3://BUCKET/PATH, or leave the endpoint out`,
+      )
+    return new DirectoryTarget(scheme === 'file' ? fileURLToPath(place) : resolve(place))
+  }
+  if (bucket === '')
+    throw refusal(
+      `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(place)}. For a directory of such a name, give a file:// URL`,
     )
   // The SDK takes long to load.
   const { S3Target } = await import('./s3-target.js')
@@ -48,6 +64,10 @@ class DirectoryTarget implements Target {
 
   constructor(root: string) {
     this.#root = root
+  }
+
+  get place(): string {
+    return this.#root
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {

@@ -8,9 +8,28 @@ export interface HistorySettings {
   readonly bytesMax: number
 }
 
+/** Both are hybrid times. */
+export interface TimeSpan {
+  readonly from: number
+  readonly to: number
+}
+
+/** The part of a history from one start of the database to the next. It has the hybrid times after `from`. */
+export interface Timeline {
+  /** 12 random hexadecimal digits. Empty: nobody has read the history since it began. */
+  readonly id: string
+  readonly from: number
+  /** When the database started. */
+  readonly began: number
+}
+
 export interface CatalogHistory extends HistorySettings {
   /** A hybrid time: every later commit is in the history. 0: a cluster is switching it on. */
   readonly since: number
+  /** The oldest first. */
+  readonly timelines?: readonly Timeline[] | undefined
+  /** Writes that were acknowledged within one of these spans may have any time up to its end. */
+  readonly ahead?: readonly TimeSpan[] | undefined
 }
 
 export interface CatalogIndex {

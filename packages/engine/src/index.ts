@@ -47,11 +47,13 @@ export * from './errors.js'
 export { LimitError } from './errors.js'
 export { EventTurn } from './event-turn.js'
 export * from './hidden-key-format.js'
+export { hasAhead, isAheadOfClock, joinedSpans, withAhead } from './history/clock-lead-policy.js'
 export {
   CursorTooOldError,
   comparePositions,
   cursorOf,
   endOfTime,
+  isCursorOf,
   positionOf,
   positionOfStreamId,
 } from './history/cursor-format.js'
@@ -72,7 +74,9 @@ export {
 export { historyOf } from './history/history-of.js'
 export { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history/history-policy.js'
 export { HistorySpace } from './history/history-records.js'
-export { newCatalog } from './history/kept-catalog.js'
+export { newCatalog, newTimelineId } from './history/kept-catalog.js'
+export { cursorAfter, isEndOfTime } from './history/timeline-format.js'
+export { begunAt, timelineAt, withTimeline } from './history/timeline-policy.js'
 export { IndexBuilder } from './indexes/index-builder.js'
 export { isIndexKey, recordKeyOf } from './indexes/index-key-format.js'
 export { checkIndexDefinition, checkIndexName } from './indexes/index-policy.js'

@@ -4,13 +4,13 @@ import type { HistorySettings } from './catalog.js'
 export interface HistoryPosition {
   /** The hybrid time of the commit. */
   readonly time: number
-  /** The slot mark of the commit, and the place of the write in it. */
+  /** The slot mark of the commit, the place of the write in it, and for readers a tag of the timeline. */
   readonly order: number
 }
 
 /** One write. Readers share it and its bytes: change neither. */
 export interface HistoryChange extends HistoryPosition {
-  /** `reset`: writes may be lost, or have gone past the history. Read all records again. */
+  /** `reset`: writes may be lost or have gone past the history, or the cursor is of another past. Read all records again. */
   readonly type: 'put' | 'delete' | 'deleteRange' | 'reset'
   /** As stored, with the prefix of its database. Of a range: its first key. */
   readonly key: Uint8Array

@@ -213,6 +213,8 @@ export interface StoreClock {
   readonly now: () => number
   /** What `now` has returned last. */
   readonly latestMs: number
+  /** By how much `clock` is behind `latestMs`. */
+  readonly behindMs?: number
   /**
    * Whether a record that expires at this time (not 0) has expired. If so, it also has after the next open. `nowMs`: an
    * earlier result of `now`, by which to judge.

@@ -46,9 +46,19 @@ export function NowView({ live }: { live: Live }) {
           >
             <RingPicture live={live} />
           </Card>
-          {backup !== undefined && backup.restorableAt !== 0 && (
+          {backup !== undefined && (backup.restorableAt !== 0 || backup.problems.length > 0) && (
             <Card title="Backup">
-              <p>Restorable up to {momentText(backup.restorableAt)}.</p>
+              <p>
+                {backup.restorableAt === 0
+                  ? 'No moment is restorable'
+                  : `Restorable up to ${momentText(backup.restorableAt)}`}
+                .
+              </p>
+              {backup.problems.map((problem) => (
+                <p key={problem}>
+                  <strong>Problem:</strong> {problem}
+                </p>
+              ))}
               <p>Last proven by a restore: {momentText(backup.provenAt)}.</p>
             </Card>
           )}

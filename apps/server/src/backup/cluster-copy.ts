@@ -14,6 +14,7 @@ import {
   LockedError,
   openStore,
   type Store,
+  wallMsOf,
 } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCollections } from '../routing/collections/collection-gate.js'
@@ -24,6 +25,8 @@ import { rawPage } from './raw-listing.js'
 
 /** So many bytes of the listing become tables at a time. */
 const ingestBytes = 16 << 20
+/** A backup waits for commits whose times are up to so far ahead, as they are after a power cut. */
+const aheadMsMax = 12_000
 const workSuffix = '.copying'
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
@@ -152,8 +155,20 @@ export class ClusterCopy {
         await store.backpressure()
         since = endOf(page)
         isThrough = page.end.time > latest || (page.end.time === latest && page.isNewest)
+        if (!isThrough) this.#checkClock(latest, page)
       }
     }
+  }
+
+  /** The history has a commit only when the clocks have reached its time. */
+  #checkClock(latest: number, { end, isNewest }: HistoryPage): void {
+    const clockMs = Math.min(this.#partitions.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
+    if (wallMsOf(latest) - clockMs <= aheadMsMax) return
+    throw new RequestError(
+      'CASKADE_UNAVAILABLE',
+      `a clock is or was wrong: no backup of one moment can be made until all clocks have reached ${new Date(wallMsOf(latest)).toISOString()}. ` +
+        '"caskade export" copies the records meanwhile',
+    )
   }
 }
 

@@ -1,30 +1,47 @@
+import type { BackupState } from '@caskade/backup/node-side'
 import type { Partitions } from '../routing/partitions.js'
 
-/** In milliseconds since the epoch. 0: no runner has told one. */
-export interface TargetTimes {
-  /** The newest moment that can be restored. */
-  readonly restorableAt: number
-  /** When `caskade backup verify --restore` has last succeeded. */
-  readonly provenAt: number
-}
+/** Runners and nodes of the release before tell only the two times. */
+export type TargetReport = Pick<BackupState, 'restorableAt' | 'provenAt'> & Partial<BackupState>
+
+const problemsMax = 10
+const reasonLengthMax = 1000
+
+const reasonOf = (given: unknown): string => String(given).slice(0, reasonLengthMax)
+const isTime = (given: unknown): boolean => typeof given === 'number' && !Number.isNaN(new Date(given).getTime())
 
 /** What `caskade backup run` has reported to any node. It reports every few seconds, so a node keeps it only in memory. */
 export class TargetState {
-  times: TargetTimes = { restorableAt: 0, provenAt: 0 }
+  reported: BackupState = { restorableAt: 0, provenAt: 0, problems: [], failures: 0 }
   readonly #partitions: Partitions | undefined
 
   constructor(partitions?: Partitions) {
     this.#partitions = partitions
-    partitions?.topics.set('backup-target', (times: TargetTimes) => this.#adopt(times))
+    partitions?.topics.set('backup-target', (report: TargetReport) => this.#adopt(report))
   }
 
-  async report(times: TargetTimes): Promise<void> {
-    this.#adopt(times)
-    await this.#partitions?.askOthers({ about: 'backup-target', ...times })
+  /** Throws a `RangeError` if a client has sent something else. */
+  async report(report: TargetReport): Promise<void> {
+    const { restorableAt, provenAt, problems = [], failures = 0, lastFailure } = report
+    const isValid =
+      [restorableAt, provenAt, lastFailure ? lastFailure.at : 0].every(isTime) &&
+      Array.isArray(problems) &&
+      Number.isSafeInteger(failures) &&
+      failures >= 0
+    if (!isValid) throw new RangeError('this is not the report of a backup')
+    this.#adopt(report)
+    await this.#partitions?.askOthers({ about: 'backup-target', ...this.reported })
   }
 
-  #adopt({ restorableAt, provenAt }: TargetTimes): true {
-    this.times = { restorableAt, provenAt }
+  #adopt({ restorableAt, provenAt, problems = [], failures = 0, lastFailure }: TargetReport): true {
+    const last = lastFailure && { lastFailure: { at: lastFailure.at, reason: reasonOf(lastFailure.reason) } }
+    this.reported = {
+      restorableAt,
+      provenAt,
+      problems: problems.slice(0, problemsMax).map(reasonOf),
+      failures,
+      ...last,
+    }
     return true
   }
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { isAddress } from '@caskade/backup/node-side'
 import {
   checkEncryption,
   type EncryptionOptions,
@@ -112,9 +113,12 @@ export const restore: Command = async (context) => {
   const { config, args, out } = context
   const from = resolve(args[0]!)
   const isCheckpoint = existsSync(from) && !existsSync(resolve(from, 'repository.json'))
-  if (!isCheckpoint && (existsSync(from) || args[0]!.includes('://')))
+  if (
+    !isCheckpoint &&
+    (existsSync(from) || isAddress(args[0]!) || config.resolved.get('s3-endpoint')?.source === 'flag')
+  )
     return (await import('./target-commands.js')).restoreTarget(context)
-  for (const name of ['at', 'url'] as const)
+  for (const name of ['at', 'url', 's3-endpoint'] as const)
     if (isCheckpoint && config.resolved.get(name)?.source === 'flag')
       throw new CliError(
         exitCode.usage,

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import type { TargetTimes } from '../backup/target-state.js'
-import { bytesText, countText, historyText } from '../number-text.js'
+import type { TargetReport } from '../backup/target-state.js'
+import { bytesText, countOf, countText, historyText } from '../number-text.js'
 import type { HistoryFigures } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
 import { ConnectionError, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
 import { watchOnScreen } from './status-watch.js'
 import { Table } from './table.js'
-import { escapingOutput } from './terminal-text.js'
+import { escapingOutput, printable } from './terminal-text.js'
 
 interface Status {
   version: string
@@ -23,7 +23,7 @@ interface Status {
   tls?: { ports: { resp: number; http: number }; certificateExpiresAt: number }
   residentMemoryBytes: number
   /** Earlier releases have none. */
-  backup?: TargetTimes
+  backup?: TargetReport
   history?: HistoryFigures
   store: {
     sequence: number
@@ -42,8 +42,17 @@ function uptime(seconds: number): string {
 }
 
 const timeText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toISOString())
-const backupText = ({ restorableAt, provenAt }: TargetTimes) =>
-  `restorable up to ${timeText(restorableAt)}, last proven ${timeText(provenAt)}`
+
+function backupRows({ restorableAt, provenAt, problems = [], failures = 0, lastFailure }: TargetReport): string[][] {
+  if (restorableAt + problems.length + failures === 0) return []
+  const restorable = restorableAt === 0 ? 'no moment is restorable' : `restorable up to ${timeText(restorableAt)}`
+  const lines = problems.map((problem) => `problem: ${problem}`)
+  if (lastFailure !== undefined) {
+    const reason = problems.includes(lastFailure.reason) ? '' : `: ${lastFailure.reason}`
+    lines.push(`${countOf(failures, 'failure')}, the last at ${timeText(lastFailure.at)}${reason}`)
+  }
+  return [['backup', `${restorable}, last proven ${timeText(provenAt)}`], ...lines.map((line) => ['', printable(line)])]
+}
 
 const tlsText = ({ ports, certificateExpiresAt }: NonNullable<Status['tls']>) =>
   `Redis port ${ports.resp}, HTTP port ${ports.http}, certificate valid until ${timeText(certificateExpiresAt)}`
@@ -65,7 +74,7 @@ function nodeText(found: Status): string {
     ['disk', bytesText(found.store.diskBytes)],
     ...(found.history === undefined ? [] : [['history', historyText(found.history)]]),
     ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],
-    ...(found.backup?.restorableAt ? [['backup', backupText(found.backup)]] : []),
+    ...(found.backup === undefined ? [] : backupRows(found.backup)),
   ])
 }
 

@@ -29,7 +29,12 @@ import { escapingOutput } from './terminal-text.js'
 const dayMs = 86_400_000
 const usage = (message: string) => new CliError(exitCode.usage, message)
 
-async function targetOptions(config: Config, stopped: string): Promise<TargetOptions & { signal: AbortSignal }> {
+async function targetOptions(
+  { config, args }: CommandContext,
+  stopped: string,
+): Promise<TargetOptions & { signal: AbortSignal }> {
+  if (config.resolved.get('s3-endpoint')?.source === 'flag' && !args[0]!.startsWith('s3://'))
+    throw usage(`with --s3-endpoint the target is s3://BUCKET/PATH, not ${JSON.stringify(args[0])}`)
   // It warns of its own later releases, which this program does not install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
   const path = config.optionalText('key-file')
@@ -80,6 +85,8 @@ function eventText(event: BackupEvent): string | undefined {
       return `a base of ${countOf(event.records, 'record')} is complete: moments from ${event.at.toISOString()} on can be restored`
     case 'gap':
       return `${event.reason}, so the moments until the next base cannot be restored`
+    case 'unsure':
+      return event.reason
     case 'pruned':
       return `removed ${countOf(event.objects, 'old object')}`
     case 'failure':
@@ -94,7 +101,7 @@ export const run: Command = async (context) => {
   const encryption = config.boolean('encryption')
   if (config.has('key-file') !== encryption)
     throw usage('give either --key-file with the write.key of "caskade key new --backup", or --no-encryption')
-  const options = await targetOptions(config, 'stopped before the base was complete: the same command goes on')
+  const options = await targetOptions(context, 'stopped before the base was complete: the same command goes on')
   const keepDays = config.optionalNumber('keep-days')
   // A bar would be in the way of the other lines.
   const plain = Object.assign(Object.create(err) as typeof err, {
@@ -112,9 +119,10 @@ export const run: Command = async (context) => {
       bytesPerSecond: config.optionalNumber('bytes-per-second'),
       onEvent(event) {
         if (event.type === 'progress') return onProgress({ done: 0, total: 0, records: event.records })
+        if (event.type === 'begun') return void escapingOutput(err).write(`backing up to ${event.place}\n`)
         const text = eventText(event)
         if (text === undefined) return
-        if (event.type === 'failure' || event.type === 'gap') escapingOutput(err).write(`warning: ${text}\n`)
+        if (['failure', 'gap', 'unsure'].includes(event.type)) escapingOutput(err).write(`warning: ${text}\n`)
         else print(context, event, [text])
       },
     }),
@@ -123,9 +131,13 @@ export const run: Command = async (context) => {
 }
 
 export const list: Command = async (context) => {
-  const found = await listBackup(context.args[0]!, await targetOptions(context.config, 'stopped'))
+  const found = await listBackup(context.args[0]!, await targetOptions(context, 'stopped'))
   print(context, found, [
     ...found.spans.map(({ from, to }) => `restorable from ${from.toISOString()} to ${to.toISOString()}`),
+    ...found.unsure.map(
+      ({ from, to }) =>
+        `not exact between ${from.toISOString()} and ${to.toISOString()}: a clock was wrong, or writes were lost`,
+    ),
     `${countOf(found.bases.length, 'base')}; last proven: ${found.provenAt?.toISOString() ?? 'never'}`,
   ])
   return found.spans.length > 0 ? exitCode.ok : exitCode.failed
@@ -134,7 +146,7 @@ export const list: Command = async (context) => {
 export const prune: Command = async (context) => {
   const { config, args } = context
   if (!config.has('keep-days')) throw usage('say with --keep-days how many days must stay restorable')
-  const options = await targetOptions(config, 'stopped: the same command goes on')
+  const options = await targetOptions(context, 'stopped: the same command goes on')
   const result = await pruneBackup(args[0]!, { ...options, keepMs: config.number('keep-days') * dayMs })
   print(context, result, [`removed ${countOf(result.objects, 'old object')}`])
   return exitCode.ok
@@ -143,7 +155,7 @@ export const prune: Command = async (context) => {
 export const verify: Command = async (context) => {
   const { config, args } = context
   const options = {
-    ...(await targetOptions(config, 'stopped')),
+    ...(await targetOptions(context, 'stopped')),
     restore: config.boolean('restore'),
     workDirectory: config.optionalText('work-dir'),
   }
@@ -181,7 +193,8 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const at = config.optionalText('at')
   const options = {
     at: at === undefined ? undefined : momentFrom(at),
-    ...(await targetOptions(config, 'stopped: the same command goes on')),
+    ...(await targetOptions(context, 'stopped: the same command goes on')),
+    inexact: config.boolean('inexact'),
     buckets: config.boolean('buckets'),
     fileEncryption: await encryptionFrom(config),
     bytesPerSecond: config.optionalNumber('bytes-per-second'),
@@ -193,6 +206,11 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
     restore(args[0]!, client ?? directory!, { ...options, onProgress }),
   )
   for (const prefix of result.omittedBuckets) escapingOutput(err).write(`warning: the bucket ${prefix} is left out\n`)
+  if (result.inexactUpTo !== undefined)
+    err.write(
+      'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and of later ones those ' +
+        `with times up to ${result.inexactUpTo.toISOString()}\n`,
+    )
   print(context, { ...result, directory }, [
     `${result.at.toISOString()} is restored${directory ? ` in ${directory}` : ''}: ${countOf(result.records, 'record')}`,
   ])

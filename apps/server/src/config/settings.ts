@@ -779,6 +779,13 @@ export const settings = [
     commands: ['restore'],
   },
   {
+    name: 'inexact',
+    type: 'boolean',
+    default: false,
+    help: 'restore the moment of --at although it may lack earlier writes, as after a wrong clock',
+    commands: ['restore'],
+  },
+  {
     name: 'buckets',
     type: 'boolean',
     default: true,

@@ -1,12 +1,15 @@
 import {
   collectionTypeOf,
   comparePositions,
+  cursorAfter,
   cursorOf,
   databaseOfKey,
   endOfTime,
   type HistoryChange,
   type HistoryPage,
   type HistoryRequest,
+  isCursorOf,
+  isEndOfTime,
   positionOfStreamId,
 } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
@@ -46,7 +49,7 @@ function integerAt(args: CommandArguments, at: number): number {
 /** The cursor before the first change that is kept. `undefined`: history is off, which the read will tell. */
 function oldestOf({ node }: Session): string | undefined {
   const { catalog } = node.router.history
-  return catalog?.history && cursorOf(catalog.id, endOfTime(catalog.history.since))
+  return catalog?.history && cursorAfter(catalog, catalog.history.since)
 }
 
 const endOf = ({ id, end }: HistoryPage) => cursorOf(id, end)
@@ -120,14 +123,18 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const [start, end] = [args.text(2), args.text(3)]
   const { id, latest } = await readHistory(session, selection)
   const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
-  let since = /^(-|0|0-0)$/.test(start)
-    ? oldestOf(session)
-    : cursorOf(id, positionOfStreamId(id, boundOf(start, true))!)
+  const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
+  // Only a cursor can be of another past. For any other id, the changes before it in its millisecond are passed over.
+  const from = start.replace('(', '')
+  const isCursor = isCursorOf(id, from)
+  let since = after === undefined ? oldestOf(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
   const changes: HistoryChange[] = []
   for (let bytes = 0; changes.length < count && !session.closed; ) {
     const page = await readHistory(session, { ...selection, since, limit: Math.min(count - changes.length, limitMax) })
     for (const change of page.changes) {
-      if (comparePositions(change, last) > 0) break
+      const isForOtherPast = isEndOfTime(change)
+      if (comparePositions(change, last) > 0 && !isForOtherPast) break
+      if (after !== undefined && !isCursor && comparePositions(change, after) <= 0) continue
       changes.push(change)
       bytes += entryBytes + change.key.length + change.value.length
     }

@@ -15,6 +15,8 @@ export const unnamedProtocol = 5
 
 /** The first protocol with catalogs, collections and a chosen number of partitions. */
 export const catalogProtocol = 6
+/** From this one on, cursors name their timeline. Nodes of earlier ones would misread them. */
+export const timelineProtocol = 7
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 
@@ -39,6 +41,11 @@ const mends: readonly ProtocolMend[] = [
     protocol: 7,
     text: 'In a pipeline, commands do not wait for the reply to a script of their partition that makes its own keys.',
   },
+  {
+    protocol: 7,
+    text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
+  },
+  { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

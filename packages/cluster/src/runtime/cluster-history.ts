@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  begunAt,
   CaskadeError,
   type Catalog,
   type CatalogHistory,
@@ -16,6 +17,7 @@ import {
   historyOff,
   historyStatusOf,
   newCatalog,
+  newTimelineId,
   type SourcePage,
   type StoreHistory,
   timeOfHistoryKey,
@@ -24,17 +26,15 @@ import {
 } from '@caskade/engine'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
-import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 import { historyPageOf, historyRange } from '../strong/commands/history-pages.js'
 import type { ListedPage } from '../strong/commands/listing.js'
 import type { PageRange } from '../strong/commands/page-format.js'
 import type { EngineStrongStore } from './engine-strong-store.js'
+import { HistoryTimes, type TimesNode } from './history-times.js'
 
 /** What the history needs of a `RunningNode`. */
-export interface HistoryNode {
-  readonly topology: Topology | undefined
-  readonly now: Now
+export interface HistoryNode extends TimesNode {
   list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined>
   change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult>
 }
@@ -52,6 +52,7 @@ const unavailable = (why: string) => new CaskadeError('CASKADE_UNAVAILABLE', why
 
 /** The catalog and the history of a cluster, at one member: docs/cluster/history.md. */
 export class ClusterHistory implements StoreHistory {
+  readonly times: HistoryTimes
   readonly #node: HistoryNode
   readonly #store: EngineStrongStore
   readonly #feed: HistoryFeed
@@ -61,7 +62,7 @@ export class ClusterHistory implements StoreHistory {
   #closed = 0
   #polledAtMs = 0
   #timer: NodeJS.Timeout | undefined
-  #keeping: Promise<void> | undefined
+  readonly #running = new Set<string>()
   /** The revision of the catalog at the last look, and since when it is that. */
   #seen = { revision: 0, atMs: 0 }
   #isClosed = false
@@ -70,6 +71,7 @@ export class ClusterHistory implements StoreHistory {
     this.#node = node
     this.#store = store
     this.#warn = warn
+    this.times = new HistoryTimes(node, (edit) => this.changeCatalog(edit))
     this.#space = new HistorySpace(store.records, (lower, upper) => store.removeRange(lower, upper))
     this.#feed = new HistoryFeed({
       get catalog() {
@@ -147,7 +149,11 @@ export class ClusterHistory implements StoreHistory {
       const { history, historyEnd, switched } = catalog
       if (switched !== begun.switched || (history?.since ?? historyEnd) !== 0) return catalog
       if (history === undefined) return { ...catalog, historyEnd: latest }
-      return { ...catalog, history: { ...history, since: Math.max(latest, historyEnd ?? 0) } }
+      const since = Math.max(latest, historyEnd ?? 0)
+      return {
+        ...catalog,
+        history: this.times.areKept ? begunAt(history, since, newTimelineId()) : { ...history, since },
+      }
     })
     // Somebody has switched it again meanwhile.
     await this.#finishSwitch()
@@ -172,10 +178,12 @@ export class ClusterHistory implements StoreHistory {
   async read(request: HistoryRequest): Promise<HistoryPage> {
     // The client may know more than this node: history may have been switched on through another one a moment ago.
     for (let waits = 0; waits < 25 && !this.catalog?.history?.since; waits++) await sleep(pollMs)
+    if (!this.#isClosed) await this.times.join()
     return this.#feed.read(request)
   }
 
   async #list(after: HistoryPosition | undefined, bytesMax: number, timeoutMs: number): Promise<ListedPage> {
+    if (!this.#isClosed) await this.times.join()
     const revision = this.#node.topology?.catalog?.revision ?? 0
     const page = this.#isClosed ? undefined : await this.#node.list(historyRange(revision, after, bytesMax), timeoutMs)
     if (page === undefined) throw unavailable('a partition has no leader, so the history waits: try again')
@@ -202,14 +210,21 @@ export class ClusterHistory implements StoreHistory {
   adopt({ catalog }: Topology): void {
     if (catalog === undefined || this.#isClosed) return
     this.#timer ??= setInterval(() => {
-      this.#keeping ??= this.#keep()
-        .catch((error: Error) => {
-          if (!this.#isClosed && (error as CaskadeError).code !== 'CASKADE_UNAVAILABLE') this.#warn(error.message)
-        })
-        .finally(() => {
-          this.#keeping = undefined
-        })
+      this.#begin('retention', () => this.#keep())
+      this.#begin('timeline', () => this.times.join())
+      this.#begin('clocks', () => this.times.noteClockLead())
     }, 1000).unref()
+  }
+
+  /** Unless it is still running. */
+  #begin(name: string, task: () => Promise<void>): void {
+    if (this.#running.has(name)) return
+    this.#running.add(name)
+    void task()
+      .catch((error: Error) => {
+        if (!this.#isClosed && (error as CaskadeError).code !== 'CASKADE_UNAVAILABLE') this.#warn(error.message)
+      })
+      .finally(() => this.#running.delete(name))
   }
 
   async #keep(): Promise<void> {

@@ -23,7 +23,7 @@ import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { Now } from '../port/now.js'
-import { catalogProtocol, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
+import { catalogProtocol, highestProtocol, lowestProtocol, protocolOf, timelineProtocol } from '../port/protocol.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
@@ -592,10 +592,11 @@ export class RunningNode {
     const labels = this.#self
     // A node of the release before may be the first that joins.
     const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // The records of a store with a catalog or with collections need protocol 6, so a node without it is refused then.
+    // A catalog, collections and timelines each need a protocol, so a node without it is refused then.
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
-    const protocol = Math.max(isPlain ? lowestProtocol : catalogProtocol, Math.min(highestProtocol, ...spoken))
+    const needed = isPlain ? lowestProtocol : catalog?.history?.timelines ? timelineProtocol : catalogProtocol
+    const protocol = Math.max(needed, Math.min(highestProtocol, ...spoken))
     const history = new ClusterHistory(this, store, (reason) => sink.event('history-not-trimmed', { reason }))
     this.#node = new CoordinatedNode({
       ...labels,
@@ -641,7 +642,7 @@ export class RunningNode {
         store,
         run,
         prefetch: this.#options.prefetch,
-        ...(tell !== undefined && { tell }),
+        tell: (question) => history.times.answer(question) ?? tell?.(question) ?? new Uint8Array(),
         told: (id, answer) => this.#questions.get(id)?.end(Uint8Array.from(answer)),
       },
     })

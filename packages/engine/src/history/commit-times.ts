@@ -1,6 +1,6 @@
 import { hybridTimeOf, versionMin } from '../bytes/hybrid-time.js'
 
-/** Times are reserved so far beyond the clock: 3 seconds, as a hybrid time. After a crash they go on from there. */
+/** Times are reserved so far beyond the clock: 3 seconds, as a hybrid time. After a power cut they go on from there. */
 const ahead = 3000 * 4096
 
 /** The hybrid times of a store alone. They rise from commit to commit, also across crashes and with a clock that is put back. */

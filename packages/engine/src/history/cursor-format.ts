@@ -10,7 +10,7 @@ import type { HistoryPosition } from '../store-history.js'
  *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + place in the commit) × 1000 + check number of the database
  */
 
-/** A commit has at most so many writes. */
+/** So many values of `order` belong to one commit. */
 export const placeCount: number = 2 ** 25
 const orderCount = 2 ** 16 * placeCount
 const counterCount = 4096
@@ -47,6 +47,11 @@ const readAgain = "read all records again (since 'snapshot')"
 export function positionOfStreamId(id: string, text: string): HistoryPosition | undefined {
   const parts = partsOf(text)
   return parts && (parts.check < checkOf(id) ? positionBefore(parts.position) : parts.position)
+}
+
+/** Whether the id of a Redis stream is a cursor of the database `id`, or the id after one. */
+export function isCursorOf(id: string, text: string): boolean {
+  return [0, 1].includes(Number(partsOf(text)?.check) - Number(checkOf(id)))
 }
 
 function partsOf(text: string): { position: HistoryPosition; check: string; isTime: boolean } | undefined {

@@ -5,7 +5,6 @@ import { isDerivedKey, isTransactionKey } from '../hidden-key-format.js'
 import { IndexWrites } from '../indexes/index-writes.js'
 import { type BorrowedRecord, valueBytesMax } from '../store.js'
 import { valueTag } from '../value-tag.js'
-import { placeCount } from './cursor-format.js'
 import {
   asDeletion,
   asRange,
@@ -16,6 +15,7 @@ import {
   writeHistoryKey,
   writeWrite,
 } from './history-format.js'
+import { commitWritesMax } from './timeline-format.js'
 
 /** The records below a commit. Reads see its writes so far. Nothing is derived from what is written here. */
 export interface DerivedTarget {
@@ -167,8 +167,8 @@ export class DerivedWrites {
       let last = first
       for (; end < this.#length && endOfWrite(bytes, end) - start <= recordBytesMax; last++)
         end = endOfWrite(bytes, end)
-      if (last >= placeCount - 1)
-        throw new RangeError(`while history is on, a commit has fewer than ${placeCount} writes: split it`)
+      if (last >= commitWritesMax - 1)
+        throw new RangeError(`while history is on, a commit has fewer than ${commitWritesMax} writes: split it`)
       this.#write(time, mark, start, end, first, end === this.#length ? -1 : last)
       start = end
       first = last + 1

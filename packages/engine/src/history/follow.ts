@@ -1,7 +1,7 @@
 import { isOfCollection } from '../collections/stored-collections.js'
 import { sleep } from '../real-timers.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../store-history.js'
-import { cursorOf, endOfTime, isBetweenCommits } from './cursor-format.js'
+import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
 
 /** A record of a listing. */
 export type ListedRecord = Pick<HistoryChange, 'key' | 'value' | 'tag' | 'expiresAt' | 'version'>
@@ -54,12 +54,15 @@ export async function* followHistory(
         signal?.throwIfAborted()
         yield page.map((record) => eventOf('put', record, since, false))
       }
-      const { latest } = await read(undefined, 0)
+      let { latest } = await read(undefined, 0)
       for (let isWhole = false; !isWhole; ) {
         const page = await read(from, 0)
+        // The reset for a cursor of another past would not come again.
+        if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
-        isWhole = changes.length < page.changes.length || (page.end.time >= latest && page.isNewest)
-        from = isWhole ? cursorOf(page.id, endOfTime(latest)) : endOf(page)
+        const later = page.changes[changes.length]
+        isWhole = later !== undefined || (page.end.time >= latest && page.isNewest)
+        from = later === undefined ? endOf(page) : cursorOf(page.id, positionBefore(later))
         yield changes.map((change) => eventOf(change.type, change, since, false))
       }
     }

@@ -1,8 +1,4 @@
-import { compareSlices, prefixSuccessor } from '../bytes/bytes.js'
-import { noBytes } from '../bytes/copy-bytes.js'
 import type { Catalog } from '../catalog.js'
-import { isOfCollection } from '../collections/stored-collections.js'
-import { databaseKeys, databaseOfKey } from '../database-key-format.js'
 import { CaskadeError } from '../errors.js'
 import { clearTimeout, nextTurn, setTimeout } from '../real-timers.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../store-history.js'
@@ -15,7 +11,11 @@ import {
   positionBefore,
   positionOf,
 } from './cursor-format.js'
+import { resetAt } from './history-format.js'
 import { historyOff } from './history-policy.js'
+import { pageBytes, Selection } from './selection.js'
+import { cursorAfter, tagged, untagged } from './timeline-format.js'
+import { timelineAt } from './timeline-policy.js'
 
 export type SourcePage = Omit<HistoryPage, 'id'>
 
@@ -37,8 +37,6 @@ interface Span extends SourcePage {
   readonly bytes: number
 }
 
-const pageBytes = 256 << 10
-const limitDefault = 1000
 /** Of the newest changes, which readers share. */
 const tailBytesMax = 16 << 20
 /** Roughly what a change takes besides its key and value. */
@@ -86,26 +84,68 @@ export class HistoryFeed {
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    const { since, waitMs = 0, signal } = request
-    signal?.throwIfAborted()
+    request.signal?.throwIfAborted()
     const { id } = this.#catalog
-    if (since === undefined) return { id, ...(await this.#newest()) }
-    const selection = new Selection(request, positionOf(id, since))
-    const isCursor = typeof since === 'string' && !/^\d+(-0+)?$/.test(since)
+    const page = await this.#read(id, request)
+    const { history } = this.#catalog
+    const changes = page.changes.map((change) => tagged(history, change))
+    return { id, ...page, changes, end: tagged(history, page.end) }
+  }
+
+  /** The page has positions as they are stored. */
+  async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
+    const { since } = request
+    if (since === undefined) return this.#newest()
+    const given = positionOf(id, since)
+    if (!isCursor(since)) return this.#readAfter(id, given, request)
+    this.#checkKept(endOfTime(given.time))
+    const found = untagged(this.#catalog.history, given)
+    if (found?.isCertain) return this.#readAfter(id, found.position, request)
+    const span = found && (await this.#spanWith(id, found.position, request.signal))
+    return span ? this.#readAfter(id, found.position, request, span) : this.#resetAfter(given.time)
+  }
+
+  /** The span that has a change at this position. `undefined`: there is no such change. */
+  async #spanWith(id: string, position: HistoryPosition, signal: AbortSignal | undefined): Promise<Span | undefined> {
+    const before = positionBefore(position)
+    for (const deadlineMs = performance.now() + catchUpMs; ; await this.#grown(deadlineMs, signal)) {
+      signal?.throwIfAborted()
+      const span = await this.#spanAfter(id, before)
+      const change = span?.changes[firstAfter(span.changes, before)]
+      if (span !== undefined) return change && comparePositions(change, position) === 0 ? span : undefined
+      const { end, latest } = await this.#newest()
+      if (position.time > latest) return undefined
+      if (position.time > end.time && performance.now() >= deadlineMs)
+        throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node has not reached the cursor yet: try again')
+    }
+  }
+
+  /** For a cursor of another past. The reset has a cursor of this past, and a later one if the clocks allow that. */
+  async #resetAfter(time: number): Promise<SourcePage> {
+    const newest = await this.#newest()
+    const began = timelineAt(this.#catalog.history, time + 1)?.began ?? 0
+    const end = endOfTime(Math.min(Math.max(time + 1, began), newest.end.time))
+    return { changes: [resetAt(end.time, end.order)], end, latest: newest.latest, isNewest: false }
+  }
+
+  /** `fetched`: the span with the position, if that has been read already. */
+  async #readAfter(id: string, after: HistoryPosition, request: HistoryRequest, fetched?: Span): Promise<SourcePage> {
+    const { since, waitMs = 0, signal } = request
+    const selection = new Selection(request, after)
     const needed = waitMs === 0 ? (await this.#newest()).latest : 0
     const deadlineMs = performance.now() + (waitMs || catchUpMs)
     let latest = needed
     let isNewest = false
-    for (let passed = 0; ; ) {
+    for (let passed = 0; ; fetched = undefined) {
       signal?.throwIfAborted()
-      const span = await this.#spanAfter(id, selection.end)
+      const span = fetched ?? (await this.#spanAfter(id, selection.end))
       if (span === undefined) {
         isNewest = true
         const isDone = waitMs === 0 && selection.end.time >= needed
         if (isDone || performance.now() >= deadlineMs) break
         await this.#grown(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
-        if (isCursor && latest > 0 && selection.end.time > latest + aheadMax) throw foreignCursor(since)
+        if (isCursor(since) && latest > 0 && selection.end.time > latest + aheadMax) throw foreignCursor(since)
         continue
       }
       const first = firstAfter(span.changes, selection.end)
@@ -118,7 +158,7 @@ export class HistoryFeed {
       const takesMore = isWhole && !selection.isFull && !isNewest && (waitMs === 0 || this.#hasMore(selection.end))
       if (selection.changes.length > 0 ? !takesMore : passed >= passedMax) break
     }
-    return { id, ...selection.result(), latest, isNewest }
+    return { ...selection.result(), latest, isNewest }
   }
 
   get #catalog(): Catalog & { readonly history: object } {
@@ -148,8 +188,7 @@ export class HistoryFeed {
   /** `undefined`: the position is at the end of the tail, or beyond it. */
   async #spanAfter(id: string, after: HistoryPosition): Promise<Span | undefined> {
     if (this.#catalog.id !== id) throw foreignCursor(cursorOf(id, after))
-    const oldest = endOfTime(this.#catalog.history.since)
-    if (comparePositions(after, oldest) < 0) throw new CursorTooOldError(cursorOf(id, oldest))
+    this.#checkKept(after)
     this.#keepTail()
     while (this.#tail.length === 0 || this.#tailId !== id) {
       const newest = await this.#newest()
@@ -165,6 +204,12 @@ export class HistoryFeed {
     this.#lastRead = read.catch(() => {})
     const page = await read
     return comparePositions(page.end, after) > 0 ? spanOf(after, page) : undefined
+  }
+
+  #checkKept(after: HistoryPosition): void {
+    const catalog = this.#catalog
+    const { since } = catalog.history
+    if (comparePositions(after, endOfTime(since)) < 0) throw new CursorTooOldError(cursorAfter(catalog, since))
   }
 
   #append(span: Span): void {
@@ -236,6 +281,10 @@ export class HistoryFeed {
   }
 }
 
+/** Otherwise it is a moment. */
+const isCursor = (since: HistoryRequest['since']): since is string =>
+  typeof since === 'string' && !/^\d+(-0+)?$/.test(since)
+
 function spanOf(from: HistoryPosition, page: SourcePage): Span {
   let bytes = changeBytes
   for (const { key, value } of page.changes) bytes += changeBytes + key.length + value.length
@@ -255,78 +304,6 @@ function firstWhere<T>(items: readonly T[], holds: (item: T) => boolean): number
 
 const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): number =>
   firstWhere(changes, (change) => comparePositions(change, after) > 0)
-
-/** The changes that one request wants. The last one that it wants of each commit has `last`. */
-class Selection {
-  readonly changes: HistoryChange[] = []
-  /** All changes up to here have been looked at. */
-  end: HistoryPosition
-  readonly #prefix: Uint8Array
-  readonly #database: number | undefined
-  readonly #limit: number
-  #bytes = 0
-  /** It is not known yet whether the last of `changes` is the last of its commit. */
-  #isOpen = false
-
-  constructor({ prefix = noBytes, database, limit = limitDefault }: HistoryRequest, after: HistoryPosition) {
-    this.#prefix = prefix
-    this.#database = database
-    this.#limit = limit
-    this.end = after
-  }
-
-  get isFull(): boolean {
-    return this.changes.length >= this.#limit || this.#bytes >= pageBytes
-  }
-
-  /** A change that is open is left for the next request, which must not be the same as this one. */
-  get canEnd(): boolean {
-    return !this.#isOpen || this.changes.length > 1
-  }
-
-  /** Looks at the changes from the index `first` on. False: it has no room for all that it wants. */
-  add(span: Span, first: number): boolean {
-    const { changes } = this
-    for (let i = first; i < span.changes.length; i++) {
-      const change = span.changes[i]!
-      if (this.#wants(change)) {
-        if (this.isFull) {
-          this.#isOpen = false
-          this.end = changes.at(-1)!
-          return false
-        }
-        const isHead = this.#database !== undefined && change.type === 'put' && isOfCollection(change.tag)
-        changes.push(isHead ? { ...change, value: noBytes } : change)
-        this.#bytes += change.key.length + change.value.length
-        this.#isOpen = !change.last
-      } else if (change.last && this.#isOpen) {
-        changes.push({ ...changes.pop()!, last: true })
-        this.#isOpen = false
-      }
-    }
-    this.end = span.end
-    return true
-  }
-
-  #wants({ type, key, value }: HistoryChange): boolean {
-    if (type === 'reset') return true
-    const prefix = this.#prefix
-    const isUnder = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
-    if (type !== 'deleteRange')
-      return isUnder && (this.#database === undefined || databaseOfKey(key) === this.#database)
-    const isBefore = (a: Uint8Array, b: Uint8Array | undefined) =>
-      b === undefined || compareSlices(a, 0, a.length, b, 0, b.length) < 0
-    const upper = value.length === 0 ? undefined : value
-    const isOfOthers = !isBefore(key, databaseKeys.gte) && upper !== undefined && !isBefore(databaseKeys.lt, upper)
-    return isBefore(prefix, upper) && isBefore(key, prefixSuccessor(prefix)) && !(this.#database === 0 && isOfOthers)
-  }
-
-  result(): Pick<HistoryPage, 'changes' | 'end'> {
-    const { changes } = this
-    const { time, order } = this.#isOpen ? positionBefore(changes.pop()!) : this.end
-    return { changes, end: { time, order } }
-  }
-}
 
 /** Lets readers go on in the order of their calls, and only a few in each turn of the event loop. */
 class ReaderTurns {

@@ -149,7 +149,7 @@ function readWrite(
   return { time, order, type, key, value, tag: flags >> 4, expiresAt, version, last }
 }
 
-function resetAt(time: number, order: number): HistoryChange {
+export function resetAt(time: number, order: number): HistoryChange {
   return { time, order, type: 'reset', key: noBytes, value: noBytes, tag: 0, expiresAt: 0, version: time, last: true }
 }
 

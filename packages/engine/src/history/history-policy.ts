@@ -3,7 +3,7 @@ import { hybridTimeOf, wallMsOf } from '../bytes/hybrid-time.js'
 import type { Catalog, CatalogHistory, HistorySettings } from '../catalog.js'
 import { CaskadeError } from '../errors.js'
 import type { HistoryStatus } from '../store-history.js'
-import { cursorOf, endOfTime } from './cursor-format.js'
+import { cursorAfter } from './timeline-format.js'
 
 const defaults: HistorySettings = { keepMs: 86_400_000, bytesMax: 4 * 2 ** 30 }
 const least: HistorySettings = { keepMs: 1000, bytesMax: 1 << 20 }
@@ -26,7 +26,7 @@ export function withHistory(catalog: Catalog, given: Partial<HistorySettings> | 
   const { history: before = { ...defaults, since }, ...rest } = catalog
   if (given === false) return rest
   const { keepMs = before.keepMs, bytesMax = before.bytesMax } = given
-  return { ...rest, history: { keepMs, bytesMax, since: before.since } }
+  return { ...rest, history: { ...before, keepMs, bytesMax } }
 }
 
 export const historyOff = (): CaskadeError =>
@@ -43,8 +43,8 @@ export function historyStatusOf(catalog: Catalog | undefined, closed: number, by
     isOn: true,
     keepMs,
     bytesMax,
-    oldest: cursorOf(catalog.id, endOfTime(since)),
-    newest: cursorOf(catalog.id, endOfTime(newest)),
+    oldest: cursorAfter(catalog, since),
+    newest: cursorAfter(catalog, newest),
     keptMs: wallMsOf(newest) - wallMsOf(since),
     bytes,
   }

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import type { Catalog, HistorySettings, StoreCatalog } from '../catalog.js'
+import { hybridTimeOf } from '../bytes/hybrid-time.js'
+import type { Catalog, CatalogHistory, HistorySettings, StoreCatalog } from '../catalog.js'
 import { CaskadeError } from '../errors.js'
 import { derivedKeys } from '../hidden-key-format.js'
 import type { IndexBuilder } from '../indexes/index-builder.js'
@@ -13,9 +14,10 @@ import type { Store, StoreEvent } from '../store.js'
 import type { HistoryPosition, HistoryStatus, StoreHistory } from '../store-history.js'
 import type { StoreIndexes } from '../store-indexes.js'
 import { valueTag } from '../value-tag.js'
+import { hasAhead, isAheadOfClock, withAhead } from './clock-lead-policy.js'
 import { CommitTimes } from './commit-times.js'
 import { Commits, markOfTime, type PlainWrites } from './commits.js'
-import { CursorTooOldError, comparePositions, cursorOf, endOfTime, isBetweenCommits } from './cursor-format.js'
+import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
 import { HistoryFeed, type SourcePage } from './history-feed.js'
 import {
   endOfHistoryKey,
@@ -28,7 +30,10 @@ import {
 } from './history-format.js'
 import { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history-policy.js'
 import { ChangeList, HistorySpace, type HistoryStore } from './history-records.js'
+import { HistoryWitness } from './history-witness.js'
 import { RecentCommits } from './recent-commits.js'
+import { cursorAfter } from './timeline-format.js'
+import { begunAt, withTimeline } from './timeline-policy.js'
 
 /** What a store gives its catalog. */
 export interface CatalogHost {
@@ -59,6 +64,7 @@ const changesPerPageMax = 2000
 const becomingCluster = () => new CaskadeError('CASKADE_UNAVAILABLE', 'this node is becoming a cluster: try again')
 
 export const newCatalog = (): Catalog => ({ id: randomBytes(16).toString('hex') })
+export const newTimelineId = (): string => randomBytes(6).toString('hex')
 
 /** The catalog of a store alone, and its history: docs/engine/history.md. */
 export class KeptCatalog implements StoreCatalog {
@@ -74,8 +80,11 @@ export class KeptCatalog implements StoreCatalog {
   /** Only while this store derives hidden writes itself. */
   #active: { readonly commits: Commits; readonly times: CommitTimes; readonly recent: RecentCommits } | undefined
   #isHandedOver = false
-  /** The open has not written yet what it must: see `#begin`. */
-  #isBeginDue = false
+  /** What the open has found and not written yet: see `#begin`. */
+  #start: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
+  #witness: HistoryWitness | undefined
+  /** The time of the newest history record, as far as it is known. */
+  #lastCommit = 0
   #noted: Promise<void> = Promise.resolve()
   /** Readers must not pass these times yet. */
   readonly #holds = new Set<number>()
@@ -134,7 +143,7 @@ export class KeptCatalog implements StoreCatalog {
       status: () => this.#status(),
       read: async (request) => {
         this.#checkOwn()
-        this.#begin()
+        this.#beginReading()
         return this.#feed.read(request)
       },
     }
@@ -144,9 +153,14 @@ export class KeptCatalog implements StoreCatalog {
   open(): void {
     this.#isHandedOver = this.#state?.handedOverAt !== undefined
     if (this.#state === undefined || this.#state.isBare === true || this.#isHandedOver) return
-    this.#activate()
-    this.#isBeginDue = !this.#host.isReadOnly
+    const { latest, mayHaveLost } = this.#recover()
+    this.#activate(latest)
+    const { isReadOnly, store } = this.#host
+    // Below the first time that is closed, and the one before it.
+    const began = hybridTimeOf(store.clock.now()) - 2
+    if (!isReadOnly) this.#start = { from: this.latest, began, mayHaveLost }
     this.#trying(() => this.#begin())
+    this.#trying(() => this.#noteClockLead())
     this.#builder.wake()
   }
 
@@ -162,15 +176,34 @@ export class KeptCatalog implements StoreCatalog {
     return this.#active?.times.latest ?? 0
   }
 
-  #activate(): void {
+  /** From which time commits go on, and whether writes that a reader has got may be lost. */
+  #recover(): { latest: number; mayHaveLost: boolean } {
+    const { openIn, reserved, past, value } = this.#state!
+    if (openIn === undefined) return { latest: reserved, mayHaveLost: past === 'repaired' }
+    const isRead = this.#trying(() => {
+      this.#lastCommit = this.#lastCommitUpTo(Number.MAX_SAFE_INTEGER)
+    })
+    const testimony = HistoryWitness.read(this.#host.witnesses, openIn)
+    const mayHaveLost = past === 'repaired' || testimony === undefined || testimony.commit > this.#lastCommit
+    // The reservation is seconds ahead of the clock, so it counts only if nothing better is known.
+    const closed = isRead && !mayHaveLost && value.history !== undefined ? testimony.closed : undefined
+    // A read-only store must give no cursor beyond the time from which the next writer goes on.
+    const bound = closed ?? (this.#host.isReadOnly ? 0 : reserved)
+    return { latest: Math.max(bound, this.#lastCommit), mayHaveLost }
+  }
+
+  /** The time of the last history record up to this one, or else the beginning of the history. */
+  #lastCommitUpTo(time: number): number {
+    const range = { gte: historyKeys.gte, lte: historyKeyAfter(endOfTime(time)), reverse: true, limit: 1 }
+    const since = this.value!.history?.since ?? 0
+    for (const { keyBytes, keyStart } of this.#host.store.borrowRange(range))
+      return Math.max(since, timeOfHistoryKey(keyBytes, keyStart))
+    return since
+  }
+
+  #activate(latest: number): void {
     const { store, plain, everySecond, isReadOnly } = this.#host
-    const times = new CommitTimes(this.#state!.reserved, store.clock.now)
-    // A commit does not wait for its reservation, so a crash may have left it without one.
-    if (this.#state!.openIn !== undefined)
-      this.#trying(() => {
-        for (const { keyBytes, keyStart } of store.borrowRange({ ...historyKeys, reverse: true, limit: 1 }))
-          times.latest = Math.max(times.latest, timeOfHistoryKey(keyBytes, keyStart))
-      })
+    const times = new CommitTimes(latest, store.clock.now)
     const commits = new Commits(plain, times, store.clock, (time, records, bytes) =>
       this.#committed(time, records, bytes),
     )
@@ -185,36 +218,77 @@ export class KeptCatalog implements StoreCatalog {
    * gets a change until it has been done.
    */
   #begin(): void {
-    if (!this.#isBeginDue) return
+    if (this.#start === undefined) return
+    const { mayHaveLost, ...start } = this.#start
     const { commits, times } = this.#active!
     const { past, openIn, hasStaleIndexes, ...state } = this.#state!
-    const { witnesses } = this.#host
     let value = hasStaleIndexes === true ? withStale(state.value) : state.value
-    const isWitnessed = openIn !== undefined && witnesses?.read(openIn) !== undefined
-    if (past === 'copied') {
-      const history = value.history && { ...value.history, since: times.close() }
-      value = { ...value, ...newCatalog(), ...(history && { history }) }
-    } else if (value.history !== undefined && (past === 'repaired' || (openIn !== undefined && !isWitnessed)))
-      commits.reset()
-    this.#note({ ...state, value, ...(isWitnessed && { openIn }) })
-    this.#isBeginDue = false
+    const { history } = value
+    if (past === 'copied')
+      value = { ...value, ...newCatalog(), ...(history && { history: begunAt(history, times.close(), '') }) }
+    else if (history !== undefined) {
+      if (mayHaveLost) commits.reset()
+      // Opens without a reader share one timeline, so that many short runs of a program do not fill the catalog.
+      if (history.timelines?.at(-1)?.id !== '')
+        value = { ...value, history: withTimeline(history, { id: '', ...start }) }
+    }
+    this.#note({ ...state, value })
+    this.#start = undefined
+    // Until the new witness is in the manifest, the next open needs the old one.
+    this.#noted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
+  }
+
+  /** A timeline gets its id before its first cursor. */
+  #beginReading(): void {
+    this.#begin()
+    this.#trying(() => this.#noteClockLead())
+    const history = this.value?.history
+    const last = history?.timelines?.at(-1)
+    if (last?.id !== '' || !this.#mayNote) return
+    this.#noteHistory({ ...history!, timelines: history!.timelines!.with(-1, { ...last, id: newTimelineId() }) })
+  }
+
+  /** Notes it for backups if commits get times ahead of the clock. */
+  #noteClockLead(): void {
+    const history = this.value?.history
+    if (history === undefined || !this.#mayNote) return
+    const { clock } = this.#host.store
+    const clockMs = clock.now() - (clock.behindMs ?? 0)
+    const [now, to] = [hybridTimeOf(clockMs), Math.max(this.latest, hybridTimeOf(clock.latestMs))]
+    if (!isAheadOfClock(to, clockMs) || to <= history.since || hasAhead(history, { from: now, to })) return
+    // The clock may have been ahead ever since the last commit whose time has passed.
+    const from = hasAhead(history, { from: now, to: now }) ? now : Math.min(now, this.#lastCommitUpTo(now))
+    this.#noteHistory(withAhead(history, { from, to }))
+  }
+
+  get #mayNote(): boolean {
+    return this.#active !== undefined && !this.#host.isReadOnly && !this.#isStopped
+  }
+
+  #noteHistory(history: CatalogHistory): void {
+    this.#note({ ...this.#state!, value: { ...this.value!, history } })
   }
 
   /** If it throws, nothing has changed. */
   #note(state: CatalogState): void {
     const { witnesses, note } = this.#host
     const active = this.#active
-    const reserved = Math.max(state.reserved, active?.times.latest ?? 0)
+    const reserved = Math.max(state.reserved, this.latest)
     const needsWitness = active !== undefined && state.value.history !== undefined && state.openIn === undefined
-    const witness = needsWitness ? witnesses?.create() : undefined
-    witness?.set(0)
-    witness?.close()
-    const next = { ...state, reserved, ...(needsWitness && { openIn: witness?.id ?? '' }) }
+    const witness = needsWitness ? new HistoryWitness(witnesses) : undefined
+    witness?.noteCommit(0)
+    if (active !== undefined) (witness ?? this.#witness)?.noteClosed(this.latest)
+    const next = { ...state, reserved, ...(witness && { openIn: witness.id }) }
     try {
       this.#noted = note(next)
     } catch (error) {
-      if (witness !== undefined) witnesses!.remove(witness.id)
+      witness?.close()
+      HistoryWitness.remove(witnesses, witness?.id)
       throw error
+    }
+    if (witness !== undefined) {
+      this.#witness?.close()
+      this.#witness = witness
     }
     // The store has noted the failure, and readers get it.
     this.#noted.catch(() => {})
@@ -246,7 +320,7 @@ export class KeptCatalog implements StoreCatalog {
     const state = isFirst ? { ...this.#firstState(), ...(this.#isHandedOver && { handedOverAt: -1 }) } : this.#state!
     if (isFirst && !this.#isHandedOver) {
       this.#note(state)
-      this.#activate()
+      this.#activate(0)
     }
     this.#note({ ...state, value: edit(state.value) })
     this.#wake?.()
@@ -308,7 +382,11 @@ export class KeptCatalog implements StoreCatalog {
     checkHistorySettings(settings)
     this.#checkOwn()
     if (settings === false && this.value?.history === undefined) return
-    await this.change((catalog) => withHistory(catalog, settings, this.#active!.times.close()))
+    await this.change((catalog) => {
+      const changed = withHistory(catalog, settings, this.#active!.times.close())
+      const { history } = changed
+      return history && !catalog.history ? { ...changed, history: begunAt(history, history.since, '') } : changed
+    })
     await this.#trimming
     await this.#trim()
   }
@@ -316,7 +394,7 @@ export class KeptCatalog implements StoreCatalog {
   async #status(): Promise<HistoryStatus> {
     this.#checkOwn()
     if (this.value?.history === undefined) return { isOn: false }
-    this.#begin()
+    this.#beginReading()
     const { end } = await this.#read(undefined, 0)
     return historyStatusOf(this.value, end.time, this.#space.bytes)
   }
@@ -324,9 +402,10 @@ export class KeptCatalog implements StoreCatalog {
   handOver(): number {
     const state = this.#state
     if (state !== undefined && state.isBare !== true && !this.#isHandedOver) {
-      this.#begin()
-      this.#active!.times.close()
-      this.#note({ ...this.#state!, handedOverAt: this.#host.store.stats().sequence })
+      this.#beginReading()
+      // Without the rest of the reservation, or the cluster would begin ahead of the clock.
+      const reserved = this.#active!.times.close()
+      this.#note({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
       this.#stopLooking?.()
       this.#active = undefined
       this.#host.use(undefined)
@@ -351,7 +430,11 @@ export class KeptCatalog implements StoreCatalog {
     const { times, recent } = this.#active!
     const nowMs = this.#host.store.clock.latestMs
     if (times.due(nowMs) !== 0) this.#reserve(nowMs)
-    if (records === 0) return
+    if (records === 0) {
+      if (this.value!.history !== undefined) this.#witness?.noteClosed(times.latest)
+      return
+    }
+    this.#lastCommit = time
     if (records === 1) recent.add(time)
     else recent.skip(time)
     this.#space.writtenBytes += bytes + records * recordBytes
@@ -403,10 +486,11 @@ export class KeptCatalog implements StoreCatalog {
     await (firstTime === undefined || this.#active?.recent.from(firstTime) ? null : prepareScan(store))
     if (this.#isHandedOver) throw becomingCluster()
     if (this.#active === undefined) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
-    const { id, history } = this.value!
+    const { history } = this.value!
     if (history === undefined) throw historyOff()
     const oldest = endOfTime(history.since)
-    if (after !== undefined && comparePositions(after, oldest) < 0) throw new CursorTooOldError(cursorOf(id, oldest))
+    if (after !== undefined && comparePositions(after, oldest) < 0)
+      throw new CursorTooOldError(cursorAfter(this.value!, oldest.time))
     const { times, recent } = this.#active!
     const nowMs = store.clock.now()
     if (!isReadOnly) this.#reserve(nowMs)
@@ -417,7 +501,10 @@ export class KeptCatalog implements StoreCatalog {
     const isFull = () => list.bytes >= pageBytes || list.changes.length >= changesPerPageMax
     const known = after && recent.from(firstTime!)
     const end = after && (known ? this.#fetch(known, closed, list, isFull) : this.#scan(after, closed, list, isFull))
+    const lastCommit = this.#lastCommit
     await Promise.all([this.#noted, isReadOnly ? undefined : store.durable()])
+    this.#witness?.noteCommit(lastCommit)
+    this.#witness?.noteClosed(latest)
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
   }
 
@@ -476,6 +563,7 @@ export class KeptCatalog implements StoreCatalog {
 
   async #trim(): Promise<void> {
     if (this.#active === undefined) return
+    this.#trying(() => this.#noteClockLead())
     const { times } = this.#active
     const { history } = this.value!
     const isDiskFull = this.#host.isDiskFull()
@@ -498,6 +586,7 @@ export class KeptCatalog implements StoreCatalog {
 
   /** Ends the readers. */
   stop(): void {
+    this.#trying(() => this.#noteClockLead())
     this.#isStopped = true
     this.#feed.close()
     this.#stopLooking?.()
@@ -508,15 +597,16 @@ export class KeptCatalog implements StoreCatalog {
   close(isOnDisk: boolean): void {
     const times = this.#active?.times
     this.#active = undefined
+    this.#witness?.close()
     if (this.#state === undefined || this.#host.isReadOnly) return
     const { openIn, ...state } = this.#state
-    if (times !== undefined && isOnDisk && !this.#isBeginDue)
+    if (times !== undefined && isOnDisk && this.#start === undefined)
       this.#trying(() => this.#note({ ...state, reserved: times.latest }))
     this.distrust(openIn)
   }
 
   /** The next open takes it that writes were lost, unless the store is closed with all of them on disk. */
   distrust(openIn = this.#state?.openIn): void {
-    if (openIn) this.#host.witnesses?.remove(openIn)
+    HistoryWitness.remove(this.#host.witnesses, openIn)
   }
 }

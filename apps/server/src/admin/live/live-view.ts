@@ -86,7 +86,7 @@ export class LiveView {
 
   async #send(builder: UpdateBuilder): Promise<void> {
     const { ring, ...built } = await builder.next()
-    const rest = { ...built, backup: this.#sources.backups.target.times }
+    const rest = { ...built, backup: this.#sources.backups.target.reported }
     const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
     const short = event(rest)
     let whole: Buffer | undefined

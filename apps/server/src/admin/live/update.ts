@@ -20,7 +20,7 @@ export interface Update {
   changes: Change[]
   warnings: (Warning & { node: number })[]
   /** In milliseconds since the epoch, as `caskade backup run` has reported them. 0: it has not. */
-  backup?: { restorableAt: number; provenAt: number }
+  backup?: { restorableAt: number; provenAt: number; problems: readonly string[] }
   /** Absent: it is as in the update before. */
   ring?: Ring
 }

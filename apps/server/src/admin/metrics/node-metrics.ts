@@ -125,12 +125,22 @@ export function createMetrics(sources: MetricSources): Metrics {
   gauge(
     'caskade_backup_restorable_time_seconds',
     'The newest moment that the target of "caskade backup run" can restore, in seconds since the epoch; 0 if none has reported.',
-    () => sources.backups.target.times.restorableAt / 1000,
+    () => sources.backups.target.reported.restorableAt / 1000,
   )
   gauge(
     'caskade_backup_proven_time_seconds',
     'When a restore has last proven that target, in seconds since the epoch; 0 if never.',
-    () => sources.backups.target.times.provenAt / 1000,
+    () => sources.backups.target.reported.provenAt / 1000,
+  )
+  gauge(
+    'caskade_backup_problems',
+    'Problems that the runner of that backup has now. "caskade status" names them.',
+    () => sources.backups.target.reported.problems.length,
+  )
+  counter(
+    'caskade_backup_failures_total',
+    'Failures of that runner since its start.',
+    () => sources.backups.target.reported.failures,
   )
   gauge(
     'caskade_event_loop_delay_p99_seconds',

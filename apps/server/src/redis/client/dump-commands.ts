@@ -49,22 +49,26 @@ export const load = answering('caskade.load', async ({ node }, args) => {
   return ok
 })
 
-/** CASKADE.BACKUP SETTINGS | BUCKET prefix json | REPORT restorable-at proven-at */
+/** CASKADE.BACKUP SETTINGS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
 export const backup = answering('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   if (is('settings', 2)) {
     // A continuous backup has no users, and whoever makes it need not see the hashes of their passwords.
     const { catalog } = node.router.history
     const withoutUsers = catalog && { ...catalog, users: undefined, userChanges: undefined }
-    const text = JSON.stringify({ catalog: withoutUsers, buckets: bucketSettingsOf(node.router) })
+    const isCluster = node.router.route.epoch !== 0
+    const text = JSON.stringify({ catalog: withoutUsers, buckets: bucketSettingsOf(node.router), isCluster })
     return (out) => out.bulkBytes(Buffer.from(text))
   }
   if (is('bucket', 4)) {
     node.users.log.action(user.name, 'caskade.backup bucket', link.address)
     await putBucket(node.router, checkPrefix(copyOf(args, 2)), copyOf(args, 3).toString())
-  } else if (is('report', 4))
-    await node.backups.target.report({ restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
-  else throw new RangeError('CASKADE.BACKUP takes SETTINGS, BUCKET prefix json or REPORT restorable-at proven-at')
+  } else if (is('report', 4) || is('report', 5)) {
+    const health = args.count === 4 ? {} : parsed(copyOf(args, 4).toString())
+    if (typeof health !== 'object') throw new RangeError('the last argument of REPORT is a JSON object')
+    await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
+  } else
+    throw new RangeError('CASKADE.BACKUP takes SETTINGS, BUCKET prefix json or REPORT restorable-at proven-at [json]')
   return ok
 })
 

@@ -2,7 +2,7 @@ import {
   type Catalog,
   CursorTooOldError,
   comparePositions,
-  cursorOf,
+  cursorAfter,
   endOfHistoryKey,
   endOfTime,
   type HistoryChange,
@@ -29,11 +29,11 @@ export const historyRange = (revision: number, after: HistoryPosition | undefine
 })
 
 /** Throws if a leader has removed changes after the position, or no longer writes any. */
-export function historyPageOf({ id }: Catalog, after: HistoryPosition | undefined, page: ListedPage): SourcePage {
+export function historyPageOf(catalog: Catalog, after: HistoryPosition | undefined, page: ListedPage): SourcePage {
   const { since, latest, isCut } = page.history!
   if (since === 0) throw historyOff()
   if (after !== undefined && comparePositions(after, endOfTime(since)) < 0)
-    throw new CursorTooOldError(cursorOf(id, endOfTime(since)))
+    throw new CursorTooOldError(cursorAfter(catalog, since))
   const changes: HistoryChange[] = []
   // The parts of a Buffer take longer to make.
   const bytes = new Uint8Array(page.records.buffer, page.records.byteOffset, page.records.length)

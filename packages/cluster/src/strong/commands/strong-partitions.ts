@@ -659,6 +659,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#options.store
   }
 
+  /** See `StrongNode.times`. */
+  get times(): StrongNode['times'] {
+    return this.#node.times
+  }
+
   /** See `StrongNode.appliedEntry`. */
   appliedEntry(partition: number): ReturnType<StrongNode['appliedEntry']> {
     return this.#node.appliedEntry(partition)

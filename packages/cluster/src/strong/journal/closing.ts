@@ -13,6 +13,8 @@ import { judgingMs, type StrongParts } from './strong-parts.js'
  * docs/cluster/history.md has the rules. Nothing is sent or written while nobody reads.
  */
 export class Closing {
+  /** This process has noted a time for a reader. */
+  hasNoted = false
   readonly #parts: StrongParts
   readonly #data: OwnerData
   #round = 0
@@ -48,6 +50,7 @@ export class Closing {
     if (catalog === undefined) return
     const timeMs = Math.min(askedMs, Math.floor(Math.max(now.wallMs, this.#parts.judgedMs)))
     const ticket = this.#data.noteTime(timeMs)
+    this.hasNoted = true
     this.#parts.sendToNode(from, { kind: 'noted', boot, round, timeMs, version: leases.version }, ticket)
   }
 
@@ -68,6 +71,7 @@ export class Closing {
       time = Math.min(time, Math.max(owner.appliedTime, Math.min(hybridTimeOf(notedMs), this.nextTime(owner)) - 1))
     }
     const ticket = this.#data.noteTime(latestMs)
+    this.hasNoted = true
     this.#parts.storage.commit()
     return { time, ticket }
   }

@@ -111,6 +111,11 @@ export class Leases {
     return Math.max(time + usedMs * 4096, this.timeOf(owner.leader))
   }
 
+  /** The highest `timeOf`. */
+  get latestTime(): number {
+    return Math.max(0, ...Array.from(this.#granted.values(), ({ time }) => time))
+  }
+
   /** The hybrid time that the leader had when it last asked for leases. */
   timeOf(leader: MemberNumber): number {
     return this.#granted.get(leader)?.time ?? 0

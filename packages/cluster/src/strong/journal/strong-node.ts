@@ -1,4 +1,4 @@
-import type { Catalog } from '@caskade/engine'
+import { type Catalog, hybridTimeOf } from '@caskade/engine'
 import { type MemberNumber, sameMembers } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
@@ -107,6 +107,7 @@ export class StrongNode {
   beats = 0
   beatsMs = 0
   readonly closing: Closing
+  readonly #foundTime: number
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
@@ -175,6 +176,7 @@ export class StrongNode {
       touch,
     })
     this.#restore()
+    this.#foundTime = Math.max(hybridTimeOf(storage.notedMs), ...Array.from(this.#present(), ({ time }) => time))
     if (storage.isDamaged) for (const [partition, term] of terms) this.#noteDamage(partition, term)
     if (storage.wentDown || storage.isDamaged) storage.noteRecovered()
     if (storage.isDamaged) this.#data.dropLog()
@@ -505,6 +507,13 @@ export class StrongNode {
   appliedTime(partition: number): number {
     const { appliedTime, time } = this.#owners[partition]!
     return appliedTime || time
+  }
+
+  /** Hybrid times: the latest one that was `found` on the disk at the start, and the `latest` of an applied entry or a leader. */
+  get times(): { readonly found: number; readonly latest: number; readonly hasNoted: boolean } {
+    const applied = Array.from(this.#present(), ({ appliedTime }) => appliedTime)
+    const latest = Math.max(this.#parts.leases.latestTime, ...applied)
+    return { found: this.#foundTime, latest, hasNoted: this.closing.hasNoted }
   }
 
   /** The hybrid time that a partition has reached here. It may be ahead of the clock. */

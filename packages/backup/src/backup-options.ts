@@ -1,0 +1,62 @@
+import type { TargetOptions } from './repository.js'
+
+export type BackupEvent =
+  /** Where it writes: a URL or an absolute path. */
+  | { readonly type: 'begun'; readonly place: string }
+  /** So many records of a base are listed. */
+  | { readonly type: 'progress'; readonly records: number }
+  | { readonly type: 'base'; readonly records: number; readonly at: Date }
+  /** The newest moment that can be restored. */
+  | { readonly type: 'restorable'; readonly at: Date }
+  /** The moments until the next base cannot be restored. */
+  | { readonly type: 'gap'; readonly reason: string }
+  /** Changes are still written, but clocks do not allow an exact restore of the present moments. */
+  | { readonly type: 'unsure'; readonly reason: string }
+  | { readonly type: 'pruned'; readonly objects: number }
+  /** It tries again. */
+  | { readonly type: 'failure'; readonly error: Error }
+
+export interface BackupOptions extends TargetOptions {
+  /** Without `key` it must be false. */
+  encryption?: boolean | undefined
+  /** Makes one base and resolves, or rejects at the first failure. Otherwise it runs until `signal` aborts. */
+  once?: boolean | undefined
+  /** After each base, removes what older moments need. Default: nothing is removed. */
+  keepMs?: number | undefined
+  /** Default a day. */
+  baseEveryMs?: number | undefined
+  /** Default 5 s. */
+  pieceEveryMs?: number | undefined
+  /** So fast a base is read. Default 32 MiB. 0: no limit. */
+  bytesPerSecond?: number | undefined
+  /** Of the records in one object of a base. Default 8 MiB. */
+  partBytes?: number | undefined
+  /** So often a base notes how far it is, for the next run. Default a minute. */
+  progressEveryMs?: number | undefined
+  onEvent?: ((event: BackupEvent) => void) | undefined
+}
+
+export type Timing = Record<'baseEveryMs' | 'pieceEveryMs' | 'bytesPerSecond' | 'partBytes' | 'progressEveryMs', number>
+
+const defaults: Timing = {
+  baseEveryMs: 86_400_000,
+  pieceEveryMs: 5000,
+  bytesPerSecond: 32 << 20,
+  partBytes: 8 << 20,
+  progressEveryMs: 60_000,
+}
+
+export function checkAmount(name: string, value: unknown): void {
+  if (value !== undefined && !(typeof value === 'number' && value >= 0))
+    throw new RangeError(`${name} is a number from 0, not ${value}`)
+}
+
+export function timingOf(options: BackupOptions): Timing {
+  const timing = { ...defaults }
+  for (const name of [...(Object.keys(defaults) as (keyof Timing)[]), 'keepMs'] as const) {
+    checkAmount(name, options[name])
+    if (name !== 'keepMs') timing[name] = options[name] ?? defaults[name]
+  }
+  timing.partBytes ||= 1
+  return timing
+}

@@ -1,0 +1,88 @@
+import type { TimeSpan } from '@caskade/engine'
+import type { Contents, Piece } from './object-name-format.js'
+
+/* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */
+
+/** The history of one past without a gap. */
+export interface Chain extends TimeSpan {
+  /** They ascend by `from`. Of a piece that `isCut`, the commits after `to` are of another past. */
+  readonly pieces: readonly (Piece & { readonly isCut?: true })[]
+  /** That of `to`. */
+  readonly timeline: string
+  /** The number of the last takeover for the newest of its timelines that has one. */
+  readonly takeover: number
+}
+
+/** Pieces of one timeline that touch or overlap. */
+interface Stretch {
+  readonly from: number
+  to: number
+  readonly pieces: Piece[]
+  readonly parent: Stretch | undefined
+}
+
+/** The present past is last: they ascend by `takeover`, then by time. */
+export function chainsOf({ pieces, takeovers }: Contents): Chain[] {
+  const stretches: Stretch[] = []
+  const newest = new Map<string, Stretch>()
+  for (const piece of pieces) {
+    const { from, to, timeline } = piece
+    const own = newest.get(timeline)
+    if (own !== undefined && from <= own.to) {
+      own.to = Math.max(own.to, to)
+      own.pieces.push(piece)
+      continue
+    }
+    const parent = newest.get(piece.parent)
+    const isJoined = parent !== undefined && parent.from < from && from <= parent.to
+    stretches.push({ from, to, pieces: [piece], parent: isJoined ? parent : undefined })
+    newest.set(timeline, stretches.at(-1)!)
+  }
+  const continued = new Set(stretches.filter(({ from, parent }) => parent?.to === from).map(({ parent }) => parent))
+  const numbers = new Map(takeovers.map(({ timeline, number }) => [timeline, number]))
+  return stretches
+    .filter((stretch) => !continued.has(stretch))
+    .map((last) => chainUpTo(last, numbers))
+    .sort((a, b) => a.takeover - b.takeover || a.to - b.to)
+}
+
+function chainUpTo(last: Stretch, numbers: ReadonlyMap<string, number>): Chain {
+  const lists: Chain['pieces'][] = []
+  let end = last.to
+  let takeover: number | undefined
+  for (let stretch: Stretch | undefined = last; stretch !== undefined; stretch = stretch.parent) {
+    const before = stretch.pieces.filter(({ from }) => from < end)
+    lists.unshift(before.map((piece) => (piece.to > end ? { ...piece, to: end, isCut: true } : piece)))
+    takeover ??= numbers.get(stretch.pieces[0]!.timeline)
+    end = stretch.from
+  }
+  return { from: end, to: last.to, pieces: lists.flat(), timeline: last.pieces[0]!.timeline, takeover: takeover ?? 0 }
+}
+
+/** `undefined`: the chain does not have this time. */
+export const timelineIn = ({ pieces }: Chain, time: number): string | undefined =>
+  pieces.find(({ from, to }) => from < time && time <= to)?.timeline
+
+/** Few pieces that have all commits after `from`, up to `to`. The chain must have these times. */
+export function piecesBetween({ pieces }: Chain, from: number, to: number): Chain['pieces'] {
+  const chosen: Piece[] = []
+  for (let at = from, i = 0; at < to; at = chosen.at(-1)!.to) {
+    let best = pieces[i]!
+    for (; i < pieces.length && pieces[i]!.from <= at; i++) if (pieces[i]!.to > best.to) best = pieces[i]!
+    chosen.push(best)
+  }
+  return chosen
+}
+
+/**
+ * Whether another copy of the database keeps the target: it was there before `timeline`, has taken it back, and has written
+ * changes after `aliveAfter`.
+ */
+export function isKeptByAnother({ takeovers, pieces }: Contents, timeline: string, aliveAfter: number): boolean {
+  const holder = takeovers.at(-1)?.timeline
+  const firstTakeoverOf = (id: string | undefined) => takeovers.findIndex((takeover) => takeover.timeline === id)
+  return (
+    firstTakeoverOf(holder) < firstTakeoverOf(timeline) &&
+    pieces.some((piece) => piece.timeline === holder && piece.to > aliveAfter)
+  )
+}

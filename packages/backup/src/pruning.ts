@@ -1,0 +1,23 @@
+import { hybridTimeOf } from '@caskade/engine'
+import { pruneBefore } from './coverage-policy.js'
+import type { Repository } from './repository.js'
+
+/** Removes what only moments before `oldestMs` need. Resolves to the number of objects. */
+export async function pruneRepository(repository: Repository, oldestMs: number): Promise<number> {
+  const contents = await repository.contents()
+  const { bases, pieces, unsure, takeovers } = contents
+  const before = pruneBefore(contents, hybridTimeOf(oldestMs))
+  if (before === 0) return 0
+  const parts = await repository.target.list('parts')
+  const keptTimelines = new Set(pieces.filter(({ to }) => to > before).map(({ timeline }) => timeline))
+  const namesOf = (objects: readonly { name: string }[]) => objects.map(({ name }) => name)
+  // In this order, so that an interruption leaves no base without its parts.
+  const groups = [
+    namesOf(bases.filter(({ from }) => from < before)),
+    parts.filter((name) => Number(/^parts\/(\d{16})\//.exec(name)?.[1]) < before),
+    namesOf([...pieces, ...unsure].filter(({ to }) => to <= before)),
+    namesOf(takeovers.slice(0, -1).filter(({ timeline }) => !keptTimelines.has(timeline))),
+  ]
+  for (const names of groups) await repository.remove(names)
+  return groups.flat().length
+}

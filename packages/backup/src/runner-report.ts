@@ -1,0 +1,68 @@
+import type { BackupEvent } from './backup-options.js'
+import type { BackupState, Source } from './source.js'
+
+type Task = 'backup' | 'target' | 'prune' | 'proofs' | 'report' | 'clocks'
+
+/** What a runner tells its database and its caller. It outlasts the runner's failures. */
+export class RunnerReport {
+  /** In milliseconds since 1970. 0: none. */
+  restorableAt = 0
+  provenAt = 0
+  readonly #source: Source
+  readonly #onEvent: ((event: BackupEvent) => void) | undefined
+  /** Of the tasks whose last attempt has failed. */
+  readonly #problems = new Map<Task, string>()
+  #failures = 0
+  #lastFailure: BackupState['lastFailure']
+
+  constructor(source: Source, onEvent: ((event: BackupEvent) => void) | undefined) {
+    this.#source = source
+    this.#onEvent = onEvent
+  }
+
+  fail(task: Task, error: Error): void {
+    this.#problems.set(task, error.message)
+    this.#failures++
+    this.#lastFailure = { at: Date.now(), reason: error.message }
+    this.#onEvent?.({ type: 'failure', error })
+  }
+
+  succeed(task: Task): void {
+    this.#problems.delete(task)
+  }
+
+  hasFailed(task: Task): boolean {
+    return this.#problems.has(task)
+  }
+
+  /** For work whose failure must not hold up the pieces. Resolves to `undefined` then. */
+  async aside<T>(task: Task, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      const result = await work()
+      this.succeed(task)
+      return result
+    } catch (error) {
+      if (!signal?.aborted) this.fail(task, error as Error)
+      return undefined
+    }
+  }
+
+  noteClocks(reason: string | undefined): void {
+    if (reason !== undefined && !this.hasFailed('clocks')) this.#onEvent?.({ type: 'unsure', reason })
+    if (reason === undefined) this.succeed('clocks')
+    else this.#problems.set('clocks', reason)
+  }
+
+  send(): Promise<void> {
+    const { restorableAt, provenAt } = this
+    // If it arrives, the report itself has worked.
+    const problems = [...this.#problems].filter(([task]) => task !== 'report').map(([, reason]) => reason)
+    return this.#source.report({
+      restorableAt,
+      provenAt,
+      problems,
+      failures: this.#failures,
+      lastFailure: this.#lastFailure,
+    })
+  }
+}

@@ -1,0 +1,67 @@
+import { type Catalog, cursorAfter, type Timeline, type TimeSpan, timelineAt } from '@caskade/engine'
+import type { Point } from './object-name-format.js'
+import type { Settings } from './repository.js'
+import type { Source } from './source.js'
+
+/** No failure: the runner compares the database with the target again, as at its start. */
+export class StartAgain extends Error {}
+
+/**
+ * The past of a database, as a runner has found it. A database that has started again may have another one. So the runner
+ * calls `confirm` between each read and the write that makes it count.
+ */
+export class SourcePast {
+  readonly #source: Source
+  readonly #catalog: Catalog
+  readonly #timelines: readonly Timeline[]
+  /** As of the last `confirm`. */
+  ahead: readonly TimeSpan[] = []
+  isCluster = false
+
+  /** The history must have been read before, which gives the timeline its id. */
+  constructor(source: Source, catalog: Catalog) {
+    this.#source = source
+    this.#catalog = catalog
+    this.#timelines = catalog.history?.timelines ?? []
+  }
+
+  get newest(): Timeline {
+    return this.#timelines.at(-1) ?? { id: '', from: 0, began: 0 }
+  }
+
+  /** Resolves to the present settings. Throws `StartAgain` if the database has begun another timeline. */
+  async confirm(): Promise<Settings> {
+    const { catalog, buckets, isCluster = false } = await this.#source.settings()
+    const history = catalog?.history
+    if (catalog?.id !== this.#catalog.id || history?.timelines?.at(-1)?.id !== this.#timelines.at(-1)?.id)
+      throw new StartAgain()
+    this.ahead = history?.ahead ?? []
+    this.isCluster = isCluster
+    return {
+      catalog: { ...catalog, history: history && { ...history, timelines: undefined, ahead: undefined } },
+      buckets,
+    }
+  }
+
+  pointAt(time: number): Point {
+    return { time, timeline: timelineAt({ timelines: this.#timelines }, time)?.id ?? '' }
+  }
+
+  /** The last time of the timeline that has this one. */
+  endOfTimelineAt(time: number): number {
+    return this.#timelines.find(({ from }) => from >= time)?.from ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Of a point without a timeline, only the database can tell: it answers its cursor with a reset. */
+  mayHave({ time, timeline }: Point): boolean {
+    return timeline === '' || timeline === this.pointAt(time).timeline
+  }
+
+  isKept({ time }: Point): boolean {
+    return time >= (this.#catalog.history?.since ?? 0)
+  }
+
+  cursorOf({ time, timeline }: Point): string {
+    return cursorAfter(timeline === '' ? { id: this.#catalog.id } : this.#catalog, time)
+  }
+}

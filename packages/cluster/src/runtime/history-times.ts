@@ -1,0 +1,153 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  CaskadeError,
+  type Catalog,
+  type CatalogHistory,
+  hasAhead,
+  hybridTimeOf,
+  isAheadOfClock,
+  newTimelineId,
+  withAhead,
+  withTimeline,
+} from '@caskade/engine'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import { protocolOf, timelineProtocol } from '../port/protocol.js'
+import type { Topology } from '../port/topology.js'
+import { missingAhead, type TimeReport, timelineStep } from '../strong/commands/history-time-policy.js'
+import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
+
+/** What `HistoryTimes` needs of a `RunningNode`. */
+export interface TimesNode {
+  readonly topology: Topology | undefined
+  readonly now: Now
+  readonly member: MemberNumber
+  readonly strong: Pick<StrongPartitions, 'livingOthers' | 'times'> | undefined
+  ask(to: MemberNumber, question: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined>
+}
+
+type ChangeCatalog = (edit: (catalog: Catalog) => Catalog) => Promise<void>
+
+const question = Buffer.from('{"about":"history-times"}')
+const askMs = 1000
+const joinMs = 3000
+const retryMs = 50
+
+/** Keeps the timelines of a cluster in its catalog, and the spans in which times were ahead of the clocks. */
+export class HistoryTimes {
+  readonly #ownId = newTimelineId()
+  readonly #node: TimesNode
+  readonly #changeCatalog: ChangeCatalog
+  readonly #startedMs: number
+  #isInTimeline = false
+  #joining: Promise<void> | undefined
+  #lookedAtMs: number
+
+  constructor(node: TimesNode, changeCatalog: ChangeCatalog) {
+    this.#node = node
+    this.#changeCatalog = changeCatalog
+    this.#startedMs = Math.floor(node.now.wallMs)
+    this.#lookedAtMs = node.now.monotonicMs
+  }
+
+  get areKept(): boolean {
+    return protocolOf(this.#node.topology ?? {}) >= timelineProtocol
+  }
+
+  /** `undefined`: there is nothing to keep. */
+  get #history(): CatalogHistory | undefined {
+    const history = this.#node.topology?.catalog?.value.history
+    return history?.since && this.areKept ? history : undefined
+  }
+
+  get #revision(): number {
+    return this.#node.topology?.catalog?.revision ?? 0
+  }
+
+  /** Resolves when the catalog here has the timeline in which the cluster runs. Call it before any time is closed. */
+  async join(): Promise<void> {
+    const history = this.#history
+    if (history === undefined || (this.#isInTimeline && history.timelines !== undefined)) return
+    this.#joining ??= this.#join().finally(() => {
+      this.#joining = undefined
+    })
+    await this.#joining
+  }
+
+  async #join(): Promise<void> {
+    for (const deadlineMs = performance.now() + joinMs; performance.now() < deadlineMs; ) {
+      const [revision, history] = [this.#revision, this.#history]
+      if (history === undefined) return
+      const newest = history.timelines?.at(-1)
+      const reports = await this.#gather()
+      const owners = this.#node.topology!.rows.map((rows) => rows.at(-1)!.owners)
+      const step = reports.some((each) => each.revision > revision) ? 'wait' : timelineStep(newest, reports, owners)
+      if (step === 'go on') {
+        this.#isInTimeline = true
+        return
+      }
+      if (step === 'wait') await sleep(retryMs)
+      else
+        await this.#change((found) =>
+          found.timelines?.at(-1)?.id === newest?.id ? withTimeline(found, { id: this.#ownId, ...step }) : found,
+        )
+    }
+    throw new CaskadeError('CASKADE_UNAVAILABLE', 'too few nodes have answered, so the history waits: try again')
+  }
+
+  /** Call it about once a second. It asks the others only if a time is ahead of the clock here. */
+  async noteClockLead(): Promise<void> {
+    const history = this.#history
+    const time = history && this.#node.strong?.times.latest
+    const { wallMs, monotonicMs } = this.#node.now
+    if (time && isAheadOfClock(time, wallMs) && !hasAhead(history, { from: hybridTimeOf(wallMs), to: time })) {
+      const reports = await this.#gather()
+      const unseenMs = this.#node.now.monotonicMs - this.#lookedAtMs
+      await this.#change((found) => {
+        const span = missingAhead(found, time, reports, unseenMs)
+        return span === undefined ? found : withAhead(found, span)
+      })
+    }
+    this.#lookedAtMs = monotonicMs
+  }
+
+  /** Both edits may be repeated, so an unknown outcome is only a reason to try again. */
+  async #change(edit: (history: CatalogHistory) => CatalogHistory): Promise<void> {
+    try {
+      await this.#changeCatalog((catalog) =>
+        catalog.history?.since ? { ...catalog, history: edit(catalog.history) } : catalog,
+      )
+    } catch (error) {
+      const { code, message } = error as CaskadeError
+      throw code === 'CASKADE_UNCERTAIN' ? new CaskadeError('CASKADE_UNAVAILABLE', message) : error
+    }
+  }
+
+  async #gather(): Promise<TimeReport[]> {
+    const { strong } = this.#node
+    if (strong === undefined) return []
+    const answers = await Promise.all(strong.livingOthers.map((member) => this.#node.ask(member, question, askMs)))
+    const others = answers.flatMap((bytes) => (bytes?.length ? JSON.parse(Buffer.from(bytes).toString()) : []))
+    return [this.#report(), ...others]
+  }
+
+  /** `undefined`: the question of the other member is about something else. */
+  answer(asked: Uint8Array): Uint8Array | undefined {
+    return question.equals(asked) ? Buffer.from(JSON.stringify(this.#report())) : undefined
+  }
+
+  #report(): TimeReport {
+    const { member, strong, now } = this.#node
+    const { found, hasNoted } = strong!.times
+    return {
+      member,
+      found,
+      startedMs: this.#startedMs,
+      clockMs: Math.floor(now.wallMs),
+      // Only a process in the newest timeline lets others note a time.
+      isInTimeline: this.#isInTimeline || hasNoted,
+      ownId: this.#ownId,
+      revision: this.#revision,
+    }
+  }
+}

@@ -1,0 +1,78 @@
+import { begunAt, hybridTimeOf, timelineAt, withAhead, withTimeline } from '@caskade/engine'
+import { SeededRandom } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
+import { missingAhead, type TimeReport, timelineStep } from './history-time-policy.js'
+
+const startMs = Date.UTC(2030, 0)
+const members = [1, 2, 3]
+const first = begunAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTimeOf(startMs), 'first')
+const idle = { member: 1, found: 0, startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
+
+/**
+ * A model of rule 8. Three nodes stop and start, readers close times, and all disks are copied and put back. A cursor must be
+ * valid exactly if the past on the disks has given it.
+ */
+function violationOf(seed: number, decide: typeof timelineStep): string | undefined {
+  const random = new SeededRandom(seed)
+  let disks = { history: first, noted: new Map<number, number>(), given: new Set<number>() }
+  let copy = structuredClone(disks)
+  const running = new Map<number, TimeReport>()
+  const cursors = new Map<number, string | undefined>()
+  const enter = (member: number) => running.set(member, { ...running.get(member)!, isInTimeline: true })
+  for (let nowMs = startMs + 1; nowMs < startMs + 120; nowMs++) {
+    const member = random.pick(members)
+    const own = running.get(member)
+    const dice = random.below(20)
+    if (dice === 0) copy = structuredClone(disks)
+    else if (dice === 1) {
+      running.clear()
+      disks = structuredClone(copy)
+    } else if (dice < 6) running.delete(member)
+    else if (own === undefined)
+      running.set(member, { ...idle, member, found: disks.noted.get(member) ?? 0, startedMs: nowMs, ownId: `${nowMs}` })
+    else if (!own.isInTimeline) {
+      const step = decide(disks.history.timelines!.at(-1), [...running.values()], [members])
+      if (step === 'go on') enter(member)
+      else if (step !== 'wait') disks.history = withTimeline(disks.history, { id: own.ownId, ...step })
+    } else if (running.size >= 2) {
+      for (const [time, id] of cursors)
+        if ((timelineAt(disks.history, time)?.id === id) !== disks.given.has(time))
+          return disks.given.has(time) ? 'a needless reset' : 'a cursor of another past passes'
+      const time = hybridTimeOf(nowMs)
+      for (const noter of [...running.keys()].slice(-2)) {
+        disks.noted.set(noter, time)
+        enter(noter)
+      }
+      disks.given.add(time)
+      cursors.set(time, timelineAt(disks.history, time)?.id)
+    }
+  }
+  return undefined
+}
+
+const violationsOf = (decide: typeof timelineStep) => [
+  ...new Set(Array.from({ length: 400 }, (_, seed) => violationOf(seed + 1, decide) ?? []).flat()),
+]
+
+test('a cursor is valid exactly if this past has given it', () => {
+  expect(violationsOf(timelineStep)).toEqual([])
+})
+
+test('each part of the rule is needed', () => {
+  expect(violationsOf(() => 'go on')).toContain('a cursor of another past passes')
+  expect(violationsOf((newest, reports) => timelineStep(newest, reports, []))).toContain('a needless reset')
+  const forgetful = (report: TimeReport) => ({ ...report, isInTimeline: false })
+  expect(violationsOf((newest, reports, owners) => timelineStep(newest, reports.map(forgetful), owners))).toContain(
+    'a needless reset',
+  )
+})
+
+test('a time is ahead by the clocks of most nodes, and is noted once', () => {
+  const clocks = (...offsetsMs: number[]) => offsetsMs.map((ms) => ({ ...idle, clockMs: startMs + ms }))
+  const at = (ms: number) => hybridTimeOf(startMs + ms)
+  expect(missingAhead(first, at(0), clocks(-60_000, 0, 0), 1000)).toBeUndefined()
+  expect(missingAhead(first, at(200), clocks(0, 0, 200), 1000)).toBeUndefined()
+  const span = missingAhead(first, at(60_000), clocks(0, 0, 60_000), 1000)
+  expect(span).toEqual({ from: at(-1000), to: at(60_000) })
+  expect(missingAhead(withAhead(first, span!), at(60_000) + 7, clocks(5000, 5000, 5000), 1000)).toBeUndefined()
+})

@@ -1,0 +1,74 @@
+import {
+  type CatalogHistory,
+  hasAhead,
+  hybridTimeOf,
+  isAheadOfClock,
+  type Timeline,
+  type TimeSpan,
+} from '@caskade/engine'
+import type { MemberNumber } from '../../port/identity.js'
+import { majorityOf } from '../../port/row.js'
+
+/* Rules 8 and 9 of docs/cluster/history.md: when a timeline begins, and which times are ahead of the clocks. */
+
+/** What a member answers. It is sent as JSON. */
+export interface TimeReport {
+  readonly member: MemberNumber
+  /** The latest hybrid time that its disk had when the process started. */
+  readonly found: number
+  readonly startedMs: number
+  readonly clockMs: number
+  /** The process has run in the newest timeline. */
+  readonly isInTimeline: boolean
+  /** The id that it gives to a timeline, if it begins one. */
+  readonly ownId: string
+  /** Of its catalog. */
+  readonly revision: number
+}
+
+/** The first timeline of a running cluster begins so much later, so that all members know it by then. */
+const announceMs = 2000
+/** While a clock stays ahead, its span is extended by so much at a time: each time costs a new topology. */
+const extendMs = 10_000
+
+/**
+ * What a process does before it first reads the history: go on in the newest timeline, wait for more reports, or begin one.
+ * `owners`: those of each partition.
+ */
+export function timelineStep(
+  newest: Timeline | undefined,
+  reports: readonly TimeReport[],
+  owners: readonly (readonly MemberNumber[])[],
+): 'go on' | 'wait' | Omit<Timeline, 'id'> {
+  if (reports.some(({ isInTimeline, ownId }) => isInTimeline || ownId === newest?.id)) {
+    const from = hybridTimeOf(commonClockMs(reports) + announceMs)
+    return newest === undefined ? { from, began: from } : 'go on'
+  }
+  // A majority of each partition has noted every time that a reader has got.
+  const reporters = new Set(reports.map(({ member }) => member))
+  if (owners.some((some) => some.filter((owner) => reporters.has(owner)).length < majorityOf(some))) return 'wait'
+  return {
+    from: Math.max(...reports.map(({ found }) => found)),
+    began: hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs))),
+  }
+}
+
+/** The median, and of two in the middle the earlier one. */
+const commonClockMs = (reports: readonly TimeReport[]): number =>
+  reports.map(({ clockMs }) => clockMs).sort((a, b) => a - b)[(reports.length - 1) >> 1]!
+
+/**
+ * The span that the catalog lacks, if `time` is ahead of most clocks. `time` was seen before the reports were made, and the
+ * look before it was `unseenMs` ago.
+ */
+export function missingAhead(
+  history: CatalogHistory,
+  time: number,
+  reports: readonly TimeReport[],
+  unseenMs: number,
+): TimeSpan | undefined {
+  const clockMs = commonClockMs(reports)
+  if (!isAheadOfClock(time, clockMs) || hasAhead(history, { from: hybridTimeOf(clockMs), to: time })) return undefined
+  const from = hybridTimeOf(clockMs - Math.ceil(unseenMs))
+  return { from, to: hasAhead(history, { from, to: from }) ? time + extendMs * 4096 : time }
+}

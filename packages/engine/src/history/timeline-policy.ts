@@ -1,0 +1,28 @@
+import type { CatalogHistory, Timeline } from '../catalog.js'
+
+/*
+ * A copy of a directory cannot know what its original has done since. So each start begins a timeline with a random id, and
+ * cursors and backups name the timeline of their time: docs/engine/history.md#timelines
+ */
+
+/** The cursor of a timeline that has been dropped for this limit gets a reset. */
+const timelinesMax = 1000
+
+/** The timeline that has this hybrid time. `undefined`: the time is before the first one. */
+export const timelineAt = ({ timelines }: Pick<CatalogHistory, 'timelines'>, time: number): Timeline | undefined =>
+  timelines?.findLast(({ from }) => from < time)
+
+/** Whether the database was not running at this time of the timeline. */
+export const isDowntime = ({ began }: Timeline, time: number): boolean => time < began
+
+/** Appends a timeline, and drops those that ended before the history begins. */
+export function withTimeline(history: CatalogHistory, { id, from, began }: Timeline): CatalogHistory {
+  const { timelines = [], since } = history
+  const all = [...timelines, { id, from: Math.max(from, timelines.at(-1)?.from ?? 0), began }]
+  const kept = all.filter((_, i) => i === all.length - 1 || all[i + 1]!.from >= since)
+  return { ...history, timelines: kept.slice(-timelinesMax) }
+}
+
+/** An empty history with these settings. It begins after `since`. */
+export const begunAt = ({ keepMs, bytesMax }: CatalogHistory, since: number, id: string): CatalogHistory =>
+  withTimeline({ keepMs, bytesMax, since }, { id, from: since - 1, began: since })
