@@ -7,8 +7,8 @@ import { promisify } from 'node:util'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
 
-/** The commits whose data every later program must open. Only the second one has clusters. */
-export type Release = 'e52a946' | '8381557'
+/** The commits whose data every later program must open. Clusters came with the second, and catalogs with the third. */
+export type Release = 'e52a946' | '8381557' | '62fa0fa2'
 
 /** Why this checkout cannot build the release. `undefined`: it can. */
 export function whyNotBuildable(release: Release): string | undefined {

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { waitingMends } from '@caskade/cluster'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
@@ -11,10 +12,17 @@ import { makeCertificates } from '../tls/certificates.js'
 import { config, patience } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { followRunbook, type RunbookCluster, type } from './runbook-steps.js'
+import { UsedFeatures } from './used-features.js'
 import { Writer } from './writer.js'
 
 const present = join(dirname(caskadePath), '../..')
-const obstacle = whyNotBuildable('8381557')
+const releases = [
+  { release: '8381557', protocol: 5 },
+  { release: '62fa0fa2', protocol: 6 },
+] as const
+let oldProtocol: number
+/** Absent: the old release has none of them. */
+let features: UsedFeatures | undefined
 let old: string
 let directory: TemporaryDirectory
 let certificates: ReturnType<typeof makeCertificates>
@@ -36,7 +44,8 @@ const cluster: RunbookCluster = {
 const follow = (section: string, machine = 2) =>
   followRunbook(cluster, 'rolling-upgrade', {
     section,
-    adapt: (text) => text.replaceAll('10.0.0.2', `10.0.0.${machine}`),
+    adapt: (text) =>
+      text.replaceAll('10.0.0.2', `10.0.0.${machine}`).replace(/(?<=protocol |… {2})6/g, `${oldProtocol}`),
   })
 
 const request = (number: number, path: string, method = 'GET', body?: object) =>
@@ -82,6 +91,7 @@ async function underWrites(through: number, work: () => Promise<void>): Promise<
     const items = keys.map((key) => ({ value: key.slice(key.indexOf('cart:')) }))
     expect(await (await request(number, 'kv/batch', 'POST', { keys })).json()).toMatchObject({ items })
   }
+  await features?.use([1, 2, 3].map((number) => at(number).ports))
 }
 
 /** The digest of each file but `LOCK`, which only names the process that has it, and is taken before anything is read. */
@@ -105,12 +115,15 @@ async function toldTlsPorts(): Promise<Set<number>> {
 const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
-// The tests share one cluster, and run in this order.
-describe.skipIf(obstacle !== undefined)(
-  `from release 8381557 to this program${obstacle ? ` (${obstacle})` : ''}`,
-  () => {
+// The tests of a release share one cluster, and run in this order.
+for (const { release, protocol } of releases) {
+  const obstacle = whyNotBuildable(release)
+  const title = `from release ${release} to this program${obstacle ? ` (${obstacle})` : ''}`
+  describe.skipIf(obstacle !== undefined)(title, () => {
     beforeAll(async () => {
-      old = await builtRelease('8381557')
+      old = await builtRelease(release)
+      oldProtocol = protocol
+      features = protocol > 5 ? new UsedFeatures() : undefined
       directory = new TemporaryDirectory()
       const ports = await freePorts(14)
       certificates = makeCertificates(join(directory.path, 'tls'))
@@ -120,20 +133,25 @@ describe.skipIf(obstacle !== undefined)(
         const own = { peer: ports[3 * i]!, resp: ports[3 * i + 1]!, http: ports[3 * i + 2]! }
         const first = i === 0 ? [] : [`127.0.0.1:${ports[0]}`]
         const settings = { ...config, machine, join: first, logLevel: 'info', requestTimeoutMs: 30_000 }
-        // Nodes 2 and 3 also change over to TLS. The old release ignores these settings.
+        // Nodes 2 and 3 also change over to TLS. Release 8381557 ignores these settings.
         const secure = (i === 1 || i === 2) && {
           clusterSecret: { secrets: [certificates.secret], tls: 'optional' as const },
           tls: { ...certificates.files, respPort: 0, httpPort: 0, clusterClientPort: tlsPorts[i - 1] },
         }
-        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, { ...settings, ...secure }))
+        // A cluster with users needs a secret on all nodes.
+        const secret = features && { clusterSecret: { secrets: [certificates.secret], tls: 'required' as const } }
+        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, { ...settings, ...secure, ...secret }))
       }
       for (const number of [1, 2, 3]) await at(number).start()
       await complete()
       expect((await request(1, 'buckets/cart:', 'PUT', { kind: 'multi-master' })).ok).toBe(true)
+      await features?.switchOn(at(1).ports)
+      await underWrites(1, async () => {})
     }, 600_000)
 
     afterAll(async () => {
       await Promise.all(nodes.map((node) => node.stop('SIGKILL')))
+      for (const list of [nodes, writers, carts]) list.length = 0
       directory?.[Symbol.dispose]()
     })
 
@@ -141,6 +159,8 @@ describe.skipIf(obstacle !== undefined)(
       underWrites(1, async () => {
         await follow('Restart each node')
         await follow('See how far it is')
+        const status = await type(cluster, 'caskade upgrade status --url http://10.0.0.2:7380')
+        for (const { text } of waitingMends(protocol)) expect(status).toContain(text)
         expect(await type(cluster, 'caskade upgrade finish')).toContain('still runs an old release: restart it')
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.2:7380')).toMatch(
           /nothing was changed\. Nodes 1 \(.*\), 3 \(.*\) still run an old release/,
@@ -180,7 +200,7 @@ describe.skipIf(obstacle !== undefined)(
     test('the upgrade is finished, and finishing again does nothing', () =>
       underWrites(2, async () => {
         await follow('Restart each node', 3)
-        expect(await toldTlsPorts()).toEqual(new Set([tlsPorts[0]]))
+        expect(await toldTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
         await follow('Finish')
         await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
@@ -196,7 +216,7 @@ describe.skipIf(obstacle !== undefined)(
       const stores = [data, join(data, 'cluster/node')]
       for (const args of [['server', '--data-dir', data, ...flags], ...stores.map((store) => ['repair', store])]) {
         const { status, stdout, stderr } = runOld(...args)
-        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 2')])
+        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 3')])
       }
       expect(filesOf(data)).toEqual(before)
       await at(3).start()
@@ -211,5 +231,5 @@ describe.skipIf(obstacle !== undefined)(
       await starting
       expect(await (await request(1, 'cluster/upgrade')).json()).toMatchObject({ nodes: { length: 3 } })
     })
-  },
-)
+  })
+}

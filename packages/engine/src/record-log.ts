@@ -81,7 +81,7 @@ export interface RecordLog extends AsyncDisposable {
   /** Commits, and begins a new segment. Then `dropBefore(end)` removes all records so far. */
   rotate(): void
   /** As `Store.raiseFormat`. */
-  raiseFormat(): Promise<void>
+  raiseFormat(version?: 2 | 3): Promise<void>
   /** Bytes on disk. */
   readonly bytes: number
   /**

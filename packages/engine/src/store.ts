@@ -395,11 +395,11 @@ export interface Store extends AsyncDisposable {
   /** Rewrites the files of the range without the records that are overwritten, deleted or expired. */
   compactRange(options?: { gte?: Uint8Array; lt?: Uint8Array } & AbortOptions): Promise<void>
   /**
-   * Raises the directory's format to version 2, for good: releases that know only version 1 refuse it from then on, and
-   * so its checkpoints. Await it before you store what those releases would misread. A second call does nothing.
+   * Raises the directory's format to a version, by default 2, for good: releases that know only lower ones refuse it from
+   * then on, and so its checkpoints. Await it before you store what they would misread. A second call does nothing.
    */
-  raiseFormat(): Promise<void>
-  /** The same. It blocks, and may be called inside `atomic`. Absent, as the next one: the store has no files. */
+  raiseFormat(version?: 2 | 3): Promise<void>
+  /** The same for version 2. It blocks, and may be called inside `atomic`. Absent, as the next one: the store has no files. */
   raiseFormatSync?(): void
   readonly isFormatRaised?: boolean
   stats(): StoreStats

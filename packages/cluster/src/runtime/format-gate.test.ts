@@ -3,15 +3,17 @@ import { FormatGate } from './format-gate.js'
 
 function gateOf(failures: Record<string, number> = {}) {
   const [raised, reasons]: [string[], string[]] = [[], []]
+  const versions: number[] = []
   const gate = new FormatGate((reason) => reasons.push(reason))
   for (const name of ['records', 'journal', 'state'] as const)
     gate[name] = {
-      async raiseFormat() {
+      async raiseFormat(version) {
         if (failures[name]!-- > 0) throw new Error('the disk is full')
         raised.push(name)
+        versions.push(version)
       },
     }
-  return { gate, raised, reasons }
+  return { gate, versions, raised, reasons }
 }
 
 test('protocol 5 leaves the stores alone, and protocol 6 raises them once, in the order of opening', async () => {
@@ -24,6 +26,13 @@ test('protocol 5 leaves the stores alone, and protocol 6 raises them once, in th
   gate.follow({ protocol: 6 })
   await gate.close()
   expect(raised).toEqual(['state', 'journal', 'records'])
+})
+
+test('protocol 7 raises the stores again, after the raise for protocol 6', async () => {
+  const { gate, versions } = gateOf()
+  for (const protocol of [6, 7, 7]) gate.follow({ protocol })
+  await gate.close()
+  expect(versions).toEqual([2, 2, 2, 3, 3, 3])
 })
 
 test('a failure is reported, and tried again without a new topology', async () => {

@@ -1,16 +1,21 @@
-import { protocolOf, unnamedProtocol } from '../port/protocol.js'
+import { highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
+
+type FormatVersion = 2 | 3
+
+/** The lowest version of the manifest that all programs without this protocol refuse. */
+const formatFor = (protocol: number): FormatVersion => (protocol < 7 ? 2 : 3)
 
 /** A store or a record log. */
 interface Raisable {
-  raiseFormat(): Promise<void>
+  raiseFormat(version: FormatVersion): Promise<void>
 }
 
 const retryMs = 5000
 
 /**
- * Makes the stores of a member unreadable for programs that only speak protocol 5. Such a program would take newer bytes for
- * damage, or write on without them.
+ * Makes the stores of a member unreadable for programs that do not speak its protocol. Such a program would take newer bytes
+ * for damage, or write on without them.
  *
  * `caskade upgrade finish` calls `raise` on every member before it changes the protocol, so that no node gets newer bytes
  * while an old program can still open its directory. Nodes that found or join a cluster raise their stores in `follow`.
@@ -22,7 +27,7 @@ export class FormatGate {
   records: Raisable | undefined
   readonly #onFailure: (reason: string) => void
   /** Under way, or done. */
-  #raising: Promise<void> | undefined
+  #raising: { readonly version: FormatVersion; readonly done: Promise<void> } | undefined
   #retry: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -32,33 +37,39 @@ export class FormatGate {
 
   /** Call it with each topology, also the stored one at a start: a crash or a repair may have left a store behind. */
   follow(topology: Pick<Topology, 'protocol'>): void {
-    if (protocolOf(topology) === unnamedProtocol || this.#raising !== undefined || this.#isClosed) return
+    const protocol = protocolOf(topology)
+    if (protocol === unnamedProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
     clearTimeout(this.#retry)
-    this.raise().catch((error: unknown) => {
+    this.raise(protocol).catch((error: unknown) => {
       this.#onFailure(String(error))
       if (!this.#isClosed) this.#retry = setTimeout(() => this.follow(topology), retryMs).unref()
     })
   }
 
   /** Resolves when all stores have the new version on disk. After a failure, such as a full disk, it may be called again. */
-  raise(): Promise<void> {
+  raise(protocol: number = highestProtocol): Promise<void> {
     if (this.#isClosed) return Promise.reject(new Error('the node is stopping'))
-    this.#raising ??= this.#raiseAll().catch((error: unknown) => {
-      this.#raising = undefined
+    const version = formatFor(protocol)
+    const before = this.#raising
+    if (before !== undefined && before.version >= version) return before.done
+    const raiseAll = () => this.#raiseAll(version)
+    const done: Promise<void> = (before?.done.then(raiseAll, raiseAll) ?? raiseAll()).catch((error: unknown) => {
+      if (this.#raising?.done === done) this.#raising = undefined
       throw error
     })
-    return this.#raising
+    this.#raising = { version, done }
+    return done
   }
 
   /** In the order in which a node opens them: after a crash in between, an old program stops before it changes a file. */
-  async #raiseAll(): Promise<void> {
-    for (const store of [this.state, this.journal, this.records]) await store!.raiseFormat()
+  async #raiseAll(version: FormatVersion): Promise<void> {
+    for (const store of [this.state, this.journal, this.records]) await store!.raiseFormat(version)
   }
 
   /** Before the stores are closed. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#retry)
-    await this.#raising?.catch(() => {})
+    await this.#raising?.done.catch(() => {})
   }
 }

@@ -475,9 +475,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     )
   }
 
-  async raiseFormat(): Promise<void> {
+  async raiseFormat(version?: 2 | 3): Promise<void> {
     this.admitMaintenance('raiseFormat')
-    this.live.raiseFormat()
+    this.live.raiseFormat(version)
   }
 
   raiseFormatSync(): void {

@@ -1,6 +1,7 @@
 import { isPassing } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import type { Job, JobRunner } from '../jobs/job-runner.js'
+import { manifestVersion } from './manifest-format.js'
 import type { ManifestLog } from './manifest-log.js'
 import type { ManifestEdit } from './manifest-state.js'
 
@@ -53,9 +54,11 @@ export class LiveFiles {
   }
 
   /** See `ManifestLog.raiseFormat`. With a full disk or without descriptors it can be called again later. */
-  raiseFormat(): void {
+  raiseFormat(version = 2): void {
+    if (!Number.isInteger(version) || version > manifestVersion)
+      throw new RangeError(`this release knows the format versions up to ${manifestVersion}, not ${version}`)
     try {
-      this.manifest.raiseFormat()
+      this.manifest.raiseFormat(version)
     } catch (error) {
       if (!isPassing(error)) this.#onFailure(error)
       throw error

@@ -15,10 +15,10 @@ import type { ManifestEdit } from './manifest-state.js'
 /** "CSKDMAN\n" */
 const manifestMagic = 0x0a4e414d444b5343n
 /**
- * The highest version. Version 2 has the bytes of version 1, and keeps out the releases that know only that one: they
+ * The highest version. All have the same bytes, and each keeps out the releases that know only lower ones: they
  * would ignore a new field, and write on.
  */
-export const manifestVersion = 2
+export const manifestVersion = 3
 /** Not a version of this format: an encrypted file follows the header. */
 export const encryptedManifestVersion = 256
 export const manifestHeaderBytes = 16

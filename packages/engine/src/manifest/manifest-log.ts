@@ -13,7 +13,6 @@ import {
   encodeEdit,
   encodeManifestHeader,
   manifestName,
-  manifestVersion,
 } from './manifest-format.js'
 import { applyEdit, emptyState, type ManifestEdit, type ManifestState, snapshotEdit } from './manifest-state.js'
 
@@ -180,13 +179,13 @@ export class ManifestLog {
     }
   }
 
-  /** Puts a manifest of the highest version in force, on disk. Blocks. If it throws, either version may be in force. */
-  raiseFormat(): void {
+  /** Puts a manifest of at least this version in force, on disk. Blocks. If it throws, either version may be in force. */
+  raiseFormat(version: number): void {
     const { format } = this.state
-    if (format === manifestVersion) return
+    if (format >= version) return
     this.#checkSound()
     this.checkLog()
-    this.state.format = manifestVersion
+    this.state.format = version
     try {
       this.#begin()
     } catch (error) {

@@ -115,7 +115,7 @@ export interface Leap {
   earlier?: [from: number, to: number][]
 }
 
-/** The catalog, and what keeps the history right from one open to the next. Only in a manifest of version 2. */
+/** The catalog, and what keeps the history right from one open to the next. Not in a manifest of version 1. */
 export interface CatalogState {
   readonly value: Catalog
   /** No commit and no cursor has a later hybrid time. */

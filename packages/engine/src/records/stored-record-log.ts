@@ -402,9 +402,9 @@ export class StoredRecordLog implements RecordLog {
     this.#options.onEvent({ level: 'warn', name, details: { message: error.message } })
   }
 
-  async raiseFormat(): Promise<void> {
+  async raiseFormat(version?: 2 | 3): Promise<void> {
     if (this.#refusal !== undefined) throw this.#refusal
-    this.#live.raiseFormat()
+    this.#live.raiseFormat(version)
   }
 
   // Dropping

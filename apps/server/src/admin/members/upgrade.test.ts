@@ -15,7 +15,7 @@ test.each([{ peerPort: 0 }, { store: 'bitcask' as const }])('a node alone has no
     })
 })
 
-test('a new cluster has protocol 7, and all stores of its members have format version 2', async () => {
+test('a new cluster has protocol 7, and all stores of its members have format version 3', async () => {
   const directories = [await temporaryDirectory(), await temporaryDirectory()] as const
   const config = { peerPort: 0, partitions: 16 }
   const first = await testNode({ ...config, dataDir: directories[0] })
@@ -25,5 +25,5 @@ test('a new cluster has protocol 7, and all stores of its members have format ve
   const versionOf = (store: string) =>
     readFileSync(join(store, readdirSync(store).findLast((name) => name.startsWith('MANIFEST'))!)).readUInt32LE(8)
   const stores = directories.flatMap((data) => [data, join(data, 'cluster/node'), join(data, 'cluster/journal')])
-  await vi.waitFor(() => expect(stores.map(versionOf)).toEqual(stores.map(() => 2)), 30_000)
+  await vi.waitFor(() => expect(stores.map(versionOf)).toEqual(stores.map(() => 3)), 30_000)
 })

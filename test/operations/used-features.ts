@@ -1,0 +1,75 @@
+import { RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { expect, vi } from 'vitest'
+import { changesUpTo, newestCursor } from '../change-stream.js'
+import type { Ports } from './machine.js'
+import { patience } from './machines.js'
+
+/** Sends the commands as the user of the features, and returns the last reply. */
+const asShop = (ports: Ports, ...commands: string[]): Promise<string> => call(ports, 'AUTH shop secret', ...commands)
+
+async function call({ resp }: Ports, ...commands: string[]): Promise<string> {
+  const client = await RespClient.connect(resp)
+  let reply = ''
+  try {
+    for (const command of commands) {
+      reply = await client.call(...command.split(' '))
+      expect(reply, command).not.toMatch(/^-/m)
+    }
+  } finally {
+    client.close()
+  }
+  return reply
+}
+
+/** History, an index, a user and all collections, in a cluster whose nodes change their release. */
+export class UsedFeatures {
+  readonly #orders: string[] = []
+  /** Cursors that nodes have given, each with the number of orders before it. */
+  #cursors: [cursor: string, orders: number][] = []
+
+  async switchOn(ports: Ports): Promise<void> {
+    await call(ports, 'CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-number order: number')
+    await call(ports, 'ACL SETUSER shop on >secret ~* +@all')
+    await vi.waitUntil(async () => (await call(ports, 'CASKADE.INDEX LIST')).includes('"isReady":true'), patience)
+    this.#cursors = [[await newestCursor(ports.http), 0]]
+  }
+
+  /** Writes through each node. Then each must have all writes so far, and go on from the cursors of all others. */
+  async use(nodes: readonly Ports[]): Promise<void> {
+    for (const ports of nodes) await this.#order(ports)
+    const next = this.#cursors.slice(0, 1)
+    for (const ports of nodes) {
+      await this.#expectRecords(ports)
+      next.push([await this.#expectChanges(ports), this.#orders.length])
+    }
+    this.#cursors = next
+  }
+
+  async #order(ports: Ports): Promise<void> {
+    const number = this.#orders.length
+    const key = `order:${String(number).padStart(3, '0')}`
+    const additions = [`RPUSH list ${key}`, `HSET hash ${key} 1`, `SADD set ${key}`, `ZADD zset ${number} ${key}`]
+    await asShop(ports, 'MULTI', ...additions, `XADD stream * key ${key}`, `SET ${key} {"number":${number}}`, 'EXEC')
+    this.#orders.push(key)
+  }
+
+  async #expectRecords(ports: Ports): Promise<void> {
+    const listings = ['LRANGE list 0 -1', 'HKEYS hash', 'SMEMBERS set', 'ZRANGE zset 0 -1', 'XRANGE stream - +']
+    for (const command of [...listings, 'CASKADE.QUERY by-number']) {
+      const found = stringsIn(await asShop(ports, command)).filter((word) => word?.startsWith('order:'))
+      expect(found.sort(), command).toEqual(this.#orders)
+    }
+  }
+
+  /** Returns the cursor of the last order. */
+  async #expectChanges({ http }: Ports): Promise<string> {
+    let last = ''
+    for (const [cursor, before] of this.#cursors) {
+      const changes = await changesUpTo(http, cursor, this.#orders.at(-1)!)
+      const told = changes.map(({ key, type }) => key ?? type).filter((each) => /^(order:|reset$)/.test(each))
+      expect(told).toEqual(this.#orders.slice(before))
+      last = changes.at(-1)!.cursor
+    }
+    return last
+  }
+}
