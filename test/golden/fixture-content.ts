@@ -2,7 +2,8 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
-import type { Fixture } from './fixture-nodes.js'
+import { readCollectionsAndIndexes, readUser } from './fixture-features.js'
+import { type Fixture, hasFeatures } from './fixture-nodes.js'
 
 export interface Ports {
   readonly resp: number
@@ -108,5 +109,7 @@ export async function readContent(fixture: Fixture, ports: Ports): Promise<strin
       answers.push([`database ${database}`, await redis.call('MGET', 'key:0', 'key:3', 'other')])
     }
   redis.close()
+  if (hasFeatures(fixture))
+    answers.push(...(await readCollectionsAndIndexes(fixture, ports.resp)), await readUser(ports.resp))
   return answers.map((answer) => JSON.stringify(answer))
 }

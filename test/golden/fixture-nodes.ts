@@ -6,28 +6,39 @@ import { freePorts } from '@caskade/loadgen/testing'
 import type { NodeConfig } from '@caskade/server'
 import type { Release } from '../released-program.js'
 
-/** An archive in test/fixtures/released. It has a data directory for each node, and `answers.ndjson`. */
+/**
+ * An archive in test/fixtures/released. It has a data directory for each node, and `answers.ndjson`. With history it also has
+ * two backup targets and `past.json`.
+ */
 export interface Fixture {
   readonly name: string
   readonly release: Release
   readonly store: 'lsm' | 'bitcask'
   readonly nodes: number
+  readonly isEncrypted?: boolean
   readonly end: 'stopped' | 'killed'
 }
 
-const kinds = [
+const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: 'e52a946', store: 'lsm', nodes: 1 },
   { release: 'e52a946', store: 'bitcask', nodes: 1 },
   { release: '8381557', store: 'lsm', nodes: 1 },
   { release: '8381557', store: 'bitcask', nodes: 1 },
   { release: '8381557', store: 'lsm', nodes: 3 },
-] as const
+  { release: '62fa0fa2', store: 'lsm', nodes: 1 },
+  { release: '62fa0fa2', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: '62fa0fa2', store: 'bitcask', nodes: 1 },
+  { release: '62fa0fa2', store: 'lsm', nodes: 3 },
+]
+
+export const hasFeatures = ({ release }: Fixture): boolean => release === '62fa0fa2'
+export const hasHistory = (fixture: Fixture): boolean => hasFeatures(fixture) && fixture.store === 'lsm'
 
 export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
     ...kind,
     end,
-    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}-${end}`,
+    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}-${end}`,
   })),
 )
 
@@ -42,11 +53,13 @@ export function unpack(fixture: Fixture, directory: string): void {
 const firstPeerPort = 7401
 
 /** The settings of the nodes of a fixture in `directory`. */
-export async function configsOf({ store, nodes }: Fixture, directory: string): Promise<Partial<NodeConfig>[]> {
+export async function configsOf(fixture: Fixture, directory: string): Promise<Partial<NodeConfig>[]> {
+  const { store, nodes, isEncrypted } = fixture
   const ports = await freePorts(nodes)
   return ports.map((peerPort, i) => ({
     dataDir: join(directory, `node-${i + 1}`),
     store,
+    ...(isEncrypted && { encryption: { keys: [new Uint8Array(32).fill(7)] } }),
     respPort: 0,
     httpPort: 0,
     // Small, so that there are tables or data files beside the log.
@@ -54,6 +67,10 @@ export async function configsOf({ store, nodes }: Fixture, directory: string): P
     ...(nodes > 1 && {
       peerPort,
       partitions: 16,
+      // A cluster with users needs one.
+      ...(hasFeatures(fixture) && {
+        clusterSecret: { secrets: ['the secret of the nodes of a fixture'], tls: 'required' as const },
+      }),
       machine: `machine-${i + 1}`,
       requestTimeoutMs: 30_000,
       advertise: `127.0.0.1:${firstPeerPort + i}`,

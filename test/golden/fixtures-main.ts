@@ -1,17 +1,34 @@
 // Writes the archives of test/fixtures/released that are missing: `npm run build && node test/dist/golden/fixtures-main.js`.
 // It builds each release from the git history, and lets it write. An archive never changes: later programs must open it.
-import { execFileSync, fork } from 'node:child_process'
+import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { newKeys } from '@caskade/backup'
+import { connect } from '@caskade/client'
+import { changesUpTo, newestCursor } from '../change-stream.js'
 import { builtRelease } from '../released-program.js'
+import { recordsOfServer } from '../stored-records.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { type Ports, readContent, transfer, writeContent } from './fixture-content.js'
-import { archiveOf, type Fixture, fixtures } from './fixture-nodes.js'
+import { type FixturePast, lastKey, switchOnHistoryAndIndexes, writeFeatures } from './fixture-features.js'
+import { archiveOf, type Fixture, fixtures, hasFeatures, hasHistory } from './fixture-nodes.js'
 
-const nodeMain = fileURLToPath(new URL('./fixture-node-main.js', import.meta.url))
+const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
+
+// The programs write in 2024. A history from the future of the machine that opens it would hold its readers up.
+using clock = new TemporaryDirectory()
+const env = { ...process.env, CLOCK_ERROR_FILE: join(clock.path, 'error') }
+writeFileSync(env.CLOCK_ERROR_FILE, `${Date.UTC(2024) - Date.now()}`)
+
+async function start(main: string, { release }: Fixture, cwd: string, ...args: string[]): Promise<ChildProcess> {
+  const execArgv = ['--import', pathOf('../chaos/wrong-clock-main.js')]
+  return fork(pathOf(main), [await builtRelease(release), ...args], { cwd, env, execArgv }).on('exit', (code) => {
+    if (code) throw new Error(`${main} has ended with ${code}`)
+  })
+}
 
 for (const fixture of fixtures) {
   const archive = archiveOf(fixture)
@@ -25,10 +42,15 @@ for (const fixture of fixtures) {
 }
 
 async function write(fixture: Fixture, directory: string): Promise<void> {
-  const child = fork(nodeMain, [await builtRelease(fixture.release), fixture.name, '.'], { cwd: directory })
+  const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.')
   const [ports] = (await once(child, 'message')) as [Ports]
   while (fixture.nodes > 1 && !(await isComplete(ports))) await sleep(100)
-  await writeContent(fixture, ports)
+  if (hasHistory(fixture))
+    writeFileSync(join(directory, 'past.json'), JSON.stringify(await writeWithPast(fixture, directory, ports)))
+  else {
+    await writeContent(fixture, ports)
+    if (hasFeatures(fixture)) await writeFeatures(ports.resp)
+  }
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
   // The end comes while transactions are under way.
   let moved = 0
@@ -36,6 +58,26 @@ async function write(fixture: Fixture, directory: string): Promise<void> {
   while (moved < 20) await sleep(1)
   child.kill(fixture.end === 'killed' ? 'SIGKILL' : 'SIGTERM')
   await once(child, 'exit')
+}
+
+/** The bases of the targets have the plain records, and their pieces the others. */
+async function writeWithPast(fixture: Fixture, directory: string, ports: Ports): Promise<FixturePast> {
+  await switchOnHistoryAndIndexes(ports.resp)
+  const firstCursor = await newestCursor(ports.http)
+  await writeContent(fixture, ports)
+  const keys = newKeys()
+  const runner = await start('fixture-backup-main.js', fixture, directory, `${ports.resp}`, keys.writeKey)
+  const backedUp = () => Promise.all([once(runner, 'message'), runner.send('reach')])
+  await backedUp()
+  await writeFeatures(ports.resp)
+  await backedUp()
+  runner.disconnect()
+  await once(runner, 'exit')
+  const client = await connect(`caskade://127.0.0.1:${ports.resp}`)
+  const records = [...(await recordsOfServer(client))]
+  await client.close()
+  const changes = await changesUpTo(ports.http, firstCursor, lastKey)
+  return { firstCursor, lastCursor: await newestCursor(ports.http), changes, records, keys }
 }
 
 async function isComplete({ http }: Ports): Promise<boolean> {

@@ -8,7 +8,7 @@ import { expect, test, vi } from 'vitest'
 import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { balance, type Ports, readBalance, readContent } from './fixture-content.js'
-import { configsOf, type Fixture, fixtures, unpack } from './fixture-nodes.js'
+import { configsOf, type Fixture, fixtures, hasFeatures, unpack } from './fixture-nodes.js'
 
 const patience = { timeout: 60_000, interval: 100 }
 
@@ -24,7 +24,7 @@ cases.push({
 
 async function withNodes(fixture: Case, directory: string, work: (ports: Ports[]) => Promise<void>): Promise<void> {
   const nodes = await Promise.all(
-    (await configsOf(fixture, directory)).map((config) => startNode({ ...config, encryption: fixture.encryption })),
+    (await configsOf(fixture, directory)).map((config) => startNode({ encryption: fixture.encryption, ...config })),
   )
   try {
     await work(nodes.map(({ resp, http }) => ({ resp: resp.port, http: http.port })))
@@ -51,13 +51,14 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect((await readContent(fixture, ports)).map(parse)).toMatchObject(answers.map(parse))
     expect(await readBalance(ports)).toBe(balance)
   }
+  const protocol = hasFeatures(fixture) ? 6 : 5
   const isCluster = fixture.nodes > 1
 
   await withNodes(fixture, directory.path, async ([first, ...others]) => {
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol: 5, nodes: Array(3).fill({ highest: 7 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(3).fill({ highest: 7 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, patience)
     await findsEverything(others.at(-1) ?? first!)
