@@ -16,7 +16,12 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
   test: {
     name,
     exclude: [...exclude, '**/node_modules/**'],
-    setupFiles: ['test/dist/property-seed.js', 'test/dist/equal-bytes.js', 'test/dist/overwritten-reads.js'],
+    setupFiles: [
+      'test/dist/failures/kept-failures.js',
+      'test/dist/property-seed.js',
+      'test/dist/equal-bytes.js',
+      'test/dist/overwritten-reads.js',
+    ],
     // Node loads compiled modules itself, which takes half as long.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js)/] } },
     pool: 'forks',

@@ -17,13 +17,16 @@ function reasonOf(message = '') {
   return line.length <= reasonCharsMax ? line : `${line.slice(0, half)} … ${line.slice(-half)}`
 }
 
+/** See test/failures/kept-failures.ts. */
+const keptOf = ({ meta }) => (meta?.keptIn === undefined ? '' : ` (seed, files and logs: ${meta.keptIn})`)
+
 /** A file that does not load has no tests, and counts as one failure. */
 export const failuresOf = ({ testResults }) =>
   testResults.flatMap(({ name, status, message, assertionResults }) => {
     const path = relative(root, name)
     const failed = assertionResults.filter((test) => test.status === 'failed')
     if (status === 'failed' && failed.length === 0) return [`${path}: ${reasonOf(message)}`]
-    return failed.map((test) => `${path} > ${test.fullName}: ${reasonOf(test.failureMessages[0])}`)
+    return failed.map((test) => `${path} > ${test.fullName}: ${reasonOf(test.failureMessages[0])}${keptOf(test)}`)
   })
 
 /** The skipped tests, each with its reason from the list if it has one. Those after a failed hook count as that failure. */

@@ -2,6 +2,7 @@ import { newEncryptionKey } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
+import { testSeed } from '../test-seed.js'
 import { crashRun } from './crash-run.js'
 import { engineTarget } from './engine-target.js'
 import { historyTarget } from './history-target.js'
@@ -22,7 +23,7 @@ test.each([
     let acknowledged = 0
     for (let run = 0; run < 3 && acknowledged === 0; run++) {
       using directory = new TemporaryDirectory()
-      const seed = Date.now() % 0x1_0000_0000
+      const seed = testSeed + run
       const report = await crashRun({ target, directory: directory.path, rounds, seed, writeMsMax: 1000, keys: 500 })
       expect(report, `seed ${seed} ${report.messages.join('\n')}`).toMatchObject({
         rounds,
