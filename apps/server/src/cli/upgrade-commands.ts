@@ -1,3 +1,4 @@
+import { highestProtocol } from '@caskade/cluster'
 import type { UpgradeReport } from '../admin/members/member-schema.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
@@ -17,17 +18,22 @@ async function run(
   const client = await NodeClient.from(config)
   try {
     const { status, body } = await client.ask({ ...ask, accept: [404] })
-    if (status === 404)
-      throw new CliError(
-        exitCode.failed,
-        `${client.url.origin} still runs an old release: restart it with the new one, or name another node with --url`,
-      )
-    out.write(config.text('output') === 'table' ? textOf(JSON.parse(body.toString())) : `${body}\n`)
+    if (status === 404) throw oldRelease(client)
+    const report: UpgradeReport = JSON.parse(body.toString())
+    out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
+    // Such a node takes the protocol of its own release for the last one.
+    if (ask.method === 'POST' && report.highest < highestProtocol) throw oldRelease(client)
     return exitCode.ok
   } finally {
     client.close()
   }
 }
+
+const oldRelease = ({ url }: NodeClient): CliError =>
+  new CliError(
+    exitCode.failed,
+    `${url.origin} still runs an old release: restart it with the new one, or name another node with --url`,
+  )
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('')
 
