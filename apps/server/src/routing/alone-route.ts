@@ -3,6 +3,7 @@ import {
   databaseKeys,
   databasePrefixes,
   type Entry,
+  LimitError,
   prepareScan,
   type ScanOptions,
   type Store,
@@ -126,10 +127,16 @@ export class AloneRoute implements Route {
     const store = this.#store
     // The deletion of a range causes no keyspace events.
     if (!store.capabilities.ordered || this.#observer().isOn) return false
-    store.atomic(() => {
-      for (const { gte, lt } of ranges) store.deleteRangeSync(lt === undefined ? { gte } : { gte, lt })
-    })
-    return true
+    try {
+      store.atomic(() => {
+        for (const { gte, lt } of ranges) store.deleteRangeSync(lt === undefined ? { gte } : { gte, lt })
+      })
+      return true
+    } catch (error) {
+      // The entries of indexes fit into no batch.
+      if (error instanceof LimitError) return false
+      throw error
+    }
   }
 
   leaderOf(): 'self' {

@@ -6,6 +6,7 @@ import { createTestCluster } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
 import { patiently } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
+import { testNode } from '../testing/test-node.js'
 
 const MiB = 1 << 20
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
@@ -61,4 +62,19 @@ test.each(['FLUSHALL', 'del --prefix'])('%s deletes what an import has stored, w
   else expect(await caskade(['del', '--prefix', 'post:', '--url', cluster.url])).toMatchObject({ code: 0 })
   expect(await redis.last('DBSIZE')).toBe(':0')
   await untilEntries(0)
+})
+
+test('FLUSHDB at a node alone empties an index of all keys with a few writes, beside another database', async () => {
+  const { node } = await testNode()
+  const { store } = node
+  const redis = await redisClient(node)
+  await store.catalog!.indexes.create('tags', { paths: ['tags'] })
+  await expect.poll(() => store.catalog!.indexes.list(), patiently).toMatchObject([{ isReady: true }])
+  await redis.all('SELECT 1', 'SET other 1', 'SELECT 0', ...times(10, (i) => `SET ${i} ${tagged(0)}`))
+  const entries = () => [...store.borrowRange({ prefix: hiddenPrefix(hiddenSpace.index) })].length
+  expect(entries()).toBe(600)
+  const { sequence } = store.stats()
+  expect(await redis.all('FLUSHDB', 'SELECT 1', 'GET other')).toEqual(['+OK', '+OK', '1'])
+  expect(entries()).toBe(0)
+  expect(store.stats().sequence - sequence).toBeLessThan(10)
 })

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { compareBytes, prefixSuccessor, sameSlices } from '../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../bytes/copy-bytes.js'
 import type { Catalog, CatalogIndex } from '../catalog.js'
+import { databaseKeys } from '../database-key-format.js'
 import type { BorrowedEntry, BorrowedRecord, KeyRange, Store } from '../store.js'
 import { valueTag } from '../value-tag.js'
 import {
@@ -106,13 +107,16 @@ export class IndexWrites {
       const gte = shape.keys.gte.length === 0 ? Uint8Array.of(0) : shape.keys.gte
       const reachesEnd = upper === undefined || (lt !== undefined && compareBytes(lt, upper) <= 0)
       const reachesStart = compareBytes(lower, gte) <= 0
-      if (reachesStart && reachesEnd) {
+      const range = { gte: reachesStart ? gte : lower, lt: reachesEnd ? lt : upper }
+      if (range.lt !== undefined && compareBytes(range.gte, range.lt) >= 0) continue
+      if (
+        (reachesStart || !hasRecords(ranges, shape, gte, lower)) &&
+        (reachesEnd || !hasRecords(ranges, shape, upper, lt))
+      ) {
         const entries = bytesOf(shape.entryPrefix)
         ranges.deleteRange(entries, prefixSuccessor(entries))
         continue
       }
-      const range = { gte: reachesStart ? gte : lower, lt: reachesEnd ? lt : upper }
-      if (range.lt !== undefined && compareBytes(range.gte, range.lt) >= 0) continue
       for (const record of ranges.borrowRange(range)) {
         if (!shape.covers(record.keyBytes, record.keyStart, record.keyEnd)) continue
         const key = ownedCopy(record.keyBytes, record.keyStart, record.keyEnd)
@@ -121,6 +125,18 @@ export class IndexWrites {
       }
     }
   }
+}
+
+/** Whether the index is for any record from `gte` to `lt`. */
+function hasRecords(ranges: RangeTarget, shape: IndexShape, gte: Uint8Array, lt: Uint8Array | undefined): boolean {
+  if (lt !== undefined && compareBytes(gte, lt) >= 0) return false
+  for (const { keyBytes, keyStart, keyEnd } of ranges.borrowRange({ gte, lt })) {
+    if (shape.covers(keyBytes, keyStart, keyEnd)) return true
+    // Other databases and hidden records may be many.
+    if (compareBytes(keyBytes.subarray(keyStart, keyEnd), databaseKeys.lt) < 0)
+      return hasRecords(ranges, shape, databaseKeys.lt, lt)
+  }
+  return false
 }
 
 function isSameRecord(a: BorrowedRecord | undefined, b: BorrowedRecord | undefined): boolean {
