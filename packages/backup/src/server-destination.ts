@@ -7,13 +7,18 @@ import type { Destination, RestorePlan } from './destination.js'
 import { BackupError } from './errors.js'
 import { buildIndexes } from './index-definitions.js'
 import { restoreKey } from './node-side.js'
-import { Pace } from './pace.js'
+import { Pace, pause } from './pace.js'
 import type { BucketSettings, Settings } from './repository.js'
 import { callWith, clientSource, type RawClient } from './source.js'
 
 const restoreKeyBytes = Buffer.from(restoreKey)
 const commandBytes = 512 << 10
 const commandsMax = 4
+/** Errors that end with a change of the leader, or when a node is back or less busy. */
+const passingCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
+/** So long one step is tried again. */
+const patienceMs = 300_000
+const pauseMsMax = 2000
 
 export interface ServerOptions {
   readonly workDirectory: string
@@ -103,7 +108,7 @@ export class ServerDestination implements Destination {
 
   async finish({ buckets, catalog }: Settings): Promise<void> {
     for (const bucket of buckets) await this.#putBucket(bucket)
-    await buildIndexes(this.#client.indexes(callWith(this.#signal)), catalog, this.#signal)
+    await this.#patiently(() => buildIndexes(this.#client.indexes(callWith(this.#signal)), catalog, this.#signal))
     await this.#ask(['DEL', restoreKey])
   }
 
@@ -112,7 +117,20 @@ export class ServerDestination implements Destination {
   }
 
   async #ask(args: readonly (string | number | Uint8Array)[]): Promise<unknown> {
-    return this.#client.rawCommand(args, callWith(this.#signal))
+    return this.#patiently(() => this.#client.rawCommand(args, callWith(this.#signal)))
+  }
+
+  async #patiently<T>(step: () => Promise<T>): Promise<T> {
+    let deadlineMs: number | undefined
+    for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+      try {
+        return await step()
+      } catch (error) {
+        deadlineMs ??= performance.now() + patienceMs
+        if (!passingCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
+      }
+      await pause(pauseMs, this.#signal)
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}

@@ -3,6 +3,7 @@ import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { admitCollections } from '../routing/collections/collection-gate.js'
 import type { SessionAsker } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
+import { orInHalves } from '../routing/write-steps.js'
 
 const nobody: SessionAsker = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
 
@@ -35,5 +36,5 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
       operations.push(withoutValue('delete', put.key), { ...put, siblings })
     }
   }
-  await router.writeParts(operations, {}, nobody)
+  await orInHalves(operations, (some) => router.writeParts(some, {}, nobody))
 }

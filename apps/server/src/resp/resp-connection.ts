@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { descriptorOf, isTls, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
+import { mayLoad } from '../redis/client/dump-commands.js'
 import type { Reply } from '../redis/command.js'
 import { dispatch, loadAhead } from '../redis/command-run.js'
 import { noAnswerCodes, PartitionReplies } from '../redis/partition-replies.js'
@@ -58,6 +59,8 @@ export class RespConnection implements SessionLink, Replier {
   /** When it was opened, or last seen authenticated (`monotonic`). */
   #trustedAt: number
   #receivedCounted = 0
+  /** The longest record that it has loaded beyond the limit of values. Its commands may be longer by so much. */
+  #loadedBytes = 0
   #waiting = false
   /** No more commands will run. */
   #ended = false
@@ -87,6 +90,11 @@ export class RespConnection implements SessionLink, Replier {
     this.#parser = new RespParser({
       argumentsMax: node.limits.argumentsMax,
       bulkBytesMax: node.valueBytesMax,
+      allowsLong: (args, length) => {
+        const isAllowed = mayLoad(this.session, args, length)
+        if (isAllowed) this.#loadedBytes = Math.max(this.#loadedBytes, length)
+        return isAllowed
+      },
     })
     this.address = formatAddress(socket.remoteAddress, socket.remotePort)
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
@@ -199,7 +207,7 @@ export class RespConnection implements SessionLink, Replier {
     this.#countReceived()
     if (this.#node.clientBytes > limits.clientsBytesMax) this.#node.evict()
     if (this.#ended) return false
-    if (this.#received.end - latest <= limits.queryBytesMax) return true
+    if (this.#received.end - latest <= limits.queryBytesMax + this.#loadedBytes) return true
     this.#out.protocol = this.session.protocol
     this.#endBroken(
       `Protocol error: a command is larger than ${limits.queryBytesMax} bytes (client-query-buffer-limit)`,

@@ -13,6 +13,8 @@ export interface ParserLimits {
   argumentsMax: number
   /** Longest argument. */
   bulkBytesMax: number
+  /** Whether the command that begins with `args` may have a longer one, of this length. */
+  allowsLong?: (args: CommandArguments, length: number) => boolean
 }
 
 /**
@@ -108,7 +110,8 @@ export class RespParser {
         const first = bytes[this.position]!
         if (first !== 36) return this.#broken(`expected '$', got '${String.fromCharCode(first)}'`)
         if (length < 0 || length > redisBulkBytesMax) return this.#broken('invalid bulk length')
-        if (length > this.#limits.bulkBytesMax) return this.#tooLong(length)
+        if (length > this.#limits.bulkBytesMax && this.#limits.allowsLong?.(args, length) !== true)
+          return this.#tooLong(length)
         if (this.unauthenticated && length > unauthenticatedBulkBytesMax)
           return this.#broken('unauthenticated bulk length')
         this.#bulkLength = length

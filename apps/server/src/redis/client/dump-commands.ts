@@ -1,4 +1,4 @@
-import { keyBytesMax, valueTag } from '@caskade/engine'
+import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { bucketSettingsOf, encodeEntries, rawPage } from '../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../backup/raw-load.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
@@ -36,6 +36,15 @@ export const dump = answering('caskade.dump', async ({ node }, args) => {
     out.bulkBytes(records)
   }
 })
+
+/**
+ * Whether `args` begin a CASKADE.LOAD that may have an argument of this length. It takes any record of a store: a page has several
+ * values, and a program may have stored more than a node takes from clients.
+ */
+export function mayLoad({ node, user, authenticated }: Session, args: CommandArguments, length: number): boolean {
+  if (!authenticated || length > valueBytesMax || args.count === 0 || !args.is(0, 'caskade.load')) return false
+  return !user.isRestricted || user.denial(node.commands.findText('caskade.load')!, []) === undefined
+}
 
 /** CASKADE.LOAD key value tag expires-at [key value tag expires-at ...] */
 export const load = answering('caskade.load', async ({ node }, args) => {
