@@ -18,6 +18,14 @@ groups:
           summary: Node {{ $labels.instance }} knows no leader for some partitions, so requests for their keys fail.
           description: Start the nodes that are dead, and check the network between the nodes.
 
+      # The node has waited for 10 seconds already.
+      - alert: CaskadePartitionsStalled
+        expr: caskade_cluster_partitions_stalled > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} sees partitions that commit nothing, although writes wait.
+          description: Run "caskade status" for their numbers, and follow the runbook for a stalled partition.
+
       - alert: CaskadeWritesRefused
         expr: caskade_store_writes_refused == 1
         for: 1m

@@ -296,6 +296,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         cluster: () => cluster.overview,
         clockOffsetMs,
         certificateExpiresAt: () => certificate?.expiresAt ?? 0,
+        stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
         damage: () => partitions?.node.files?.damage,
         history: () => router.history.figures(config.clock()),
         scrubbedAt: () => scrub.endedAt,
@@ -321,6 +322,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       ...addresses,
       clockOffsetMs: clockOffsetMs(),
       refusesWrites: writesRefused() !== undefined,
+      stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
       ...damageFacts(partitions?.node.files?.damage),
       residentMemoryBytes: process.memoryUsage.rss(),
     })

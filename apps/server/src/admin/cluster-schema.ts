@@ -25,6 +25,11 @@ const ownFacts = {
   ...addresses,
   residentMemoryBytes: Type.Optional(Type.Integer()),
   refusesWrites: Type.Optional(Type.Boolean({ description: 'Its disk is full, or has failed.' })),
+  stalledPartitions: Type.Optional(
+    Type.Array(Type.Integer(), {
+      description: 'Partitions in which it has seen writes wait for 10 seconds, and none end.',
+    }),
+  ),
   damagedPartitions: Type.Optional(Type.Integer({ description: 'Partitions that it is learning again after damage.' })),
   lastingDamage: Type.Optional(Type.String({ description: 'Where it has damage that does not heal. Empty: nowhere.' })),
   partitionsWithLosses: Type.Optional(

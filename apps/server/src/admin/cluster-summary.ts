@@ -18,12 +18,19 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   const lacks = nodes.flatMap(lackSentences)
   const losses = nodes.flatMap(lossSentences)
   if (nodes.length === 1)
-    return [`One node has all records. Others join it with: --join ${nodes[0]!.peers}`, ...lacks, ...losses]
+    return [
+      `One node has all records. Others join it with: --join ${nodes[0]!.peers}`,
+      ...stallSentences(nodes),
+      ...lacks,
+      ...losses,
+    ]
   const dead = nodes.filter(({ state }) => state === 'dead').map(({ node }) => node)
   const some = (count: number) =>
     `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
   const sentences: string[] = []
   if (withoutLeader > 0) sentences.push(`${some(withoutLeader)} have no leader: requests for their keys wait.`)
+  const stalls = stallSentences(nodes)
+  sentences.push(...stalls)
   if (withFewerCopies > 0) {
     const few =
       fewestCopies === copiesWanted - 1
@@ -45,8 +52,23 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
   const unfit = new Set([...refusing, ...nodes.filter((node) => lackSentences(node).length > 0)]).size
   const spareNodes = Math.max(0, report.spareNodes - unfit)
-  if (withoutLeader === 0 && report.pair === undefined) sentences.push(spareSentence(spareNodes, dead.length + unfit))
+  if (withoutLeader + stalls.length === 0 && report.pair === undefined)
+    sentences.push(spareSentence(spareNodes, dead.length + unfit))
   return [...sentences, ...losses, ...pairSentences(report.pair), ...nodes.flatMap(clockSentence)]
+}
+
+const namedPartitionsMax = 8
+
+/** One sentence if partitions commit nothing although writes wait. */
+export function stallSentences(nodes: ClusterReport['nodes']): string[] {
+  const seeing = nodes.filter(({ state, stalledPartitions = [] }) => state === 'alive' && stalledPartitions.length > 0)
+  const all = [...new Set(seeing.flatMap(({ stalledPartitions }) => stalledPartitions!))].sort((a, b) => a - b)
+  if (all.length === 0) return []
+  const more = all.length > namedPartitionsMax ? ` and ${countText(all.length - namedPartitionsMax)} more` : ''
+  const named = all.slice(0, namedPartitionsMax).join(', ') + more
+  const which =
+    all.length === 1 ? `Partition ${named} is stalled: it commits` : `Partitions ${named} are stalled: they commit`
+  return [`${which} nothing, although writes wait at ${nodeNames(seeing.map(({ node }) => node))}.`]
 }
 
 export function pairSentences(pair: ClusterReport['pair']): string[] {

@@ -1,5 +1,6 @@
 import { countOf, durationText } from '../../number-text.js'
 import type { ClusterReport } from '../cluster-schema.js'
+import { stallSentences } from '../cluster-summary.js'
 import { lossSentences } from '../scrub/damage-summary.js'
 import { transferText } from './transfers.js'
 import type { Change, Health, LiveNode, Transfer } from './update.js'
@@ -58,7 +59,11 @@ export class ClusterHistory {
       .map(({ node }) => `Node ${node} sends no figures: it is starting, or very busy.`)
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad =
-      withoutLeader > 0 || refusing.length > 0 || nodes.length === 0 || nodes.some((node) => node.lastingDamage)
+      withoutLeader > 0 ||
+      stallSentences(nodes).length > 0 ||
+      refusing.length > 0 ||
+      nodes.length === 0 ||
+      nodes.some((node) => node.lastingDamage)
     const troubles = dead.length + silent.length + behind.length + withFewerCopies + nodes.flatMap(lossSentences).length
     const level = isBad ? 'bad' : troubles > 0 ? 'warning' : 'good'
     return { level, sentences: [...refusing, ...dead, ...silent, ...behind, ...summary] }

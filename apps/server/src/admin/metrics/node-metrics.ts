@@ -40,6 +40,7 @@ export interface MetricSources {
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   /** `undefined`: the node is alone. */
+  stalledPartitions: () => number
   damage: () => MemberDamage | undefined
   /** Milliseconds since the epoch. 0: never. */
   scrubbedAt: () => number
@@ -158,6 +159,11 @@ export function createMetrics(sources: MetricSources): Metrics {
       const overview = sources.cluster()
       return overview === undefined ? 0 : read(overview)
     })
+  gauge(
+    'caskade_cluster_partitions_stalled',
+    'Partitions that commit nothing although writes wait, as this node sees them.',
+    sources.stalledPartitions,
+  )
   for (const [name, help, read] of damageGauges)
     gauge(`caskade_cluster_${name}`, help, () => {
       const damage = sources.damage()

@@ -1,7 +1,7 @@
 import type { Checkup } from '../../admin/checkup.js'
 import { clockOffsetMaxMs } from '../../admin/clock-watch.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
-import { nodeNames } from '../../admin/cluster-summary.js'
+import { nodeNames, stallSentences } from '../../admin/cluster-summary.js'
 import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { ofEncryption } from './encryption-findings.js'
@@ -78,6 +78,7 @@ function* ofCluster({
       `There is no leader for ${countOf(withoutLeader, 'partition')}.`,
       'If this lasts for more than some seconds, most of their nodes are dead or cut off: bring them back.',
     )
+  for (const text of stallSentences(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
   if (withFewerCopies > 0 && dead.length === 0)
     yield warning(
       `Copies of ${countOf(withFewerCopies, 'partition')} are missing.`,

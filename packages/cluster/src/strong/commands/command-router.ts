@@ -17,6 +17,7 @@ import {
   writeAnswer,
   writeCommand,
 } from './command-format.js'
+import type { StallWatch } from './stall-watch.js'
 import { runStep } from './transaction-steps.js'
 
 /** Runs a command at its leader, in one go. It must not throw after it has written something. */
@@ -218,6 +219,7 @@ const isLong = ({ bytes }: Command) => bytes.length > passedBytesMax
  */
 export class CommandRouter {
   prefetch: PrefetchCommands | undefined
+  stalls: StallWatch | undefined
   /** See `runStep`. */
   unlockBytes: number | undefined
   readonly #self: MemberNumber
@@ -287,6 +289,13 @@ export class CommandRouter {
   /** Commands have run here, and have no answer yet. */
   get owesAnswers(): boolean {
     return this.#guestBytes > 0
+  }
+
+  /** The partitions of this node's writes that wait for a leader or a lock. */
+  get awaited(): number[] {
+    const held = [...this.#held.values()].flat().flatMap(({ command }) => command ?? [])
+    const all = [...this.#sent.values(), ...this.#waiting.flatMap(({ waiting }) => waiting), ...held]
+    return all.filter(({ writes }) => writes).map(({ partition }) => partition)
   }
 
   hasLeader(partition: number): boolean {
@@ -382,6 +391,7 @@ export class CommandRouter {
       return
     }
     this.#routeAt(partition, false).sent--
+    if (run.writes) this.stalls?.noteWrite(partition, status === 'ok')
     run.bytes = nothing
     run.effect = undefined
     if (this.#spareRuns.length < spareRunsMax) this.#spareRuns.push(run)
@@ -723,6 +733,7 @@ export class CommandRouter {
 
   #reply(command: Command, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
     this.#bytes -= command.memory
+    if (command.writes) this.stalls?.noteWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
     this.#answering = command
     command.asker.answered(command.place, outcome, reply, version)
     this.#answering = undefined

@@ -55,6 +55,7 @@ import {
 } from './page-format.js'
 import { PageReader } from './page-reader.js'
 import { SilenceWatch } from './silence-watch.js'
+import { StallWatch } from './stall-watch.js'
 import { type Transaction, Transactions } from './transactions.js'
 
 /** What a node needs for strong partitions. */
@@ -158,6 +159,7 @@ export class StrongPartitions implements ColdReceiver {
   /** Partitions in which writes may be lost. */
   readonly #losses = new Set<number>()
   readonly #silence: SilenceWatch
+  readonly #stalls: StallWatch
   readonly #pace = new PlannedPace()
   #looksAtMs = 0
   #plansAtMs = 0
@@ -237,6 +239,11 @@ export class StrongPartitions implements ColdReceiver {
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
     this.#transactions = new Transactions(self, boot, this.#router, this.#node, count, partitionOf, now)
+    this.#stalls = new StallWatch(count, {
+      awaited: () => [...this.#router.awaited, ...this.#transactions.awaited],
+      progress: (partition) => this.#node.progress(partition),
+    })
+    this.#router.stalls = this.#stalls
     this.#listing = new Listing(boot, count, partitionOf, (leader, request) => {
       if (leader === self) this.#askPage(self, request, this.#now)
       else
@@ -725,6 +732,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.partitionsBehind
   }
 
+  /** Those that commit nothing although writes wait: see `StallWatch`. */
+  get stalledPartitions(): number[] {
+    return this.#stalls.stalled
+  }
+
   /** The disk of this node has refused a write in the last seconds. */
   get refusesWrites(): boolean {
     return !this.isHealing && this.#node.refuses(this.#options.self)
@@ -770,6 +782,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#pages.tick(now)
     this.#history.tick(now)
     this.#router.flush()
+    this.#stalls.tick(now.monotonicMs)
   }
 
   get wakeAtMs(): number {

@@ -1,4 +1,4 @@
-import { isIndexKey, newCatalog } from '@caskade/engine'
+import { CaskadeError, isIndexKey, newCatalog } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
@@ -392,4 +392,38 @@ test('commands that wait behind one that is handed back run after its transactio
   release()
   turn(100)
   expect(later).toEqual([['ok -01'], ['ok -012']])
+})
+
+test.each([
+  ['a leader that answers nothing', false, false],
+  ['no leader', true, false],
+  ['no leader at the home of a transaction', true, true],
+])('a partition with %s is stalled while writes wait for it', (_, isDead, isTransaction) => {
+  const { submit, transact, turn, partitions } = node([2], isDead)
+  const writeFor = (seconds: number) => {
+    for (let i = 0; i < seconds; i++) {
+      submit(b, (store) => void write(store, b, '1'))
+      if (isTransaction) transact([a, c], () => '')
+      else submit(c, () => '')
+      turn(1000)
+    }
+    return partitions.stalledPartitions
+  }
+  expect([writeFor(5), writeFor(7)]).toEqual([[], [2]])
+  turn(30_000)
+  expect(partitions.stalledPartitions).toEqual([])
+})
+
+test('so is one whose leader cannot commit an entry, long after its client has left', () => {
+  const { submit, turn, partitions, store } = node()
+  const full = vi.spyOn(store, 'apply').mockImplementation(() => {
+    throw new CaskadeError('CASKADE_DISK_FULL', 'on purpose')
+  })
+  const inBlocks = vi.spyOn(store, 'applyBlock').mockImplementation(full.getMockImplementation() as () => never)
+  const answers = submit(b, (view) => void write(view, b, '1'))
+  turn(30_000)
+  expect([answers, partitions.stalledPartitions]).toEqual([['uncertain'], [1]])
+  for (const spy of [full, inBlocks]) spy.mockRestore()
+  turn(2000)
+  expect(partitions.stalledPartitions).toEqual([])
 })

@@ -186,6 +186,13 @@ export class Transactions implements Asker {
     }
   }
 
+  /** The homes of transactions that write, and cannot begin because nobody leads there. */
+  get awaited(): number[] {
+    return [...this.#pauses.keys()]
+      .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
+      .map(({ home }) => home)
+  }
+
   // Steps
 
   #step(partition: number, step: Step, deadlineMs: number, ended: Ended): void {

@@ -461,6 +461,12 @@ export class StrongNode {
     return { term, leader, leads: office !== undefined && serves(owner, office), applied, appliedTime, whole, partial }
   }
 
+  /** The last entry that this node has applied, and whether it is in office and has later ones. */
+  progress(partition: number): { readonly commit: number; readonly isPending: boolean } {
+    const owner = this.#owners[partition]
+    return { commit: owner?.commit ?? 0, isPending: owner?.office !== undefined && owner.journal.last > owner.commit }
+  }
+
   /** See `Owner.wasLevel`. It counts only when the leader has noticed the start of this node, and told it what there is. */
   wasLevel(partition: number): boolean {
     const owner = this.#owners[partition]
