@@ -5,22 +5,13 @@ import { connect } from '@caskade/client'
 import { openStore, wallMsOf } from '@caskade/engine'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
-import { createTestCluster, type TestCluster } from '@caskade/server/testing'
+import type { TestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
 import { killed, Runner, restoreKey, scratch, writeKey } from './runner.js'
+import { clusterOf, timeoutMs, urlOf } from './served.js'
 
 const key = restoreKey
-const timeoutMs = 60_000
-const urlOf = ({ nodes }: TestCluster) => `caskade://${nodes.map(({ host, port }) => `${host}:${port}`)}` as const
-
-async function clusterOf(nodes: number) {
-  const cluster = await createTestCluster({ nodes, config: { requestTimeoutMs: 30_000 } })
-  onTestFinished(() => cluster.close())
-  const db = await open(urlOf(cluster), { timeoutMs })
-  onTestFinished(() => db.close())
-  return { cluster, db }
-}
 
 async function call({ port }: { port: number }, ...commands: string[]): Promise<string> {
   const client = await RespClient.connect(port)

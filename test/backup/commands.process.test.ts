@@ -1,20 +1,11 @@
-import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
-import { caskadePath } from '../server-process.js'
 import { killed, restoreKey, scratch, writeKey } from './runner.js'
+import { caskade } from './served.js'
 
 const password = 'open-sesame'
-
-function caskade(...args: string[]): Promise<{ code: unknown; text: string }> {
-  return new Promise((resolve) => {
-    execFile(process.execPath, [caskadePath, ...args], (error, out, err) =>
-      resolve({ code: error?.code ?? 0, text: out + err }),
-    )
-  })
-}
 
 async function nodeWithPassword() {
   const node = await createTestCluster({ config: { password } })

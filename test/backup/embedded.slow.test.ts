@@ -2,11 +2,13 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backup, listBackup, newKeys, pruneBackup, restore, verifyBackup } from '@caskade/backup'
-import { openStore } from '@caskade/engine'
+import { openStore, valueTag } from '@caskade/engine'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
+import { RespClient } from '@caskade/loadgen/testing'
+import { createTestCluster } from '@caskade/server/testing'
 import { type EmbeddedDatabase, open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
-import { Runner, restoreKey, scratch, writeKey } from './runner.js'
+import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 
 const key = restoreKey
 const hasCode = (code: string) => expect.objectContaining({ code })
@@ -210,4 +212,40 @@ test('a base and a restore that were stopped go on where they were', async () =>
   rmSync(inside(`target/${objectsIn(inside('target')).find((name) => name.includes('/00000000-'))}`))
   expect((await restore(inside('target'), inside('restored'), { key })).records).toBe(600)
   expect(await contentIn(inside('restored'))).toEqual(await contentOf(source.db))
+})
+
+test.each(['', 'repository.json', 'bases/', 'parts/', 'changes/', 'the last part'])(
+  'a runner notices that its target has lost "%s", and makes it restorable again',
+  async (lost) => {
+    const inside = scratch()
+    const { db, clock } = await database(inside('data'))
+    await fill(db, 30)
+    const runner = new Runner(db, inside('target'))
+    await runner.reach(1, clock.tick)
+    const names = objectsIn(inside('target')).sort()
+    const lastPart = names.findLast((name) => name.startsWith('parts/'))
+    for (const name of names)
+      if (lost === 'the last part' ? name === lastPart : name.startsWith(lost))
+        rmSync(inside(`target/${name}`), { force: true })
+    await runner.until('failure')
+    await db.put('later', 1)
+    await runner.reach(clock.nowMs + 1, clock.tick)
+    await runner.stop()
+    expect((await restoredKeys(inside('target'))).keys).toEqual(await db.keys().toArray())
+  },
+)
+
+test('a proof finds a collection that lacks a page', async () => {
+  const inside = scratch()
+  await using node = await createTestCluster()
+  const redis = await RespClient.connect(node.port)
+  await redis.call('SADD', 'members', ...Array.from({ length: 2000 }, (_, i) => `member ${i}`))
+  redis.close()
+  await node.stop()
+  await using store = await openStore(`${node.directory}/node-1`)
+  store.deleteSync(Array.from(store.scan()).find(({ tag }) => tag === valueTag.page)!.key)
+  await backup({ rawStore: store } as never, inside('target'), { key, once: true })
+  const { problems } = await verifyBackup(inside('target'), { key, restore: true })
+  expect(problems).toEqual([expect.stringContaining('is damaged: key "members"')])
+  expect((await listBackup(inside('target'))).provenAt).toBeUndefined()
 })

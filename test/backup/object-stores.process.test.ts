@@ -1,92 +1,24 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { createServer, request } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { backup, listBackup, pruneBackup, restore, type S3Options, verifyBackup } from '@caskade/backup'
-import { freePorts } from '@caskade/loadgen/testing'
 import { open } from 'caskade'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { expect, test } from 'vitest'
+import { credentials, type Fault, relayTo, withStore } from './object-stores.js'
 import { restoreKey, scratch, writeKey } from './runner.js'
 
-vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true')
-vi.stubEnv('AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED', 'true')
-const credentials = { accessKeyId: 'test-user', secretAccessKey: 'test-password' }
 const { accessKeyId, secretAccessKey } = credentials
 
-const stores = [
-  {
-    command: 'minio',
-    args: (directory: string, address: string) => ['server', '--quiet', '--address', address, directory],
-    env: {
-      MINIO_ROOT_USER: accessKeyId,
-      MINIO_ROOT_PASSWORD: secretAccessKey,
-      MINIO_UPDATE: 'off',
-      MINIO_BROWSER: 'off',
-    },
-  },
-  {
-    // It lists out of order.
-    command: 'rclone',
-    args: (directory: string, address: string) => [
-      'serve',
-      's3',
-      '--addr',
-      address,
-      '--auth-key',
-      `${accessKeyId},${secretAccessKey}`,
-      directory,
-    ],
-    env: {},
-  },
-]
-
 /** Passes requests on, but throttles, fails or cuts every second one. */
-async function faultyRelay(endpoint: string): Promise<{ endpoint: string; faults: () => number }> {
+async function faultyRelay(to: string): Promise<{ endpoint: string; faults: () => number }> {
+  const faults: Fault[] = [[503, 'SlowDown'], [500, 'InternalError'], 'broken', 'cut']
   let count = 0
-  const relay = createServer((asked, answer) => {
-    const fault = count++ % 2 === 0 ? (count >> 1) % 4 : -1
-    const error = (status: number, code: string) => answer.writeHead(status).end(`<Error><Code>${code}</Code></Error>`)
-    if (fault === 0) asked.resume().on('end', () => error(503, 'SlowDown'))
-    else if (fault === 1) asked.resume().on('end', () => error(500, 'InternalError'))
-    else if (fault === 2) asked.socket.destroy()
-    else {
-      const passed = request(endpoint + asked.url, { method: asked.method, headers: asked.headers }, async (found) => {
-        const body = Buffer.concat(await found.toArray())
-        answer.writeHead(found.statusCode!, found.headers)
-        if (fault === 3 && body.length > 0) answer.write(body.subarray(0, body.length >> 1), () => answer.destroy())
-        else answer.end(body)
-      })
-      asked.pipe(passed.on('error', () => answer.destroy()))
-    }
-  })
-  await once(relay.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => void relay.close().closeAllConnections())
-  return { endpoint: `http://127.0.0.1:${(relay.address() as AddressInfo).port}`, faults: () => count >> 1 }
+  const endpoint = await relayTo(to, () => (count++ % 2 === 0 ? faults[(count >> 1) % 4] : undefined))
+  return { endpoint, faults: () => count >> 1 }
 }
 
-for (const { command, args, env } of stores)
-  describe.skipIf(spawnSync(command, ['--version']).status !== 0)(`with ${command}, if it is installed`, () => {
-    const s3: S3Options = { credentials }
-    const data = new TemporaryDirectory()
-    let stop = async () => {}
-
-    beforeAll(async () => {
-      const address = `127.0.0.1:${(await freePorts(1))[0]}`
-      s3.endpoint = `http://${address}`
-      mkdirSync(`${data.path}/served/backups`, { recursive: true })
-      const options = { stdio: 'ignore', env: { PATH: process.env.PATH, HOME: data.path, ...env } } as const
-      const server = spawn(command, args(`${data.path}/served`, address), options)
-      stop = async () => void (server.kill('SIGKILL') && (await once(server, 'exit')))
-      const answer = () => listBackup('s3://backups/none', { s3 }).catch((error) => error.message)
-      await vi.waitFor(async () => expect(await answer()).toMatch('there is no backup'), {
-        timeout: 50_000,
-        interval: 200,
-      })
-    })
-    afterAll(() => stop().then(() => data[Symbol.dispose]()))
-
+for (const command of ['minio', 'rclone'] as const)
+  withStore(command, (s3) => {
     async function backUp(target: string, through: S3Options) {
       const inside = scratch()
       await using db = await open(inside('data'))
@@ -131,7 +63,7 @@ for (const { command, args, env } of stores)
         `${remote}:${path}/changes`,
       ]
       const copy = spawn('rclone', copyArgs, {
-        env: { PATH: process.env.PATH, HOME: data.path, AWS_EC2_METADATA_DISABLED: 'true' },
+        env: { PATH: process.env.PATH, HOME: inside(''), AWS_EC2_METADATA_DISABLED: 'true' },
         stdio: 'ignore',
       })
       expect(await once(copy, 'exit')).toEqual([0, null])

@@ -1,6 +1,16 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { type BackupEvent, type BackupOptions, backup, type Database, newKeys } from '@caskade/backup'
+import {
+  type BackupEvent,
+  type BackupOptions,
+  backup,
+  type Database,
+  newKeys,
+  type Restored,
+  type RestoreOptions,
+  restore,
+} from '@caskade/backup'
+import { open } from 'caskade'
 import { expect, onTestFinished } from 'vitest'
 import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -12,6 +22,16 @@ export function scratch(): (name: string) => string {
   const directory = new TemporaryDirectory()
   onTestFinished(() => directory[Symbol.dispose]())
   return (name) => `${directory.path}/${name}`
+}
+
+export async function restoredKeys(
+  target: string,
+  options: RestoreOptions = {},
+): Promise<Restored & { keys: string[] }> {
+  const directory = scratch()('restored')
+  const restored = await restore(target, directory, { key: restoreKey, ...options })
+  await using db = await open(directory)
+  return { ...restored, keys: await db.keys().toArray() }
 }
 
 /** Runs the command until the condition holds, and then kills it. */
@@ -46,6 +66,11 @@ export class Runner {
   count(type: BackupEvent['type']): number {
     if (this.#failure !== undefined) throw this.#failure
     return this.events.filter((event) => event.type === type).length
+  }
+
+  /** Waits until there are so many events of this type. */
+  async until(type: BackupEvent['type'], count = 1): Promise<void> {
+    await expect.poll(() => this.count(type), { timeout: 60_000, interval: 20 }).toBeGreaterThanOrEqual(count)
   }
 
   get restorableMs(): number {
