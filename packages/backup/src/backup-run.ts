@@ -116,7 +116,8 @@ export class BackupRun {
   #chainToContinue(contents: Contents, { latest }: HistoryPage): Chain | undefined {
     const past = this.#past
     const chains = chainsOf(contents)
-    const chain = chains.findLast(({ timeline }) => timeline === past.newest.id) ?? chains.at(-1)
+    // The runner of a clone may have written a later one.
+    const chain = chains.findLast(({ timeline }) => timeline !== '' && timeline === past.newest.id) ?? chains.at(-1)
     if (chain === undefined) return undefined
     if (!past.isKept(endOf(chain))) this.#noteGap(gapReasons.tooOld)
     else if (!past.mayHave(endOf(chain)) || chain.to > latest) this.#noteGap(gapReasons.otherPast)
@@ -145,8 +146,8 @@ export class BackupRun {
         const listed = await this.#endBase()
         await this.#lookAtTarget()
         if (listed !== undefined) this.#announce(listed)
-        // A base that has failed is a problem until the next one is complete.
         if (this.#running === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
+        // A base that has failed is a problem until the next one is complete.
         if (this.#running === undefined) this.#report.succeed('backup')
         await this.#tell()
         if (listed !== undefined && this.#options.once) return await this.#prune()

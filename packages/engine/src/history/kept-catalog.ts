@@ -14,24 +14,17 @@ import type { Store, StoreEvent } from '../store.js'
 import type { HistoryPosition, HistoryStatus, StoreHistory } from '../store-history.js'
 import type { StoreIndexes } from '../store-indexes.js'
 import { valueTag } from '../value-tag.js'
-import { hasAhead, isAheadOfClock, withAhead } from './clock-lead-policy.js'
+import { withAhead } from './clock-lead-policy.js'
 import { CommitTimes } from './commit-times.js'
 import { Commits, markOfTime, type PlainWrites } from './commits.js'
 import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
 import { HistoryFeed, type SourcePage } from './history-feed.js'
-import {
-  endOfHistoryKey,
-  historyKeyAfter,
-  historyKeyBytes,
-  historyKeys,
-  newHistoryKey,
-  timeOfHistoryKey,
-  writeHistoryKey,
-} from './history-format.js'
+import { endOfHistoryKey, historyKeyAfter, historyKeyBytes, newHistoryKey, writeHistoryKey } from './history-format.js'
 import { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history-policy.js'
 import { ChangeList, HistorySpace, type HistoryStore } from './history-records.js'
 import { HistoryWitness } from './history-witness.js'
 import { RecentCommits } from './recent-commits.js'
+import { recoveredTimes, unnotedAhead } from './stored-times.js'
 import { cursorAfter } from './timeline-format.js'
 import { begunAt, withTimeline } from './timeline-policy.js'
 
@@ -153,14 +146,15 @@ export class KeptCatalog implements StoreCatalog {
   open(): void {
     this.#isHandedOver = this.#state?.handedOverAt !== undefined
     if (this.#state === undefined || this.#state.isBare === true || this.#isHandedOver) return
-    const { latest, mayHaveLost } = this.#recover()
+    const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
+    this.#lastCommit = lastCommit
     this.#activate(latest)
     const { isReadOnly, store } = this.#host
     // Below the first time that is closed, and the one before it.
     const began = hybridTimeOf(store.clock.now()) - 2
     if (!isReadOnly) this.#start = { from: this.latest, began, mayHaveLost }
     this.#trying(() => this.#begin())
-    this.#trying(() => this.#noteClockLead())
+    this.#noteClockLead()
     this.#builder.wake()
   }
 
@@ -174,31 +168,6 @@ export class KeptCatalog implements StoreCatalog {
 
   get latest(): number {
     return this.#active?.times.latest ?? 0
-  }
-
-  /** From which time commits go on, and whether writes that a reader has got may be lost. */
-  #recover(): { latest: number; mayHaveLost: boolean } {
-    const { openIn, reserved, past, value } = this.#state!
-    if (openIn === undefined) return { latest: reserved, mayHaveLost: past === 'repaired' }
-    const isRead = this.#trying(() => {
-      this.#lastCommit = this.#lastCommitUpTo(Number.MAX_SAFE_INTEGER)
-    })
-    const testimony = HistoryWitness.read(this.#host.witnesses, openIn)
-    const mayHaveLost = past === 'repaired' || testimony === undefined || testimony.commit > this.#lastCommit
-    // The reservation is seconds ahead of the clock, so it counts only if nothing better is known.
-    const closed = isRead && !mayHaveLost && value.history !== undefined ? testimony.closed : undefined
-    // A read-only store must give no cursor beyond the time from which the next writer goes on.
-    const bound = closed ?? (this.#host.isReadOnly ? 0 : reserved)
-    return { latest: Math.max(bound, this.#lastCommit), mayHaveLost }
-  }
-
-  /** The time of the last history record up to this one, or else the beginning of the history. */
-  #lastCommitUpTo(time: number): number {
-    const range = { gte: historyKeys.gte, lte: historyKeyAfter(endOfTime(time)), reverse: true, limit: 1 }
-    const since = this.value!.history?.since ?? 0
-    for (const { keyBytes, keyStart } of this.#host.store.borrowRange(range))
-      return Math.max(since, timeOfHistoryKey(keyBytes, keyStart))
-    return since
   }
 
   #activate(latest: number): void {
@@ -241,7 +210,7 @@ export class KeptCatalog implements StoreCatalog {
   /** A timeline gets its id before its first cursor. */
   #beginReading(): void {
     this.#begin()
-    this.#trying(() => this.#noteClockLead())
+    this.#noteClockLead()
     const history = this.value?.history
     const last = history?.timelines?.at(-1)
     if (last?.id !== '' || !this.#mayNote) return
@@ -252,13 +221,10 @@ export class KeptCatalog implements StoreCatalog {
   #noteClockLead(): void {
     const history = this.value?.history
     if (history === undefined || !this.#mayNote) return
-    const { clock } = this.#host.store
-    const clockMs = clock.now() - (clock.behindMs ?? 0)
-    const [now, to] = [hybridTimeOf(clockMs), Math.max(this.latest, hybridTimeOf(clock.latestMs))]
-    if (!isAheadOfClock(to, clockMs) || to <= history.since || hasAhead(history, { from: now, to })) return
-    // The clock may have been ahead ever since the last commit whose time has passed.
-    const from = hasAhead(history, { from: now, to: now }) ? now : Math.min(now, this.#lastCommitUpTo(now))
-    this.#noteHistory(withAhead(history, { from, to }))
+    this.#trying(() => {
+      const span = unnotedAhead(this.#host.store, history, this.latest)
+      if (span !== undefined) this.#noteHistory(withAhead(history, span))
+    })
   }
 
   get #mayNote(): boolean {
@@ -563,7 +529,7 @@ export class KeptCatalog implements StoreCatalog {
 
   async #trim(): Promise<void> {
     if (this.#active === undefined) return
-    this.#trying(() => this.#noteClockLead())
+    this.#noteClockLead()
     const { times } = this.#active
     const { history } = this.value!
     const isDiskFull = this.#host.isDiskFull()
@@ -586,7 +552,7 @@ export class KeptCatalog implements StoreCatalog {
 
   /** Ends the readers. */
   stop(): void {
-    this.#trying(() => this.#noteClockLead())
+    this.#noteClockLead()
     this.#isStopped = true
     this.#feed.close()
     this.#stopLooking?.()

@@ -175,3 +175,12 @@ test.each([false, true])(
     expect(present.catalog!.value!.history!.ahead).toEqual([{ from: before, to: ahead + 4095 }])
   },
 )
+
+test('after a power cut the times are ahead, but the moments before it stay sure', async () => {
+  const { time, open, storage, store, first } = await start()
+  put(store, 'a')
+  time.nowMs += 60_000
+  await read(store, first)
+  const again = await open(storage.crashClone(0, 1))
+  expect(again.catalog!.value!.history!.ahead).toMatchObject([{ from: hybridTimeOf(time.nowMs) }])
+})
