@@ -2,6 +2,7 @@ import { CaskadeError, openRecordLog } from '@caskade/engine'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from './node.js'
 import { createTestCluster, type TestCluster } from './test-cluster/index.js'
+import type { TestNodeConfig } from './test-cluster/options.js'
 import { clientOf } from './testing/api-client.js'
 import { bucketClient } from './testing/bucket-client.js'
 import { redisClient } from './testing/redis-client.js'
@@ -9,11 +10,13 @@ import { temporaryDirectory } from './testing/test-node.js'
 
 // Every port behaves alike on every route. `refusal` lists the differences, and the docs name each of them.
 
-type Outcome = 'done' | 'condition failed' | 'wrong bucket' | 'invalid key' | 'disk full'
+type Outcome = 'done' | 'condition failed' | 'wrong bucket' | 'invalid key' | 'disk full' | 'forbidden'
 
 /** For all keys of a request. Without a value, it is a deletion. */
 interface Write {
   readonly value?: string
+  /** The value is the text of a JSON object. */
+  readonly isJson?: boolean
   readonly ifAbsent?: boolean
   readonly ttlMs?: number
 }
@@ -23,7 +26,8 @@ type Port = (node: Node, keys: readonly string[], write: Write) => Promise<Outco
 const outcomes: [Outcome, RegExp][] = [
   ['wrong bucket', /-WRONGBUCKET |CASKADE_WRONG_BUCKET_KIND/],
   ['invalid key', /-ERR invalid key|CASKADE_INVALID_KEY/],
-  ['disk full', /-MISCONF |CASKADE_DISK_FULL/],
+  ['forbidden', /-NOPERM |CASKADE_FORBIDDEN/],
+  ['disk full', /-(EXECABORT .*)?MISCONF |CASKADE_DISK_FULL/],
   ['condition failed', /^(\*\d )?(\$-1|:-1|:0)( \$-1)?$|CASKADE_CONDITION_FAILED/],
   ['done', /^(\*\d )?((\+OK|:[1-9]\d*) ?)+$|"success":true/],
 ]
@@ -58,9 +62,13 @@ const ports: Record<string, Port> = {
     const [name, , ...rest] = commandFor('key', write).split(' ')
     return outcomeOf((await raw.call('EVAL', script, String(keys.length), ...keys, name!, ...rest)).trimEnd())
   },
-  async HTTP(node, keys, { value, ifAbsent, ttlMs }) {
+  async HTTP(node, keys, { value, isJson, ifAbsent, ttlMs }) {
     const { ask, transact } = clientOf(node)
-    const body = { value, condition: ifAbsent && 'ifNotExists', ttlSeconds: ttlMs && ttlMs / 1000 }
+    const body = {
+      value: isJson ? JSON.parse(value!) : value,
+      condition: ifAbsent && 'ifNotExists',
+      ttlSeconds: ttlMs && ttlMs / 1000,
+    }
     const path = `/api/v1/kv/${encodeURIComponent(keys[0]!)}`
     const answer = await (keys.length > 1
       ? transact(keys.map((key) => ({ type: value === undefined ? 'delete' : 'put', key, ...body })))
@@ -69,9 +77,14 @@ const ports: Record<string, Port> = {
         : ask('PUT', path, JSON.stringify(body)))
     return outcomeOf(answer.text)
   },
-  async 'the client'(node, keys, { value, ifAbsent, ttlMs = 0 }) {
+  async 'the client'(node, keys, { value, isJson, ifAbsent, ttlMs = 0 }) {
     const { raw } = await redisClient(node)
-    const operation = [value === undefined ? 'delete' : '1', value ?? '', String(ttlMs), ifAbsent ? '0' : '']
+    const operation = [
+      value === undefined ? 'delete' : isJson ? '2' : '1',
+      value ?? '',
+      String(ttlMs),
+      ifAbsent ? '0' : '',
+    ]
     const operations = keys.flatMap((key) => [key, ...operation])
     return outcomeOf((await raw.call('CASKADE.WRITE', ...operations, '', '', '', '0', '0')).trimEnd())
   },
@@ -81,16 +94,19 @@ let alone: TestCluster
 let cluster: TestCluster
 let keyNumber = 0
 
-beforeAll(async () => {
-  const config = { requestTimeoutMs: 60_000 }
+async function startNodes(more: TestNodeConfig = {}): Promise<void> {
+  const config = { requestTimeoutMs: 60_000, ...more }
   alone = await createTestCluster({ nodes: 1, partitions: 2, config })
   cluster = await createTestCluster({ nodes: 3, partitions: 2, config })
   const { create } = bucketClient(cluster.nodes[0]!)
   expect((await create('lww:')).status).toBe(200)
   expect((await create('siblings:', { rule: 'siblings' })).status).toBe(200)
   await cluster.ready()
-})
-afterAll(() => Promise.all([alone?.close(), cluster?.close()]))
+}
+const closeNodes = () => Promise.all([alone?.close(), cluster?.close()])
+
+beforeAll(() => startNodes())
+afterAll(closeNodes)
 
 function newKey(prefix: string, partition: number): string {
   const partitions = cluster.nodes[0]!.server.partitions!
@@ -230,7 +246,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
   })
 })
 
-// Last, because a leader whose disk refuses a write hands its partitions over.
+// The last with these nodes, because a leader whose disk refuses a write hands its partitions over.
 describe.each(routes)('a full disk $route', (route) => {
   const served = Object.keys(ports).filter((port) => refusal(port, route.prefix, {}) === undefined)
 
@@ -241,5 +257,100 @@ describe.each(routes)('a full disk $route', (route) => {
     await fillDisks()
     await write({ value: tooMuch }, 'disk full')
     await expectValue('old')
+  })
+})
+
+describe('with history, an index, collections and users', () => {
+  const patience = { timeout: 60_000, interval: 10 }
+  const indexPath = '/api/v1/indexes/by-name'
+
+  beforeAll(async () => {
+    await closeNodes()
+    await startNodes({ clusterSecret: { secrets: ['a secret that only the nodes know'], tls: 'required' } })
+    for (const { ask } of [alone, cluster].map(({ nodes }) => clientOf(nodes[0]!.server))) {
+      expect((await ask('PUT', '/api/v1/history', '{}')).body).toMatchObject({ isOn: true })
+      await ask('PUT', indexPath, JSON.stringify({ prefix: 'k', paths: ['name'] }))
+    }
+    for (const { server } of [...alone.nodes, ...cluster.nodes])
+      await vi.waitUntil(async () => (await clientOf(server).ask('GET', indexPath)).body.isReady, patience)
+  })
+
+  describe.each(routes)('$route', (route) => {
+    const { node, prefix } = route
+    const served = Object.keys(ports).filter((port) => refusal(port, prefix, {}) === undefined)
+    const additions = {
+      hash: 'HSET ? a b',
+      list: 'RPUSH ? a',
+      set: 'SADD ? a',
+      zset: 'ZADD ? 1 a',
+      stream: 'XADD ? * a b',
+    }
+
+    test.each(served)('a user who may only read cannot write through %s', async (port) => {
+      const { write, expectValue, setBefore } = newKeys(route, port)
+      await setBefore('old')
+      const { last } = await redisClient(node())
+      expect(await last('ACL SETUSER default resetkeys %R~*')).toBe('+OK')
+      onTestFinished(async () => expect(await last('ACL SETUSER default allkeys')).toBe('+OK'))
+      await write({ value: 'new' }, 'forbidden')
+      await write({}, 'forbidden')
+      await expectValue('old')
+    })
+
+    if (prefix !== 'k') {
+      test('collections, indexes and change streams are refused', async () => {
+        const { last } = await redisClient(node())
+        const commands = [...Object.values(additions), 'CASKADE.INDEX CREATE other ? name', 'XRANGE __changes__:? - +']
+        for (const command of commands) expect(outcomeOf(await last(command.replace('?', prefix)))).toBe('wrong bucket')
+      })
+      return
+    }
+
+    test.each(served)('the change stream has the writes through %s, and no refused one', async (port) => {
+      const { keys, write, records } = newKeys(route, port)
+      const { last } = await redisClient(node())
+      await write({ value: 'first', ttlMs: 600_000 })
+      const written = await records()
+      await write({ value: 'second', ifAbsent: true }, 'condition failed')
+      await write({})
+      for (const [i, key] of keys.entries()) {
+        const { version, expiresAt } = written[i]!.body
+        const changes = async () => (await last(`XRANGE __changes__:${key} - +`)).match(/type .*?(?= last)/g)
+        await expect
+          .poll(changes, patience)
+          .toEqual([
+            `type put key ${key} value first version ${version} expiresAt ${expiresAt}`,
+            expect.stringMatching(`^type del key ${key} `),
+          ])
+      }
+    })
+
+    test.each(served)('an index follows the writes through %s', async (port) => {
+      const { keys, write } = newKeys(route, port)
+      const { last } = await redisClient(node())
+      const named = async (name: string) =>
+        (await last(`CASKADE.QUERY by-name EQ "${name}"`)).split(' ').filter((word) => keys.includes(word)).length
+      const counts = async () => [await named('ada'), await named('bob')]
+      await write({ value: '{"name":"ada"}', isJson: true })
+      await write({ value: '{"name":"bob"}', isJson: true, ifAbsent: true }, 'condition failed')
+      expect(await counts()).toEqual([keys.length, 0])
+      await write({ value: '{"name":"bob"}', isJson: true })
+      expect(await counts()).toEqual([0, keys.length])
+      await write({})
+      expect(await counts()).toEqual([0, 0])
+    })
+
+    test.each(served)('a collection is a record for conditions, puts and deletions through %s', async (port) => {
+      const { all } = await redisClient(node())
+      for (const [type, addition] of Object.entries(additions))
+        for (const change of [{ value: 'new' }, {}]) {
+          const { keys, write, records, expectValue } = newKeys(route, port)
+          await all(...keys.map((key) => addition.replace('?', key)))
+          await write({ value: 'new', ifAbsent: true }, 'condition failed')
+          for (const { body } of await records()) expect(body).toMatchObject({ type, size: 1 })
+          await write(change)
+          await expectValue(change.value)
+        }
+    })
   })
 })
