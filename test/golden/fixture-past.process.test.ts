@@ -52,7 +52,7 @@ async function restored(target: string, key: string | undefined, at?: Date): Pro
 }
 
 /** A server gives restored records new ones. */
-const withoutVersions = (replies: string) => replies.replace(/:\d{15,}/g, '')
+const withoutVersions = (replies: string) => replies.replace(/\*4\\r\\n:\d+/g, '')
 const withoutCursors = (changes: StreamedChange[]) => changes.map(({ cursor: _, ...change }) => change)
 
 describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
