@@ -41,6 +41,7 @@ const commands = {
   'bench:page': { filter: '@caskade/bench...', project: 'bench', entry: 'page/page-main.js' },
   'bench:tls': { filter: '@caskade/bench...', project: 'bench', entry: 'tls/tls-main.js' },
   'bench:test-cluster': { filter: '@caskade/bench...', project: 'bench', entry: 'test-cluster/start-main.js' },
+  agreement: { filter: '@caskade/test...', project: 'test', entry: 'agreement/agreement-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
 }
 

@@ -1,0 +1,74 @@
+// First, since the product takes `Date.now` while it is loaded.
+import './process-clock.js'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect, parseArgs } from 'node:util'
+import { SeededRandom } from '@caskade/engine/testing'
+import { AgreementRun } from './agreement-run.js'
+import { EmbeddedGround } from './embedded-ground.js'
+import type { Ground } from './ground.js'
+import { passHour } from './process-clock.js'
+import { roundsOf } from './rounds.js'
+import { ServerGround } from './server-ground.js'
+
+const usage = `npm run -s agreement -- [options]
+
+Sends random operations of all types, and causes faults. After each round the acknowledged writes, the records, the replayed
+change stream, the indexes and restores must agree. The last line is a JSON object. If it counts a violation, the exit code is 1.
+
+  --ground NAME    embedded (default), alone or cluster
+  --seed N         default 1. It repeats the rounds; what a fault interrupts still varies
+  --cycles N       so often each kind of round comes, default 1
+  --only NAME      only this kind of round; may be given several times
+  --work-dir DIR   where the files, logs and the trace of a failed run stay
+`
+
+const { values } = parseArgs({
+  options: {
+    ground: { type: 'string', default: 'embedded' },
+    seed: { type: 'string', default: '1' },
+    cycles: { type: 'string', default: '1' },
+    only: { type: 'string', multiple: true },
+    'work-dir': { type: 'string', default: tmpdir() },
+    help: { type: 'boolean', default: false },
+  },
+})
+
+const grounds: Record<string, (random: SeededRandom, directory: string) => Promise<Ground>> = {
+  embedded: EmbeddedGround.start,
+  alone: (...given) => ServerGround.start(1, ...given),
+  cluster: (...given) => ServerGround.start(3, ...given),
+}
+const start = grounds[values.ground]
+const [seed, cycles] = [Number(values.seed), Number(values.cycles)]
+if (values.help || start === undefined || !Number.isInteger(seed) || !(cycles >= 1)) {
+  process.stdout.write(usage)
+  process.exit(values.help ? 0 : 2)
+}
+
+const directory = mkdtempSync(join(values['work-dir'], 'caskade-agreement-'))
+const report = { ground: values.ground, seed, rounds: 0, violations: 0 }
+try {
+  passHour()
+  const random = new SeededRandom(seed)
+  await using ground = await start(random.fork(), join(directory, 'data'))
+  await using run = new AgreementRun(ground, random.fork(), directory)
+  await run.begin()
+  const rounds = roundsOf(run)
+  for (const name of Array.from({ length: cycles }, () => random.shuffled(values.only ?? Object.keys(rounds))).flat()) {
+    if (rounds[name] === undefined) throw new RangeError(`--only takes one of: ${Object.keys(rounds).join(', ')}`)
+    console.log(`round ${++report.rounds}, after ${Math.round(process.uptime())} s: ${name}`)
+    run.note(`round: ${name}`)
+    await rounds[name]()
+    await run.write()
+    await run.compare()
+  }
+  await run.backup.compareInServer(random.pick([1, 2]), run.contents)
+  Object.assign(report, { restores: run.backup.restores, outcomes: run.outcomes })
+} catch (error) {
+  console.log(`${inspect(error)}\nthe directory is kept: ${directory}`)
+  Object.assign(report, { violations: 1, message: String(error).slice(0, 500) })
+}
+if (report.violations === 0) rmSync(directory, { recursive: true })
+process.stdout.write(`${JSON.stringify(report)}\n`, () => process.exit(report.violations))

@@ -1,0 +1,59 @@
+import { spawn } from 'node:child_process'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import { memoryDirectory, rounds } from '@caskade/engine/testing'
+import { describe, expect, test } from 'vitest'
+import { TemporaryDirectory } from '../temporary-directory.js'
+import { testSeed } from '../test-seed.js'
+import { type AgreementBug, agreementBugs } from './deliberate-bugs.js'
+
+// A short `npm run agreement`: docs/cluster/testing.md#agreement. The runs mostly wait for clocks, so several run at once.
+
+const main = fileURLToPath(new URL('./agreement-main.js', import.meta.url))
+const withBug = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href]
+const options = { concurrent: true, timeout: 600_000 }
+
+interface Report {
+  readonly rounds: number
+  readonly restores: number
+  readonly outcomes: Record<string, number>
+  readonly message?: string
+}
+
+async function agreement(args: string[], signal: AbortSignal, bug?: AgreementBug): Promise<Report> {
+  using directory = new TemporaryDirectory(memoryDirectory())
+  const env = { ...process.env, TMPDIR: directory.path, CHAOS_BUG: JSON.stringify(bug) }
+  const child = spawn(process.execPath, [...(bug ? withBug : []), main, ...args], { env })
+  signal.addEventListener('abort', () => child.kill())
+  const [out, errors] = await Promise.all([text(child.stdout), text(child.stderr)])
+  const last = out.trimEnd().split('\n').at(-1)!
+  expect(last, errors).toContain('"violations"')
+  return JSON.parse(last)
+}
+
+describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('seed %i', (seed) => {
+  test.for(['cluster', 'alone', 'embedded'])(
+    '%s: records, change stream, indexes and restores agree',
+    options,
+    async (ground, { signal }) => {
+      const report = await agreement(['--ground', ground, '--seed', `${seed}`], signal)
+      expect(report, report.message).toMatchObject({ violations: 0 })
+      // A product that refuses all writes, or offers no earlier moment, would agree with itself.
+      for (const route of ground === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])
+        expect(Object.keys(report.outcomes)).toEqual(expect.arrayContaining([`${route} done`, `${route} refused`]))
+      expect(report.restores).toBeGreaterThan(2 * report.rounds)
+    },
+  )
+})
+
+describe('it finds a deliberate bug', () => {
+  const cases = Object.entries(agreementBugs).flatMap(([kind, bugs]) =>
+    bugs.slice(0, rounds(bugs.length, 1)).map((bug) => [kind, bug.title, bug] as const),
+  )
+  test.for(cases)('%s: %s', options, async ([, , bug], { signal }) => {
+    const args = ['--ground', bug.ground, '--seed', `${testSeed}`, '--only', bug.round, '--cycles', '100']
+    const { message = 'it was not found' } = await agreement(args, signal, bug)
+    expect(message).toMatch(/^Disagreement: /)
+    expect(message).toMatch(bug.disagreement)
+  })
+})
