@@ -1,16 +1,8 @@
-import {
-  createCipheriv,
-  createDecipheriv,
-  createHash,
-  diffieHellman,
-  generateKeyPairSync,
-  hkdfSync,
-  randomBytes,
-} from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHash, diffieHellman, hkdfSync, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { deflateRaw, inflateRaw } from 'node:zlib'
 import { damaged } from './errors.js'
-import { type BackupKey, publicKeyOf, rawPublicKey } from './keys.js'
+import { type BackupKey, newPrivateKey, publicKeyOf, rawPublicKey } from './keys.js'
 
 /*
  * docs/operations/backup-formats.md#backup-object-format
@@ -57,9 +49,9 @@ export async function sealObject(content: Uint8Array, place: ObjectPlace): Promi
   header.set([version, modeOf(place)], magic.length)
   const { key } = place
   if (key === undefined) return Buffer.concat([header, body, checksum(boundTo(header, place), body)])
-  const pair = place.isForWriter ? undefined : generateKeyPairSync('x25519')
-  header.set(pair ? rawPublicKey(pair.publicKey) : randomBytes(32), 6)
-  const shared = pair ? diffieHellman({ privateKey: pair.privateKey, publicKey: key.publicKey }) : Buffer.alloc(0)
+  const privateKey = place.isForWriter ? undefined : newPrivateKey()
+  header.set(privateKey ? rawPublicKey(privateKey) : randomBytes(32), 6)
+  const shared = privateKey ? diffieHellman({ privateKey, publicKey: key.publicKey }) : Buffer.alloc(0)
   const cipher = createCipheriv('aes-256-gcm', objectKey(key, shared, header), nonce).setAAD(boundTo(header, place))
   return Buffer.concat([header, cipher.update(body), cipher.final(), cipher.getAuthTag()])
 }

@@ -1,11 +1,4 @@
-import {
-  createHash,
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  randomBytes,
-} from 'node:crypto'
+import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBytes } from 'node:crypto'
 import { BackupError } from './errors.js'
 
 /** Both files have the secret, without which nobody can make an object that a restore accepts. */
@@ -23,9 +16,19 @@ export const rawPublicKey = (key: KeyObject): Buffer => Buffer.from(key.export({
 export const publicKeyOf = (raw: Buffer): KeyObject =>
   createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x: raw.toString('base64url') } })
 
+/** What comes before the 32 bytes of an X25519 key in PKCS #8 (RFC 8410). */
+const privateKeyStart = Buffer.from('302e020100300506032b656e04220420', 'hex')
+
+/**
+ * Any 32 random bytes are a key. One from `generateKeyPairSync` shares a lock with the job that has made it: Node 20 freezes
+ * if it collects that job while the key is exported.
+ */
+export const newPrivateKey = (): KeyObject =>
+  createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, randomBytes(32)]) })
+
 /** The texts of two new key files. `writeKey` makes backups, and cannot read them. `restoreKey` can do both. */
 export function newKeys(): { writeKey: string; restoreKey: string } {
-  const { x, d } = generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' })
+  const { x, d } = newPrivateKey().export({ format: 'jwk' })
   const secret = randomBytes(32).toString('base64url')
   return {
     writeKey: `caskade-backup-write-key-1 ${x} ${secret}\n`,
