@@ -1,7 +1,9 @@
 # Continuous backup of the cluster of kubernetes.yaml: see docs/operations/continuous-backup.md. First:
-#   (umask 077; openssl rand -hex 32 >backup.password)
-#   caskade user put backup '%R~* +@read +info +caskade.backup +caskade.history|on' --new-password-file backup.password
-#   kubectl create secret generic caskade-backup-key --from-file=write.key --from-file=backup.password --from-file=tls/ca.crt
+#   caskade key new --backup deploy/secrets
+#   (umask 077; openssl rand -hex 32 >deploy/secrets/backup.password)
+#   caskade user put backup '%R~* +@read +info +caskade.backup +caskade.history|on' --new-password-file deploy/secrets/backup.password
+#   kubectl create secret generic caskade-backup-key --from-file=deploy/secrets/write.key \
+#     --from-file=deploy/secrets/backup.password --from-file=tls/ca.crt
 #   kubectl create secret generic caskade-backup-s3 --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
 apiVersion: apps/v1
 kind: Deployment

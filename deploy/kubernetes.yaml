@@ -1,9 +1,9 @@
 # A cluster of three nodes, with TLS and encrypted files: see docs/guides/run-as-a-service.md. First, with your namespace:
 #   caskade cert init
 #   caskade cert issue node caskade caskade.NAMESPACE.svc '*.caskade-peers.NAMESPACE.svc' localhost 127.0.0.1
-#   (umask 077; caskade key new >files.key; openssl rand -hex 32 >password)
-#   kubectl create secret generic caskade --from-file=password --from-file=files.key --from-file=tls/cluster-secret \
-#     --from-file=tls/ca.crt --from-file=tls/node.crt --from-file=tls/node.key
+#   (umask 077; mkdir -p deploy/secrets; caskade key new >deploy/secrets/files.key; openssl rand -hex 32 >deploy/secrets/password)
+#   kubectl create secret generic caskade --from-file=deploy/secrets/password --from-file=deploy/secrets/files.key \
+#     --from-file=tls/cluster-secret --from-file=tls/ca.crt --from-file=tls/node.crt --from-file=tls/node.key
 apiVersion: v1
 kind: Service
 metadata:
