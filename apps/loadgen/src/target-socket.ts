@@ -11,7 +11,12 @@ export interface Target {
 export function connectTo({ host, port, tls }: Target, onread?: OnReadOpts): Socket {
   const options = { host, port, onread }
   if (tls === undefined) return connect({ ...options, noDelay: true })
-  return connectTls({ ...options, ...tls, servername: isIP(host) ? undefined : host }).setNoDelay(true)
+  return connectTls({
+    ...options,
+    ...tls,
+    allowPartialTrustChain: true,
+    servername: isIP(host) ? undefined : host,
+  }).setNoDelay(true)
 }
 
 /** After it, a socket of `connectTo` is ready. */

@@ -1,8 +1,8 @@
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, isIP, Socket } from 'node:net'
 import { connect as connectTls, type SecureContextOptions } from 'node:tls'
 import { CaskadeError } from '@caskade/engine'
 import { errorOf, unavailable } from './errors.js'
-import type { TlsOptions } from './options.js'
+import { type ClientOptions, presentCredentials, type TlsOptions } from './options.js'
 import { type Argument, type Encoded, ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
 
 /** A command and who waits for its reply. Unless it is left out, it gets one call of `answered` or `failed`. */
@@ -19,10 +19,8 @@ export interface Exchange {
 export interface ConnectionOptions {
   /** For the greeting, and for `ask`. */
   readonly silenceMs: number
-  readonly user?: string | undefined
-  readonly password: string | undefined
-  /** Absent: no TLS. */
-  readonly tls?: TlsOptions | undefined
+  /** Without its `tls`: no TLS. */
+  readonly client: ClientOptions
   /** Gets the reply to CASKADE.HELLO. If it throws, nothing is sent. */
   greeted(hello: Reply): void
   failed(): void
@@ -38,7 +36,19 @@ const commandsAtOnce = 64
 function socketTo(host: string, port: number, tls: TlsOptions | undefined): Socket {
   if (tls === undefined) return connect({ host, port })
   const { servername = isIP(host) ? undefined : host } = tls
-  return connectTls({ ...(tls as SecureContextOptions), host, port, servername })
+  // An intermediate authority in `ca` is trusted without its root.
+  return connectTls({ ...(tls as SecureContextOptions), allowPartialTrustChain: true, host, port, servername })
+}
+
+/** Renewed credentials that are of no use fail the socket, because nobody could catch an error of a later attempt. */
+function openSocket(host: string, port: number, client: ClientOptions): { socket: Socket; password: string } {
+  try {
+    const { password = '', tls } = presentCredentials(client)
+    return { socket: socketTo(host, port, tls), password }
+  } catch (error) {
+    if (client.credentials === undefined) throw error
+    return { socket: new Socket().destroy(new Error(`credentials: ${error}`, { cause: error })), password: '' }
+  }
 }
 
 /** One socket. Commands of one turn of the event loop are sent together. It does not keep the process alive. */
@@ -64,7 +74,8 @@ export class Connection {
     this.#options = options
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address)!
     const reader = new ReplyReader((reply) => this.#take(reply))
-    this.#socket = socketTo(host!, Number(port), options.tls)
+    const { socket, password } = openSocket(host!, Number(port), options.client)
+    this.#socket = socket
       .setNoDelay(true)
       .setKeepAlive(true, 60_000)
       .unref()
@@ -80,12 +91,12 @@ export class Connection {
       .on('error', (error) => this.#fail(error))
       .on('close', () => this.#fail(new Error('the node has closed the connection')))
     this.#timer = setInterval(() => this.#look(), lookEveryMs).unref()
-    this.#allowed = options.user || options.password ? 2 : 1
-    this.#greet().catch((error: Error) => this.#fail(error))
+    this.#allowed = options.client.user || password ? 2 : 1
+    this.#greet(password).catch((error: Error) => this.#fail(error))
   }
 
-  async #greet(): Promise<void> {
-    const { user, password = '' } = this.#options
+  async #greet(password: string): Promise<void> {
+    const { user } = this.#options.client
     const [, hello] = await Promise.all([
       (user || password) && this.ask('AUTH', user || 'default', password),
       this.ask('CASKADE.HELLO', ''),
@@ -171,7 +182,8 @@ export class Connection {
     // With several addresses of a host, there is only a code.
     const { code, reason } = error as NodeJS.ErrnoException & { reason?: unknown }
     const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
-    const message = `${this.#address}: ${text}`
+    const isUntrusted = code?.startsWith('UNABLE_TO_GET_ISSUER_CERT')
+    const message = `${this.#address}: ${isUntrusted ? 'unable to verify its certificate: tls.ca lacks the authority' : text}`
     this.close(error instanceof CaskadeError ? new CaskadeError(error.code, message) : unavailable(message, error))
   }
 

@@ -41,6 +41,11 @@ export interface ClientOptions {
   /** These two instead of those in the URL. Without a name, the user is `default`. */
   user?: string | undefined
   password?: string | undefined
+  /**
+   * For a password or certificates that are renewed. It is called for each new connection, and what it returns counts in
+   * place of these options. If it throws, that connection fails.
+   */
+  credentials?: (() => Pick<ClientOptions, 'password' | 'tls'>) | undefined
   /** `false`: writes have no token, which is less work for the nodes. Then a lost answer is `CASKADE_UNCERTAIN`. */
   retryWrites?: boolean | undefined
   /** Connections to each node, at most. Default 4. */
@@ -78,8 +83,10 @@ export function checkCall(options: CallOptions): void {
 
 export function checkClientOptions(options: ClientOptions): void {
   checkOptionsObject('connect', options)
-  const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, ...unknown } = options
+  const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, credentials, ...unknown } = options
   refuseAny(unknown)
+  if (credentials !== undefined && typeof credentials !== 'function')
+    throw new TypeError(`credentials is a function, not ${kindOf(credentials)}`)
   if (tls !== undefined) checkTlsOptions(tls)
   checkNumber('poolSize', poolSize, 64)
   checkNumber('pendingBytesMax', pendingBytesMax, Number.MAX_SAFE_INTEGER)
@@ -108,10 +115,21 @@ function isPem(given: unknown): boolean {
 /** `options` for the connections to the nodes of `url`: with `tls` exactly if it begins with `caskades://`. */
 export function withTlsOf(url: string, options: ClientOptions): ClientOptions {
   if (isTlsUrl(url)) return { ...options, tls: options.tls ?? {} }
-  if (options.tls !== undefined) throw new TypeError('the option tls needs a URL that begins with caskades://')
+  if (options.tls !== undefined) throw needsTlsUrl()
   return options
 }
 
+/** What a new connection uses. */
+export function presentCredentials(options: ClientOptions): Pick<ClientOptions, 'password' | 'tls'> {
+  if (options.credentials === undefined) return options
+  const given = options.credentials()
+  if (given instanceof Promise) throw new TypeError('credentials returns { password, tls }, not a promise')
+  checkClientOptions(given)
+  if (given.tls !== undefined && options.tls === undefined) throw needsTlsUrl()
+  return { password: given.password ?? options.password, tls: options.tls && { ...options.tls, ...given.tls } }
+}
+
+const needsTlsUrl = (): TypeError => new TypeError('the option tls needs a URL that begins with caskades://')
 const isTlsUrl = (url: string) => /^caskades:/i.test(url)
 
 function refuseAny(options: object): void {

@@ -43,9 +43,7 @@ export class Pool {
   open(silenceMs: number): Connection {
     return new Connection(this.address, {
       silenceMs,
-      user: this.#options.user,
-      password: this.#options.password,
-      tls: this.#options.tls,
+      client: this.#options,
       greeted: (hello) => this.#greeted(this, hello),
       failed: () => {
         this.state = 'down'

@@ -1,6 +1,7 @@
 // Where the node of a command is. The commands speak HTTP, but caskade:// names Redis ports, as it does for programs.
 import { passwordFrom } from '../config/load-config.js'
-import { type Pems, readPems } from '../config/pem-files.js'
+import { type PemPaths, type Pems, readPems } from '../config/pem-files.js'
+import { type Credentials, renewedCredentials } from '../config/renewed-files.js'
 import type { Config } from '../config/resolve-config.js'
 import { settingNamed } from '../config/settings.js'
 import { connectTo, tlsFailureOf } from '../tls/client-socket.js'
@@ -14,6 +15,8 @@ export interface NodeAccess {
   password: string | undefined
   /** Present exactly if `url` begins with https. */
   tls?: Pems | undefined
+  /** `password` and `tls` as their files have them now, for a later connection. */
+  credentials?: (() => Credentials) | undefined
   /** If the address has named it. */
   respPort?: number
 }
@@ -43,12 +46,16 @@ export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]
 
 const tlsSettings = ['tls-ca-file', 'tls-cert-file', 'tls-key-file'] as const
 
+function pemPathsOf(config: Config): PemPaths {
+  const [caFile, certFile, keyFile] = tlsSettings.map((name) => config.optionalText(name))
+  return { caFile, certFile, keyFile }
+}
+
 /** A scheme decides. Without one, TLS is used if a setting names a file for it. */
 function tlsFor(scheme: string, config: Config): Pems | undefined {
   const isTls =
     scheme === '' ? tlsSettings.some((name) => config.has(name)) : /^(?:https|caskades|rediss)$/i.test(scheme)
-  const [caFile, certFile, keyFile] = tlsSettings.map((name) => config.optionalText(name))
-  if (isTls) return readPems({ caFile, certFile, keyFile })
+  if (isTls) return readPems(pemPathsOf(config))
   const flag = tlsSettings.find((name) => config.resolved.get(name)?.source === 'flag')
   if (flag === undefined) return undefined
   throw new CliError(exitCode.usage, `${scheme}:// would not use --${flag}: begin the URL with https:// or caskades://`)
@@ -69,10 +76,11 @@ export async function nodeAccess(config: Config): Promise<NodeAccess> {
     throw new CliError(exitCode.usage, 'a name or password in a URL is percent-encoded: write % as %25')
   }
   const tls = tlsFor(scheme, config)
+  const credentials = renewedCredentials({ password, tls }, config, 'password', pemPathsOf(config))
   const httpPort = scheme === '' ? config.number(httpPortSetting(tls)) : tls ? 443 : 80
   if (user === 'default') user = undefined
   if (/^(?:https?)?$/i.test(scheme)) {
-    const access = { url: httpUrl(hosts, httpPort, given, tls), user, password, tls }
+    const access = { url: httpUrl(hosts, httpPort, given, tls), user, password, tls, credentials }
     return user === undefined || isUserGiven ? access : withKnownUser(access, config)
   }
   if (!/^(?:caskade|redis)s?$/i.test(scheme) || !/^[^/?]*(?:\/0?)?$/.test(hosts)) throw wrongUrl(given)
@@ -80,7 +88,7 @@ export async function nodeAccess(config: Config): Promise<NodeAccess> {
   let failure: unknown
   for (const seed of hosts.split(',').map((host) => httpUrl(host, respPort, given, tls)))
     try {
-      return await accessThrough({ url: seed, user, password, tls }, config)
+      return await accessThrough({ url: seed, user, password, tls, credentials }, config)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       failure ??= error

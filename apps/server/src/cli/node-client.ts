@@ -31,7 +31,8 @@ export class NodeClient {
   readonly url: URL
   readonly #agent: Agent
   readonly #timeoutMs: number
-  readonly #authorization: string | undefined
+  readonly access: NodeAccess
+  #password: string | undefined
   /** For a node that refuses the login, because it has not joined the cluster of this user yet. */
   readonly #asNewNode: string | undefined
   #hasAnswered = false
@@ -40,9 +41,11 @@ export class NodeClient {
     this.url = options.url
     this.#timeoutMs = options.timeoutMs
     const pool = { keepAlive: true, maxSockets: options.connections ?? 8 }
-    this.#agent = this.url.protocol === 'https:' ? new TlsAgent({ ...pool, ...options.tls }) : new Agent(pool)
-    const { user, password, newNodePassword } = options
-    this.#authorization = (user ?? password) === undefined ? undefined : basic(user ?? 'default', password ?? '')
+    this.#agent =
+      this.url.protocol === 'https:' ? new TlsAgent({ ...pool, allowPartialTrustChain: true }) : new Agent(pool)
+    const { password, newNodePassword } = options
+    this.access = options
+    this.#password = password
     this.#asNewNode = newNodePassword === undefined ? undefined : basic('default', newNodePassword)
   }
 
@@ -53,9 +56,12 @@ export class NodeClient {
   /** Throws a `ConnectionError` if no answer came, and a `CliError` with the node's message for statuses from 400. */
   async ask(asked: Ask): Promise<Answer> {
     const { method = 'GET', path, headers, body, accept = [], signal, onLine } = asked
+    const { user, tls, credentials } = this.access
+    const password = this.#password
     const answer = await new Promise<Answer>((resolve, reject) => {
       const sent = request(
         {
+          ...(tls && (credentials?.().tls ?? tls)),
           agent: this.#agent,
           protocol: this.url.protocol,
           host: hostOf(this.url),
@@ -66,7 +72,7 @@ export class NodeClient {
           timeout: this.#timeoutMs,
           headers: {
             host: this.url.host,
-            ...(this.#authorization === undefined ? {} : { authorization: this.#authorization }),
+            ...((user ?? password) === undefined ? {} : { authorization: basic(user ?? 'default', password ?? '') }),
             ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
             ...headers,
           },
@@ -89,6 +95,10 @@ export class NodeClient {
       sent.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasAnswered)))
       sent.end(body)
     })
+    if (answer.status === 401 && credentials !== undefined) {
+      this.#password = credentials().password
+      if (this.#password !== password) return this.ask(asked)
+    }
     if (answer.status === 401 && this.#asNewNode !== undefined && headers?.authorization === undefined)
       return this.ask({ ...asked, headers: { ...headers, authorization: this.#asNewNode } })
     if (answer.status >= 400 && !accept.includes(answer.status))

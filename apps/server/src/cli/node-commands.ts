@@ -46,7 +46,7 @@ async function run(context: CommandContext, wish: Wish) {
   const say = (text: string) => config.text('output') === 'table' && out.write(text)
   const options = { ...(await nodeAccess(config)), timeoutMs: config.number('timeout-ms') }
   const file = config.optionalText('new-node-password-file')
-  const newNodePassword = file === undefined ? undefined : await readPasswordFile(file)
+  const newNodePassword = file === undefined ? undefined : readPasswordFile(file).password
   const cluster = new NodeClient(options)
   const clients = [cluster]
   const connect: Connect = (address) =>

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { addressText } from '@caskade/cluster'
+import { commentWarnings } from '../config/cluster-secret.js'
 import { passwordWarnings } from '../config/load-config.js'
 import { type NodeConfig, nodeConfigFrom } from '../config/node-config.js'
 import { defaultLogLevel } from '../log.js'
@@ -20,8 +21,9 @@ export const server: Command = async (context) => {
   const { config, out, err, parent } = context
   const nodeConfig = await nodeConfigFrom(config, defaultLogLevel(config.has('log-file'), err.isTTY === true))
   const passwords = { password: nodeConfig.password, 'etcd-password': nodeConfig.etcd?.password }
-  for (const warning of parent === undefined ? await passwordWarnings(config, passwords) : [])
-    err.write(`caskade: warning: ${warning}\n`)
+  const warnings =
+    parent === undefined ? [...(await passwordWarnings(config, passwords)), ...commentWarnings(nodeConfig)] : []
+  for (const warning of warnings) err.write(`caskade: warning: ${warning}\n`)
   const count = parent === undefined ? nodeCount(config) : 1
   if (count === 1) return runNode(nodeConfig, context)
   const share = { 'memory-limit-bytes': Math.max(2 ** 20, Math.floor(nodeConfig.memoryLimitBytes / count)) }

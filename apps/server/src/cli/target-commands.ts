@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import {
   type BackupEvent,
@@ -15,6 +15,7 @@ import {
 import { type Client, connect } from '@caskade/client'
 import { encryptionFrom } from '../config/encryption-config.js'
 import type { Config } from '../config/resolve-config.js'
+import { keyLinesOf, readSecretFile } from '../config/secret-file.js'
 import { countOf } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
@@ -41,9 +42,9 @@ async function targetOptions(
   const key =
     path === undefined
       ? undefined
-      : await readFile(path, 'utf8').catch((error: Error) => {
-          throw usage(`the key file cannot be read: ${error.message}`)
-        })
+      : keyLinesOf(readSecretFile(path, 'the key file'))
+          .map(({ text }) => text)
+          .join('\n')
   return { key, s3: { endpoint: config.optionalText('s3-endpoint') }, signal: stopSignal(stopped) }
 }
 
@@ -52,9 +53,9 @@ async function clientFrom(config: Config): Promise<Client> {
   const access = await nodeAccess(config)
   const http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
   try {
-    const { user, password, tls } = access
+    const { user, tls, credentials } = access
     const port = access.respPort ?? (await http.respPort())
-    return await connect(`caskade${tls ? 's' : ''}://${access.url.hostname}:${port}`, { user, password, tls })
+    return await connect(`caskade${tls ? 's' : ''}://${access.url.hostname}:${port}`, { user, credentials })
   } finally {
     http.close()
   }

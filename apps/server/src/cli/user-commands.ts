@@ -52,7 +52,7 @@ export const put: Command = withClient(async (context, client) => {
   const hasPassword = file !== undefined || /(^|\s)([>#]|nopass(\s|$))/i.test(rules)
   const needsPassword = !hasPassword && (await client.ask({ path, accept: [404] })).status === 404
   const made = needsPassword ? randomBytes(24).toString('hex') : undefined
-  const body = JSON.stringify({ rules, password: file === undefined ? made : await readPasswordFile(file) })
+  const body = JSON.stringify({ rules, password: file === undefined ? made : readPasswordFile(file).password })
   const answer = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
   const user: UserAnswer = JSON.parse(answer.body.toString())
   const note = made === undefined ? '' : `Its password is shown only now: ${made}\n`

@@ -1,18 +1,21 @@
 import type { PeerSecret } from '@caskade/cluster'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
-import { readTextFile } from './text-file.js'
+import { isMarkedWord, readSecretFile } from './secret-file.js'
 
 /** What the nodes of a cluster prove to each other, in place of the password of the clients. */
 export interface ClusterSecret {
   /** One, or two during a change. A node accepts both, and tries the first one first. */
   readonly secrets: readonly string[]
+  /** Comments of the file that releases up to protocol 6 take for secrets. */
+  readonly formerSecrets?: readonly string[]
   /** `optional`, while a cluster changes over: also plain connections, with a secret or the password. Default `required`. */
   readonly tls?: 'required' | 'optional' | 'off'
 }
 
 interface Secrets {
   readonly password: string | undefined
+  readonly formerPassword?: string | undefined
   readonly clusterSecret?: ClusterSecret | undefined
 }
 
@@ -26,15 +29,22 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
     if (tls === undefined || tls === 'off') return undefined
     throw new ConfigError(`--peer-tls ${tls} needs --cluster-secret-file`)
   }
-  const lines = (await readTextFile(path, 'cluster secret file')).split('\n')
-  const secrets = lines.map((line) => line.trim()).filter((line) => line !== '')
+  const file = readSecretFile(path, 'the cluster secret file')
+  const secrets = file.secrets.map(({ text }) => text)
+  const comments = file.comments.map(({ text }) => text)
+  if (secrets.length === 0 && comments.length > 0)
+    throw new ConfigError(
+      `${path} has only comments: add a line with a secret from "openssl rand -hex 32", the same at all nodes`,
+    )
   if (secrets.length < 1 || secrets.length > 2)
     throw new ConfigError(`${path} has ${secrets.length} lines: it takes one secret, or two during a change`)
   if (secrets.some((secret) => secret.length < secretLengthMin || secret.includes('\uFFFD')))
     throw new ConfigError(
       `a cluster secret is a text of at least ${secretLengthMin} characters, and one in ${path} is not: make one with "openssl rand -hex 32"`,
     )
-  return { secrets, tls }
+  // Those releases start with two lines at most.
+  const formerSecrets = comments.filter(({ length }) => length >= secretLengthMin).slice(0, 2)
+  return { secrets, formerSecrets, tls }
 }
 
 /** @throws ConfigError if the secret would not keep clients out */
@@ -46,14 +56,32 @@ export function checkClusterSecret({ password, clusterSecret }: Secrets): void {
     throw new ConfigError('the cluster secret is the password of the clients: choose another one')
 }
 
+/** About lines of the file that may be meant otherwise than they are read. */
+export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): string[] {
+  const warnings: string[] = []
+  if (clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret)))
+    warnings.push(
+      'a cluster secret has a blank or begins with #: a comment needs a line of its own that begins with "# "',
+    )
+  if (clusterSecret?.formerSecrets?.some(isMarkedWord))
+    warnings.push(
+      'a word that begins with # is passed over in the cluster secret file, because another line has a secret',
+    )
+  return warnings
+}
+
 /** Whether the password of the clients is not enough to connect to this node as another node. */
 export const hasOwnClusterSecret = ({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): boolean =>
   clusterSecret !== undefined && clusterSecret.tls !== 'optional'
 
-export function peerSecretOf({ password = '', clusterSecret }: Secrets): PeerSecret {
-  if (clusterSecret === undefined) return password
-  const { secrets, tls = 'required' } = clusterSecret
-  const overTls = tls === 'off' ? [] : secrets
-  const plain = { required: [], optional: [password, ...secrets], off: secrets }[tls]
-  return [...overTls.map((secret) => ({ secret, isTls: true })), ...plain.map((secret) => ({ secret, isTls: false }))]
+export function peerSecretOf({ password = '', formerPassword, clusterSecret }: Secrets): PeerSecret {
+  if (clusterSecret === undefined && formerPassword === undefined) return password
+  const { secrets = [], formerSecrets = [], tls = 'required' } = clusterSecret ?? { tls: 'optional' }
+  const credentials = (passwords: readonly string[], secrets: readonly string[]) => {
+    const overTls = tls === 'off' ? [] : secrets
+    const plain = { required: [], optional: [...passwords, ...secrets], off: secrets }[tls]
+    return [...overTls.map((secret) => ({ secret, isTls: true })), ...plain.map((secret) => ({ secret, isTls: false }))]
+  }
+  const former = credentials(formerPassword === undefined ? [] : [formerPassword], formerSecrets)
+  return [...credentials([password], secrets), ...former.map((each) => ({ ...each, upToProtocol: 6 }))]
 }

@@ -3,7 +3,8 @@ import { once } from 'node:events'
 import type { EncryptionOptions } from '@caskade/engine'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
-import { readTextFile } from './text-file.js'
+import { keyLinesOf, readSecretFile, type SecretLines, secretLinesOf } from './secret-file.js'
+import { decodeText } from './text-file.js'
 
 const commandTimeoutMs = 60_000
 const outputBytesMax = 64 << 10
@@ -17,28 +18,27 @@ export async function encryptionFrom(config: Config): Promise<EncryptionOptions 
   const command = config.optionalText('encryption-key-command')
   if (path !== undefined && command !== undefined)
     throw new ConfigError('both encryption-key-file and encryption-key-command are set: give one of them')
-  if (path !== undefined) return { keys: keysIn(await readTextFile(path, 'encryption key file'), path) }
+  if (path !== undefined) return { keys: keysIn(readSecretFile(path, 'the encryption key file'), path) }
   if (command === undefined) return undefined
   // A variable that a template has left empty must not make a node write plain files.
   if (command.trim() === '') throw new ConfigError('encryption-key-command is empty: leave it out, or give one')
-  return { keys: keysIn(await outputOf(command), 'the output of encryption-key-command') }
+  return { keys: keysIn(secretLinesOf(await outputOf(command)), 'the output of encryption-key-command') }
 }
 
-/** One on each line, the newest first. A `#` begins a comment. */
-function keysIn(text: string, source: string): string[] {
-  const lines = text.split('\n').map((line) => line.replace(/#.*/s, '').trim())
-  const wrong = lines.findIndex((line) => line !== '' && !/^[0-9a-f]{64}$/i.test(line))
-  const keys = lines.filter((line) => line !== '')
-  if (wrong < 0 && keys.length > 0) return keys
-  const what = wrong < 0 ? `${source} has no key` : `line ${wrong + 1} of ${source} is no key`
+/** One on each line, the newest first. */
+function keysIn(file: SecretLines, source: string): string[] {
+  const lines = keyLinesOf(file)
+  const wrong = lines.find(({ text }) => !/^[0-9a-f]{64}$/i.test(text))
+  if (wrong === undefined && lines.length > 0) return lines.map(({ text }) => text)
+  const what = wrong === undefined ? `${source} has no key` : `line ${wrong.number} of ${source} is no key`
   throw new ConfigError(`${what}: a key has 64 hexadecimal digits, as "caskade key new" prints them`)
 }
 
 async function outputOf(command: string): Promise<string> {
   const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'inherit'], windowsHide: true })
-  let output = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => {
-    if (output.length < outputBytesMax) output += text
+  let output = Buffer.alloc(0)
+  child.stdout.on('data', (bytes: Buffer) => {
+    if (output.length < outputBytesMax) output = Buffer.concat([output, bytes])
   })
   const [code, signal] = await once(child, 'close', { signal: AbortSignal.timeout(commandTimeoutMs) }).catch(
     (error: Error) => {
@@ -50,5 +50,5 @@ async function outputOf(command: string): Promise<string> {
   )
   if (code !== 0)
     throw new ConfigError(`encryption-key-command has failed: it has ended with ${signal ?? `exit code ${code}`}`)
-  return output
+  return decodeText(output)
 }

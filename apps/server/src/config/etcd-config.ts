@@ -1,6 +1,8 @@
 import type { EtcdOptions } from '@caskade/cluster'
 import { ConfigError } from './config-error.js'
 import { passwordFrom } from './load-config.js'
+import { readPem } from './pem-files.js'
+import { renewedCredentials } from './renewed-files.js'
 import type { Config } from './resolve-config.js'
 
 const prefixBytesMax = 200
@@ -23,6 +25,7 @@ export async function etcdFrom(config: Config): Promise<EtcdOptions | undefined>
     throw new ConfigError(`--etcd-prefix has at most ${prefixBytesMax} bytes`)
   const hasCertificates = config.has('etcd-cacert') || config.has('etcd-cert')
   const urls = config.text('etcd').split(',')
+  const credentials = renewedCredentials({ password, tls: undefined }, config, 'etcd-password', {})
   return {
     endpoints: urls.map((text) => endpointFrom(text.trim(), hasCertificates)),
     prefix,
@@ -31,6 +34,8 @@ export async function etcdFrom(config: Config): Promise<EtcdOptions | undefined>
     caFile: config.optionalText('etcd-cacert'),
     certFile: config.optionalText('etcd-cert'),
     keyFile: config.optionalText('etcd-key'),
+    ...(hasCertificates && { readPem: (path: string) => readPem(path, 'a file for etcd') }),
+    ...(config.has('etcd-password-file') && { renewedPassword: () => credentials().password }),
   }
 }
 

@@ -1,13 +1,14 @@
 import { stat } from 'node:fs/promises'
 import { ConfigError } from './config-error.js'
 import { Config, resolveConfig } from './resolve-config.js'
+import { isMarkedWord, readSecretFile } from './secret-file.js'
 import { type Environment, expandHome } from './setting-text.js'
 import { readTextFile } from './text-file.js'
 
 const passwordNames = ['password', 'etcd-password'] as const
 
 async function readConfigFile(path: string, environment: Environment): Promise<unknown> {
-  const text = await readTextFile(expandHome(path), 'config file')
+  const text = readTextFile(expandHome(path), 'the config file')
   const { parseConfigFile } = await import('./config-file.js')
   return parseConfigFile(path, text, environment)
 }
@@ -21,31 +22,46 @@ export async function loadConfig(
   return new Config(resolveConfig({ flags, environment, file }))
 }
 
-/** The first line of the file, without blanks at its ends: `echo secret > file` writes one in cmd.exe. */
-export async function readPasswordFile(path: string): Promise<string> {
-  const password = (await readTextFile(path, 'password file')).split('\n')[0]!.trim()
-  if (password === '') throw new ConfigError(`${path} has no password on its first line`)
-  return password
+export type PasswordName = (typeof passwordNames)[number] | 'from-password'
+
+interface GivenPassword {
+  readonly password: string | undefined
+  /** The first line of its file, if that is a comment. Releases up to protocol 6 take it for the password. */
+  readonly formerPassword?: string | undefined
 }
 
+/** The first line that is no comment. Notes may follow it, so one word on the first line counts also with a `#`. */
+export function readPasswordFile(path: string, name = 'password'): GivenPassword {
+  const { secrets, comments } = readSecretFile(path, 'the password file')
+  const first = [secrets[0], comments[0]].find((line) => line?.number === 1)?.text
+  if (first === undefined) throw new ConfigError(`${path} has no password on its first line`)
+  const password = isMarkedWord(first) ? first : secrets[0]?.text
+  if (password === undefined) throw new ConfigError(`${path} has only comments: add a line with the ${name}`)
+  checkPassword(password, `the ${name} in ${path}`)
+  return { password, ...(password !== first && { formerPassword: first }) }
+}
+
+export const passwordFrom = async (config: Config, name?: PasswordName): Promise<string | undefined> =>
+  givenPassword(config, name).password
+
 /** From the setting itself, or from the one with `-file` after its name. */
-export async function passwordFrom(
-  config: Config,
-  name: (typeof passwordNames)[number] | 'from-password' = 'password',
-): Promise<string | undefined> {
+export function givenPassword(config: Config, name: PasswordName = 'password'): GivenPassword {
   const given = config.optionalText(name)
   const path = config.optionalText(`${name}-file`)
   if (given !== undefined && path !== undefined)
     throw new ConfigError(`both ${name} and ${name}-file are set: give one of them`)
   if (given?.trim() === '') throw new ConfigError(`the ${name} is empty: leave it out, or give one`)
-  const password = path === undefined ? given : await readPasswordFile(path)
-  const subject = `the ${name}${path === undefined ? '' : ` in ${path}`}`
-  if (password?.includes('\uFFFD'))
+  if (path !== undefined) return readPasswordFile(path, name)
+  if (given !== undefined) checkPassword(given, `the ${name}`)
+  return { password: given }
+}
+
+function checkPassword(password: string, subject: string): void {
+  if (password.includes('\uFFFD'))
     throw new ConfigError(`${subject} has bytes that are not UTF-8: save it as UTF-8, or write random bytes as base64`)
   // No HTTP header can have them.
-  if (/(?!\t)\p{Cc}/u.test(password ?? ''))
+  if (/(?!\t)\p{Cc}/u.test(password))
     throw new ConfigError(`${subject} has a line end or another control character: choose one without`)
-  return password
 }
 
 /** About passwords that a node accepts, although they may be accidents. */
@@ -60,6 +76,8 @@ export async function passwordWarnings(
     const password = passwords[name] ?? ''
     if (password !== password.trim()) warnings.push(`the ${name} begins or ends with a blank, which is a part of it`)
     else if (/^["'“‘„].*["'”’“]$/.test(password)) warnings.push(`the ${name} is in quotes, which are a part of it`)
+    else if (password.startsWith('#') && config.has(`${name}-file`))
+      warnings.push(`the ${name} begins with #: if that line is meant as a comment, put a blank after the #`)
   }
   return warnings
 }

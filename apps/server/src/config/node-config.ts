@@ -15,7 +15,7 @@ import { encryptionFrom } from './encryption-config.js'
 import { etcdFrom } from './etcd-config.js'
 import { invalidClasses, readEventClasses } from './event-classes.js'
 import type { HttpLimits } from './http-limits.js'
-import { passwordFrom } from './load-config.js'
+import { givenPassword } from './load-config.js'
 import { isLoopback } from './loopback.js'
 import { mappedBytesFor, memoryFrom, sizeFrom } from './memory-sizes.js'
 import type { Config } from './resolve-config.js'
@@ -78,6 +78,8 @@ export interface NodeConfig {
   scriptTimeoutMs: number
   maxClients: number
   password: string | undefined
+  /** What members with a release up to protocol 6 take for the password. Clients cannot log in with it. */
+  formerPassword?: string | undefined
   insecure: boolean
   /** The letters of Redis's `notify-keyspace-events`. */
   keyspaceEvents: string
@@ -190,7 +192,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
-    password: await passwordFrom(config),
+    ...givenPassword(config),
     unlockDefaultUser: config.boolean('unlock-default-user'),
     insecure: config.boolean('insecure'),
     keyspaceEvents: keyspaceEventsFrom(config),

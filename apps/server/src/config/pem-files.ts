@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { ConfigError } from './config-error.js'
+import { readTextFile } from './text-file.js'
 
 export interface PemPaths {
   readonly certFile?: string | undefined
@@ -16,13 +16,8 @@ export interface Pems {
   readonly ca?: string | undefined
 }
 
-function read(path: string | undefined, flag: string): string | undefined {
-  try {
-    return path === undefined ? undefined : readFileSync(path, 'utf8')
-  } catch (error) {
-    throw new ConfigError(`cannot read ${flag}: ${(error as Error).message}`)
-  }
-}
+export const readPem = (path: string | undefined, flag: string): string | undefined =>
+  path === undefined ? undefined : readTextFile(path, flag, 'PEM')
 
 /**
  * `flag`: how the flags of the files begin.
@@ -32,9 +27,9 @@ export function readPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new ConfigError(`give both ${flag}-cert-file and ${flag}-key-file, or none of them`)
   const pems = {
-    cert: read(certFile, `${flag}-cert-file`),
-    key: read(keyFile, `${flag}-key-file`),
-    ca: read(caFile, `${flag}-ca-file`),
+    cert: readPem(certFile, `${flag}-cert-file`),
+    key: readPem(keyFile, `${flag}-key-file`),
+    ca: readPem(caFile, `${flag}-ca-file`),
   }
   // For an empty text, Node would trust the public authorities.
   for (const [path, text] of [
@@ -51,6 +46,27 @@ export function readPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'
   if (!isOwn) throw new ConfigError(`${keyFile} is not the key of the certificate in ${certFile}`)
   expectOf(() => createSecureContext(pems), `${certFile} cannot be used for TLS`)
   return pems
+}
+
+/** For each certificate of the text: why it is not valid now, or `undefined`. */
+function timeProblems(pem: string | undefined, nowMs: number): (string | undefined)[] {
+  return (pem?.match(/-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]+-----END [^-]+-----/g) ?? []).map((text) => {
+    const { validFrom, validTo } = new X509Certificate(text)
+    if (nowMs < Date.parse(validFrom)) return `is not valid yet, but from ${new Date(validFrom).toISOString()}`
+    return nowMs > Date.parse(validTo) ? 'has expired' : undefined
+  })
+}
+
+/** @throws ConfigError if the times of `next` would make connections fail now, so that `used` should stay */
+export function checkRenewal(used: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
+  const [own, ...issuers] = next.cert === used.cert ? [] : timeProblems(next.cert, nowMs)
+  if (own !== undefined) throw new ConfigError(`the certificate in ${certFile} ${own}`)
+  const ofIssuer = issuers.find(Boolean)
+  // A chain may have a certificate that nobody needs. That must not keep one in use that is no better.
+  if (ofIssuer !== undefined && !timeProblems(used.cert, nowMs).some(Boolean))
+    throw new ConfigError(`an authority in ${certFile} ${ofIssuer}`)
+  const trusted = next.ca === used.ca ? [] : timeProblems(next.ca, nowMs)
+  if (trusted.length > 0 && trusted.every(Boolean)) throw new ConfigError(`the authority in ${caFile} ${trusted[0]}`)
 }
 
 function expectOf<T>(run: () => T, otherwise: string): T {

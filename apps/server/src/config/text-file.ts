@@ -1,18 +1,29 @@
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { ConfigError } from './config-error.js'
 
 /**
- * The text of a config or password file, in UTF-8 or, as Windows PowerShell writes it, in UTF-16. Without its byte order
- * mark, and with `\n` for each line end. Bytes that are no text become U+FFFD.
+ * Text in UTF-8 or, as Windows PowerShell writes it, in UTF-16. Without its byte order mark, and with `\n` for each line
+ * end. Bytes that are no text become U+FFFD.
  */
-export async function readTextFile(path: string, what: string): Promise<string> {
-  const bytes = await readFile(path).catch((error: Error) => {
-    throw new ConfigError(`cannot read the ${what}: ${error.message}`)
-  })
+export function decodeText(bytes: Buffer): string {
   const mark = bytes.toString('hex', 0, 2)
   const encoding = mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8'
-  const text = new TextDecoder(encoding).decode(bytes)
+  // Files that were joined have a mark each.
+  return new TextDecoder(encoding)
+    .decode(bytes)
+    .replace(/\r\n?/g, '\n')
+    .replace(/^\uFEFF/gm, '')
+}
+
+/** `what`: its name in an error. `form`: how it should have been saved. */
+export function readTextFile(path: string, what: string, form = 'UTF-8'): string {
+  let text: string
+  try {
+    text = decodeText(readFileSync(path))
+  } catch (error) {
+    throw new ConfigError(`cannot read ${what}: ${(error as Error).message}`)
+  }
   if (text.includes('\0'))
-    throw new ConfigError(`${path} has zero bytes, so it is no text or in an unknown encoding: save it as UTF-8`)
-  return text.replace(/\r\n?/g, '\n')
+    throw new ConfigError(`${path} has zero bytes, so it is no text or in an unknown encoding: save it as ${form}`)
+  return text
 }

@@ -5,7 +5,7 @@ import type { Pems } from '../config/pem-files.js'
 /** With `tls`, what is written leaves only when the certificate of the other side has been checked against `host`. */
 export function connectTo({ host, port }: { host: string; port: number }, tls: Pems | undefined): Socket {
   if (tls === undefined) return connect({ host, port })
-  return connectTls({ ...tls, host, port, servername: isIP(host) ? undefined : host })
+  return connectTls({ ...tls, allowPartialTrustChain: true, host, port, servername: isIP(host) ? undefined : host })
 }
 
 /** By the code of Node or OpenSSL. */
@@ -14,9 +14,10 @@ const advice: readonly (readonly [RegExp, string])[] = [
   [/CERTIFICATE_REQUIRED/, 'it wants a certificate: give one with --tls-cert-file and --tls-key-file'],
   [/ALTNAME_INVALID/, 'its certificate is for another host'],
   [/^CERT_HAS_EXPIRED/, 'its certificate has expired'],
+  [/^CERT_NOT_YET_VALID/, 'its certificate is not valid yet: check the clocks of both machines'],
   [
     /SELF_SIGNED|UNABLE_TO_(VERIFY|GET)|CERT_SIGNATURE/,
-    'its certificate is not from a trusted authority: name that with --tls-ca-file',
+    'its certificate is not from a trusted authority: name that with --tls-ca-file. A root is not enough if the other side does not send its intermediate certificates',
   ],
 ]
 

@@ -9,6 +9,8 @@ const reasons: readonly (readonly [RegExp, string])[] = [
   [/^CERT_HAS_EXPIRED/, 'the certificate of the client has expired'],
   [/^CERT_NOT_YET_VALID/, 'the certificate of the client is not valid yet'],
   [/^INVALID_PURPOSE/, 'the certificate of the client is not one for clients'],
+  // A server of Node has no way to trust an intermediate authority alone.
+  [/^UNABLE_TO_GET_ISSUER_CERT$/, 'the authority of the client is an intermediate one: add its root to --tls-ca-file'],
   [/^(?!ERR_).*(CERT|SIGNATURE|_CA)/, 'the certificate of the client is not from an authority of --tls-ca-file'],
   [
     /WRONG_VERSION_NUMBER|HTTPS?_(PROXY_)?REQUEST|PACKET_LENGTH_TOO_LONG/,

@@ -1,7 +1,7 @@
 import { constants, X509Certificate } from 'node:crypto'
 import type { Server, TlsOptions } from 'node:tls'
 import { ConfigError } from '../config/config-error.js'
-import { type Pems, readPems } from '../config/pem-files.js'
+import { checkRenewal, type Pems, readPems } from '../config/pem-files.js'
 import type { TlsConfig } from '../config/tls-config.js'
 import { type Logger, limitRepeats } from '../log.js'
 import { guardHandshakes } from './handshake-guard.js'
@@ -81,9 +81,7 @@ export class NodeCertificate {
     try {
       const pems = readPems(this.#config)
       const isSame = JSON.stringify(pems) === JSON.stringify(this.#pems)
-      const { validTo } = new X509Certificate(pems.cert!)
-      if (pems.cert !== this.#pems.cert && Date.parse(validTo) < this.#clock())
-        throw new ConfigError(`the certificate in ${this.#config.certFile} has expired`)
+      checkRenewal(this.#pems, pems, this.#config, this.#clock())
       this.#failure = ''
       if (isSame && !isAsked) return
       this.#pems = pems

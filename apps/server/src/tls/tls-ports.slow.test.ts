@@ -139,6 +139,15 @@ test('new files count for new connections, and wrong ones change nothing', async
   for (const [spoil, reason] of [
     [async () => install({ ...renewed, key: own.key }), 'is not the key of the certificate'],
     [async () => install(await issue(['127.0.0.1'], -10, -1)), 'has expired'],
+    [async () => install(await issue(['127.0.0.1'], 1, 10)), 'is not valid yet'],
+    [async () => install({ ...renewed, cert: renewed.cert + (await issue([], 1, 10)).cert }), 'an authority in'],
+    [
+      async () => {
+        install(renewed)
+        writeFileSync(files.caFile, (await issue([], 1, 10)).cert)
+      },
+      'the authority in',
+    ],
     [async () => install({ ...renewed, cert: '' }), 'has no certificate'],
     [async () => rmSync(files.certFile), 'cannot read --tls-cert-file'],
   ] as const) {

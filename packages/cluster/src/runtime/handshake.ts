@@ -154,7 +154,7 @@ export interface Host {
 export async function answer(
   socket: Socket,
   own: Omit<OwnHello, 'secret'>,
-  secrets: readonly string[],
+  secretsFor: (caller: Hello) => readonly string[],
   host: Host,
 ): Promise<Hello> {
   const { received, hello } = await takeHello(socket)
@@ -163,7 +163,7 @@ export async function answer(
   const shown = await take(socket, proofBytes).catch(({ message }: Error) => {
     throw new HandshakeError(message, undefined, hello)
   })
-  const secret = secrets.find((each) => timingSafeEqual(shown, proofOf(each, 'caller', received, sent)))
+  const secret = secretsFor(hello).find((each) => timingSafeEqual(shown, proofOf(each, 'caller', received, sent)))
   if (secret === undefined) {
     socket.write(Buffer.concat([Buffer.of(verdicts.indexOf('other secret')), Buffer.alloc(proofBytes)]))
     throw notWelcome('other secret', own, hello)

@@ -13,6 +13,8 @@ import { HandshakeError, take } from './handshake.js'
 export interface PeerCredential {
   readonly secret: string
   readonly isTls: boolean
+  /** For a rolling upgrade: it counts only between members of one cluster, if the other one speaks no later protocol. */
+  readonly upToProtocol?: number
 }
 
 /** A node accepts each credential, and tries them in this order when it calls. A text is one secret, without TLS. */

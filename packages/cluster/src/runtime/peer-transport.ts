@@ -299,10 +299,20 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
+  /** Those that count now, and for this caller. */
+  #credentials(caller?: Hello): PeerCredential[] {
+    const wasMember = this.#options.clusterId !== undefined && this.#options.protocol !== undefined
+    const isAmongMembers = wasMember && (caller === undefined || caller.clusterId === this.clusterId)
+    const protocol = Math.max(this.#protocol, caller?.highest ?? 0)
+    return credentialsOf(this.#options.secret).filter(
+      ({ upToProtocol }) => upToProtocol === undefined || (isAmongMembers && protocol <= upToProtocol),
+    )
+  }
+
   /** Tries one credential after the other, as long as the node there refuses them. */
   async #meet<T>(address: Address, shakeHands: ShakeHands<T>): Promise<[Socket, T]> {
     let refusal: unknown
-    for (const credential of credentialsOf(this.#options.secret))
+    for (const credential of this.#credentials())
       try {
         return await this.#meetWith(credential, address, shakeHands)
       } catch (error) {
@@ -355,11 +365,12 @@ export class PeerTransport {
     const [oldest] = this.#strangers
     if (this.#strangers.size >= strangersMax) oldest!.destroy()
     this.#strangers.add(socket)
-    let secrets: string[] = []
+    let isTls = false
+    const secrets = (caller?: Hello): string[] =>
+      this.#credentials(caller).flatMap((each) => (each.isTls === isTls ? each.secret : []))
     const open = async () => {
-      const isTls = await beginsWithTls(socket)
-      secrets = credentialsOf(this.#options.secret).flatMap((each) => (each.isTls === isTls ? each.secret : []))
-      return isTls ? answerWithTls(socket, secrets) : socket
+      isTls = await beginsWithTls(socket)
+      return isTls ? answerWithTls(socket, secrets()) : socket
     }
     try {
       const [opened, hello] = await this.#within(socket, open(), (each) =>
@@ -380,7 +391,7 @@ export class PeerTransport {
         verdict !== 'other secret'
       )
         this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
-      const lacksTls = verdict === 'other secret' && secrets.length === 0
+      const lacksTls = verdict === 'other secret' && secrets().length === 0
       const reason = lacksTls ? 'the caller does not use TLS, and this node requires it' : error.message
       const name = lacksTls || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
       if (verdict !== 'connected' && !this.#isClosed) this.#options.sink.event(name, { address, reason })

@@ -3,7 +3,7 @@ import type { RespClient } from '@caskade/loadgen'
 import type { Config } from '../../config/resolve-config.js'
 import { plainKey } from '../../keyspace/keys.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { connectionError, hostOf, type NodeAccess, nodeAccess } from '../node-address.js'
+import { connectionError, hostOf, type NodeAccess } from '../node-address.js'
 import type { NodeClient } from '../node-client.js'
 import { RedisConnection } from './redis-connection.js'
 
@@ -32,7 +32,7 @@ export class RedisLink extends RedisConnection {
 
   protected async open(): Promise<RespClient> {
     const { RespClient } = await import('@caskade/loadgen')
-    this.#access = await nodeAccess(this.#config)
+    this.#access = { ...this.#http.access, ...this.#http.access.credentials?.() }
     const { url, tls, respPort } = this.#access
     this.#port = respPort ?? (await this.#http.respPort())
     return RespClient.connect(this.#port, hostOf(url), this.#config.number('timeout-ms'), tls).catch((error) => {

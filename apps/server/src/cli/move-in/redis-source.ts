@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { RespClient } from '@caskade/loadgen'
 import { passwordFrom } from '../../config/load-config.js'
-import { type Pems, readPems } from '../../config/pem-files.js'
+import { readPems } from '../../config/pem-files.js'
+import { type Credentials, renewedCredentials } from '../../config/renewed-files.js'
 import type { Config } from '../../config/resolve-config.js'
 import { connectTo, tlsFailureOf } from '../../tls/client-socket.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
@@ -12,8 +13,7 @@ import { factsIn } from './value-pages.js'
 
 interface Access {
   readonly user: string | undefined
-  readonly password: string | undefined
-  readonly tls: Pems | undefined
+  readonly credentials: () => Credentials
   readonly timeoutMs: number
 }
 
@@ -53,10 +53,13 @@ export class RedisSource extends RedisConnection {
     const isTls = /(?:redis|valkey)s:/.test(url.protocol)
     if (!isTls && (caFile ?? certFile ?? keyFile) !== undefined)
       throw new CliError(exitCode.usage, 'files for TLS need a source that begins with rediss://')
-    const access = {
-      user: decoded(url.username) || undefined,
+    const first = {
       password: (await passwordFrom(config, 'from-password')) ?? (decoded(url.password) || undefined),
       tls: isTls ? readPems({ caFile, certFile, keyFile }, '--from') : undefined,
+    }
+    const access = {
+      user: decoded(url.username) || undefined,
+      credentials: renewedCredentials(first, config, 'from-password', { caFile, certFile, keyFile }),
       timeoutMs: config.number('timeout-ms'),
     }
     const seed = new RedisSource(hostOf(url), Number(url.port || 6379), access)
@@ -93,17 +96,17 @@ export class RedisSource extends RedisConnection {
   }
 
   get auth(): string[] | undefined {
-    return authCommand(this.#access)
+    return authCommand({ user: this.#access.user, password: this.#access.credentials().password })
   }
 
   /** A connection of its own, on which nothing was sent yet. */
   socket(): Socket {
-    return connectTo({ host: this.#host, port: this.#port }, this.#access.tls)
+    return connectTo({ host: this.#host, port: this.#port }, this.#access.credentials().tls)
   }
 
   protected async open(): Promise<RespClient> {
-    const { timeoutMs, tls } = this.#access
-    return RespClient.connect(this.#port, this.#host, timeoutMs, tls).catch((error: Error) => {
+    const { timeoutMs, credentials } = this.#access
+    return RespClient.connect(this.#port, this.#host, timeoutMs, credentials().tls).catch((error: Error) => {
       const reason = tlsFailureOf(error)?.replaceAll('--tls-', '--from-') ?? error.message
       throw new ConnectionError(`cannot reach ${this.name}: ${reason}`)
     })

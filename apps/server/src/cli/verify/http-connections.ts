@@ -41,6 +41,7 @@ export class HttpConnections {
         timeoutMs: answerMsMax(target),
         user: target.user,
         password: target.password,
+        credentials: target.credentials,
         connections: 256,
       })
     this.#clients.set(address, client)

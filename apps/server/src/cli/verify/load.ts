@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Address } from '@caskade/cluster'
 import type { Random } from '@caskade/loadgen'
 import type { Pems } from '../../config/pem-files.js'
+import type { Credentials } from '../../config/renewed-files.js'
 import type { Pace } from './pace.js'
 
 export interface TargetNode {
@@ -19,6 +20,8 @@ export interface Target {
   readonly password?: string | undefined
   /** Present: the addresses of the nodes are those with TLS. */
   readonly tls?: Pems | undefined
+  /** In place of `password` and `tls`, for each new connection. */
+  readonly credentials?: (() => Credentials) | undefined
   /** The setting `request-timeout-ms` of the nodes. */
   readonly requestTimeoutMs: number
   /** Their setting `repair-interval-seconds`. Absent: the default. */

@@ -68,7 +68,8 @@ export class RespConnections {
   }
 
   async #open(node: TargetNode): Promise<Connection | undefined> {
-    const { user, password, tls } = this.#context.target
+    const { user, credentials } = this.#context.target
+    const { password, tls } = credentials?.() ?? this.#context.target
     const client = await RespClient.connect(node.resp.port, node.resp.host, connectMsMax, tls).catch(() => undefined)
     if (client === undefined) return undefined
     const connection = { node, client }

@@ -11,6 +11,7 @@ import { answerMsMax, type Target, type TargetNode } from './load.js'
 /** A running cluster, as its nodes describe it. */
 export class WatchedCluster implements Target {
   readonly user: string | undefined
+  readonly credentials: NodeAccess['credentials']
   readonly password: string | undefined
   readonly tls: Pems | undefined
   readonly requestTimeoutMs: number
@@ -24,6 +25,7 @@ export class WatchedCluster implements Target {
   private constructor(access: NodeAccess, requestTimeoutMs: number, repairIntervalSeconds: number) {
     this.#access = access
     this.user = access.user
+    this.credentials = access.credentials
     this.password = access.password
     this.tls = access.tls
     this.requestTimeoutMs = requestTimeoutMs

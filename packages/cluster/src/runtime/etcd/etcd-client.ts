@@ -15,6 +15,10 @@ export interface EtcdOptions {
   readonly caFile?: string | undefined
   readonly certFile?: string | undefined
   readonly keyFile?: string | undefined
+  /** Reads one of these files. Default: its bytes as they are. */
+  readonly readPem?: (path: string) => string | undefined
+  /** In place of `password`, for each new connection. */
+  readonly renewedPassword?: () => string | undefined
 }
 
 // The numbers of the fields are those in etcd's `rpc.proto` and `kv.proto`.
@@ -113,9 +117,10 @@ export class EtcdClient {
 
   async #connect(endpoint: string): Promise<GrpcConnection> {
     if (this.#isClosed) throw new Error('this node stops')
-    const { user, password = '', caFile, certFile, keyFile } = this.#options
-    const [ca, cert, key] = [caFile, certFile, keyFile].map((path) => path && readFileSync(path))
-    const connection = new GrpcConnection(endpoint, { ca, cert, key })
+    const { user, caFile, certFile, keyFile, readPem = readFileSync, renewedPassword } = this.#options
+    const password = renewedPassword?.() ?? this.#options.password ?? ''
+    const [ca, cert, key] = [caFile, certFile, keyFile].map((path) => path && readPem(path))
+    const connection = new GrpcConnection(endpoint, { ca, cert, key, allowPartialTrustChain: true })
     this.#connection = connection
     // A member that is cut off from the others then refuses at once.
     connection.metadata.hasleader = 'true'

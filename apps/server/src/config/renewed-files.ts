@@ -1,0 +1,45 @@
+import { statSync } from 'node:fs'
+import { type PasswordName, readPasswordFile } from './load-config.js'
+import { checkRenewal, type PemPaths, type Pems, readPems } from './pem-files.js'
+import type { Config } from './resolve-config.js'
+
+/* A command may run longer than its certificate and its password are valid. */
+
+export interface Credentials {
+  readonly password: string | undefined
+  readonly tls: Pems | undefined
+}
+
+/** Returns a function that gives what the files have now. `first`: what was read from them at the start. */
+export function renewedCredentials(
+  first: Credentials,
+  config: Config,
+  name: PasswordName,
+  pemPaths: PemPaths,
+): () => Credentials {
+  const path = config.optionalText(`${name}-file`)
+  const password = renewed(first.password, [path], () => readPasswordFile(path!).password)
+  const tls = renewed(first.tls, first.tls === undefined ? [] : Object.values(pemPaths), (used) => {
+    const next = readPems(pemPaths)
+    checkRenewal(used!, next, pemPaths, Date.now())
+    return next
+  })
+  return () => ({ password: password(), tls: tls() })
+}
+
+function renewed<T>(first: T, paths: readonly (string | undefined)[], read: (used: T) => T): () => T {
+  let used = first
+  let usedStamp = ''
+  return () => {
+    try {
+      const files = paths.flatMap((path) => (path === undefined ? [] : statSync(path)))
+      const stamp = files.map(({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`).join()
+      // A pipe can be read only once.
+      if (stamp !== usedStamp && files.every((file) => file.isFile())) used = read(used)
+      usedStamp = stamp
+    } catch {
+      // The files are being replaced, or are not valid yet. The next call looks again.
+    }
+    return used
+  }
+}
