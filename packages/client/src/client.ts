@@ -196,7 +196,10 @@ export class Client implements AsyncDisposable {
     checkCall(call)
     const bounds = boundsOf(range)
     if (bounds === undefined) return
-    if (this.#map.hello.epoch === 0 && (await this.#ask(['CASKADE.CLEAR', ...bounds], 'write', call)) === 1) return
+    const isAlone = this.#map.hello.epoch === 0
+    // A cluster deletes nothing for this command. It checks the right to delete all keys, and logs who does.
+    if (isAlone || bounds[1] === '')
+      if ((await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)) === 1) return
     for await (const records of this.pages({ ...range, keysOnly: true }, call))
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
   }

@@ -3,6 +3,7 @@ import type { ServerResponse } from 'node:http'
 import { collectionTypeOf, followHistory, type ListedRecord, type StreamEvent } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { RequestError } from '../keyspace/request-error.js'
+import { historyChange } from '../redis/users/uses.js'
 import { pageBytesMax } from '../routing/answer-limits.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { Router } from '../routing/router.js'
@@ -79,7 +80,9 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         },
       },
       async (request, reply) => {
-        await history.set(readJsonBody(request, HistorySettings))
+        const settings = readJsonBody(request, HistorySettings)
+        request.caller?.check('caskade.history|on', historyChange(history.catalog, settings))
+        await history.set(settings)
         return reply.type(jsonType).send(await status())
       },
     )

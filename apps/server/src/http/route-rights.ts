@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify'
 import { revealKey } from '../keyspace/percent-bytes.js'
-import { keyRight, keysOfIndex, keysUnder, type Use } from '../redis/users/uses.js'
+import { keyRight, keysOfIndex, keysUnder, type Use, valuesShown } from '../redis/users/uses.js'
 import type { Router } from '../routing/router.js'
 import { storedKeyUse } from './caller.js'
 
@@ -19,6 +19,10 @@ const param = ({ params }: FastifyRequest, name: string) => (params as Record<st
 const prefixInQuery: RouteRight['uses'] = ({ query }) => [
   keysUnder(Buffer.from((query as { prefix?: string }).prefix ?? '', 'latin1')),
 ]
+const listed: RouteRight['uses'] = (request, router) => [
+  ...prefixInQuery(request, router),
+  ...valuesShown((request.query as { values?: boolean }).values !== false),
+]
 const indexInPath: RouteRight['uses'] = (request, router) => [keysOfIndex(router, param(request, 'name'))]
 
 const anyUser: RouteRight = {}
@@ -35,7 +39,7 @@ export const routeRights: Readonly<Record<string, RouteRight>> = {
   'POST /api/v1/kv/batch': byOperations,
   'POST /api/v1/kv/batch/write': byOperations,
   'POST /api/v1/transactions': byOperations,
-  'GET /api/v1/kv': { command: 'caskade.scan', uses: prefixInQuery },
+  'GET /api/v1/kv': { command: 'caskade.scan', uses: listed },
   'GET /api/v1/explain/:key': {
     command: 'get',
     uses: (request) => [storedKeyUse(revealKey(param(request, 'key')), keyRight.read)],

@@ -179,6 +179,7 @@ const streamedKeys = (args: CommandArguments): Use[] =>
 const variant = (run: typeof xread, applies: Variant['applies']): Variant => ({
   applies,
   flags: 'readonly noscript no_multi skip_slowlog',
+  actsAs: ['caskade.history|read', 'get'],
   uses: streamedKeys,
   runSliced: (session, args) =>
     run(session, args).catch((error: unknown) => failureReply(session.node, run.name, error)),

@@ -391,8 +391,7 @@ function logSlow(
 ): void {
   if (command.flagNames.includes('skip_slowlog')) return
   const timeSeconds = Math.floor(node.clock() / 1000)
-  const hiddenFrom = command.secretFrom ?? Number.POSITIVE_INFINITY
-  node.slowLog.add(args, hiddenFrom, { timeSeconds, microseconds, address: link.address, name })
+  node.slowLog.add(args, command.isSecret, { timeSeconds, microseconds, address: link.address, name })
 }
 
 function runSliced(

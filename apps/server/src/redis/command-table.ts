@@ -73,10 +73,11 @@ class AllFields {
   complexity: unknown
   summary: unknown
   differs: unknown
-  secretFrom: unknown
+  isSecret: unknown
   confirms: unknown
   publishes: unknown
   keyRightOf: unknown
+  actsAs: unknown
   uses: unknown
   isForAllUsers: unknown
   isAudited: unknown

@@ -87,15 +87,17 @@ interface CommandDescription {
   summary: string
   /** How it differs from Redis, as Markdown for docs/server/resp.md. */
   differs?: string
-  /** Arguments from this index are secret: the slow log hides them. */
-  secretFrom?: number
+  /** The slow log hides such an argument. */
+  isSecret?: (index: number, args: CommandArguments) => boolean
   /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
   confirms?: boolean
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
   /** In place of `keyFlags`: the `keyRight` that the key in argument `index` needs. */
   keyRightOf?: (args: CommandArguments, index: number) => number
-  /** What a user needs rights for besides `keys`: ranges of keys, and channels. */
+  /** Of our own commands: those of Redis whose work it always does. A rule that takes one away takes this one too. */
+  actsAs?: readonly string[]
+  /** What a user needs rights for besides `keys`: ranges of keys, channels, and other commands. */
   uses?: (args: CommandArguments, session: Session) => readonly Use[]
   /** Every user may run it after a login. */
   isForAllUsers?: boolean
@@ -220,7 +222,7 @@ export interface SessionCommandSpec extends CommandDescription, Without<KeyComma
 }
 
 /** What a command over keys does instead, with arguments that name no keys. */
-export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'uses' | 'runSliced'> {
+export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'uses' | 'runSliced'> {
   applies(args: CommandArguments): boolean
 }
 

@@ -125,6 +125,12 @@ function configSet({ node }: Session, args: CommandArguments): Reply {
   return (out) => (refusal === undefined ? out.ok() : out.error(`ERR ${refusal}`))
 }
 
+/** By the name before it, also one that only Redis has. With a missing argument, names may stand anywhere. */
+function isSecretValue(index: number, args: CommandArguments): boolean {
+  const mayBeValue = index % 2 === 1 || args.count % 2 === 1
+  return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.shown(index - 1, 64))
+}
+
 /** Leaders make the keyspace notifications, so the reply waits until all nodes know which are wanted. */
 function configSetInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const { notifications } = session.node
@@ -321,6 +327,8 @@ const commandSubcommands: readonly CommandSpec[] = [
   },
   {
     name: 'getkeys',
+    // They are the arguments of any command, also of AUTH.
+    isSecret: (index) => index >= 3,
     arity: -4,
     flags: readable,
     since: '2.8.13',
@@ -368,6 +376,7 @@ const configSubcommands: readonly CommandSpec[] = [
       'to their present values is no error',
     run: (session, args, out) => configSet(session, args)(out),
     runInCluster: configSetInCluster,
+    isSecret: isSecretValue,
     isAudited: true,
   },
   {

@@ -1,4 +1,5 @@
 import type { CommandArguments } from '../keyspace/command-arguments.js'
+import type { Command } from './command.js'
 
 const argumentsMax = 32
 const argumentBytesMax = 128
@@ -21,13 +22,13 @@ export class SlowLog {
   entries: SlowEntry[] = []
   #nextId = 0
 
-  add(args: CommandArguments, hiddenFrom: number, entry: Omit<SlowEntry, 'id' | 'args'>): void {
+  add(args: CommandArguments, isSecret: Command['isSecret'], entry: Omit<SlowEntry, 'id' | 'args'>): void {
     const shown = Math.min(args.count, argumentsMax)
     const texts: string[] = []
     for (let i = 0; i < shown; i++) {
       if (i === argumentsMax - 1 && args.count > argumentsMax)
         texts.push(`... (${args.count - shown + 1} more arguments)`)
-      else if (i >= hiddenFrom) texts.push('(redacted)')
+      else if (isSecret?.(i, args) === true) texts.push('(redacted)')
       else texts.push(shortened(args, i))
     }
     this.entries.unshift({ id: this.#nextId++, args: texts, ...entry })

@@ -3,11 +3,12 @@ import type { CommandSpec, RunSliced, SessionCommandSpec } from '../command.js'
 import { helpReply } from '../command-replies.js'
 import type { Session } from '../session.js'
 import { keyRight, keysOfIndex, keysUnder, readsAllKeys, writesAllKeys } from '../users/uses.js'
+import { usedByBackup, usedByClear, usedByHistoryOn, usedByScan, usedByWrite } from './command-uses.js'
 import { backup, dump, load } from './dump-commands.js'
 import { hello } from './hello.js'
 import { history } from './history-commands.js'
 import { index, query } from './index-commands.js'
-import { clear, rangeUsed, scan } from './range-commands.js'
+import { clear, scan } from './range-commands.js'
 import { argumentsPerOperation, field, readTail, writeTail } from './record-arguments.js'
 import { read, write } from './record-commands.js'
 import { readOptions, writeOptions } from './record-options.js'
@@ -59,6 +60,7 @@ export const clientCommands: readonly CommandSpec[] = [
     ...described('read', -(2 + readTail), 'readonly', 'Get records with their versions, expiries and types'),
     keys: [1, -1 - readTail, 1],
     keyFlags: ['RO access'],
+    actsAs: ['get'],
     runOnKeys: read,
     records: readOptions,
   },
@@ -67,12 +69,14 @@ export const clientCommands: readonly CommandSpec[] = [
     keys: [1, -1 - writeTail, argumentsPerOperation],
     keyFlags: ['RW update'],
     keyRightOf: (args, at) => (args.is(at + field.action, 'check') ? keyRight.any : keyRight.write),
+    uses: usedByWrite,
     runOnKeys: write,
     records: writeOptions,
   },
   {
     ...described('scan', 7, 'readonly', 'Get the next records of a range'),
-    uses: rangeUsed(keyRight.read),
+    actsAs: ['scan'],
+    uses: usedByScan,
     runSliced: scan,
   },
   family('index', 'Create, drop, list or check indexes', index, [
@@ -81,39 +85,61 @@ export const clientCommands: readonly CommandSpec[] = [
     subcommand('list', 2, 'readonly', 'List the indexes'),
     { ...subcommand('check', -3, 'readonly', 'Compare an index with the records'), uses: indexedKeys(2) },
   ]),
-  { ...described('query', -2, 'readonly', 'Find records by their values'), uses: indexedKeys(1), runSliced: query },
-  { ...described('clear', 3, 'write', 'Delete the records of a range'), uses: rangeUsed(keyRight.write), run: clear },
+  {
+    ...described('query', -2, 'readonly', 'Find records by their values'),
+    actsAs: ['get'],
+    uses: indexedKeys(1),
+    runSliced: query,
+  },
+  {
+    ...described('clear', 3, 'write', 'Delete the records of a range'),
+    categories: '@keyspace',
+    actsAs: ['del'],
+    uses: usedByClear,
+    isAudited: true,
+    run: clear,
+  },
   {
     ...described('watch', 3, 'readonly', 'Begin to collect the changes of keys with a prefix'),
+    actsAs: ['get'],
     uses: (args) => [keysUnder(args.view(1))],
     run: watch,
   },
   {
     ...described('changes', 1, 'readonly skip_slowlog', 'Wait for collected changes'),
+    actsAs: ['get'],
     uses: watchedKeys,
     runSliced: changes,
   },
   family('history', 'Read the history of all writes, or switch it on or off', history, [
     subcommand('status', 2, 'readonly', 'Tell what the history keeps'),
-    { ...subcommand('on', -2, 'admin', 'Switch the history on, or change its settings'), isAudited: true },
+    {
+      ...subcommand('on', -2, 'admin', 'Switch the history on, or change its settings'),
+      uses: usedByHistoryOn,
+      isAudited: true,
+    },
     { ...subcommand('off', 2, 'admin', 'Switch the history off, and remove it'), isAudited: true },
     {
       ...subcommand('read', 7, 'readonly', 'Get the changes after a cursor'),
+      actsAs: ['get'],
       uses: (args) => [keysUnder(args.view(3))],
     },
   ]),
   {
     ...described('dump', 2, 'admin readonly skip_slowlog', 'Get the next records of all databases, for a backup'),
+    actsAs: ['scan', 'get'],
     uses: readsAllKeys,
     runSliced: dump,
   },
   {
     ...described('load', -5, 'admin write skip_slowlog', 'Write records of any database, for a restore'),
+    actsAs: ['set', 'restore'],
     uses: writesAllKeys,
     runSliced: load,
   },
   {
     ...described('backup', -2, 'admin', 'Get or restore the settings that a backup has, or report its state'),
+    uses: usedByBackup,
     runSliced: backup,
   },
 ]

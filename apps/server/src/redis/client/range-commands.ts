@@ -7,7 +7,6 @@ import type { EntryPage } from '../../routing/buckets/bucket-listing.js'
 import type { Reply } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
-import type { Use } from '../users/uses.js'
 import { failureReply } from './failure-reply.js'
 import { checkDatabase, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
@@ -30,13 +29,6 @@ function rangesOf(args: CommandArguments): KeyRange[] {
     return part === undefined ? [] : [{ gte: part.lower, lt: part.upper }]
   })
 }
-
-/** The range in the first two arguments. */
-export const rangeUsed =
-  (right: number) =>
-  (args: CommandArguments): Use[] => [
-    { kind: 'range', name: args.view(1), lt: args.length(2) > 0 ? args.view(2) : undefined, right },
-  ]
 
 /** CASKADE.SCAN gte lt after limit forward|reverse keys|values */
 export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>

@@ -202,7 +202,7 @@ export const aclCommands: readonly CommandSpec[] = [
     summary: 'Show and change users and their rights',
     subcommands: [
       subcommand('setuser', -3, forAdmins, 'Create a user, or change one', {
-        secretFrom: 2,
+        isSecret: (index) => index >= 2,
         differs: stored,
         runSliced: setUser,
       }),
@@ -226,7 +226,7 @@ export const aclCommands: readonly CommandSpec[] = [
       subcommand('genpass', -2, forAll, 'Make a random password', { run: generatePassword }),
       subcommand('dryrun', -4, forAdmins, 'Tell whether a user may run a command', {
         since: '7.0.0',
-        secretFrom: 4,
+        isSecret: (index) => index >= 4,
         run: dryRun,
       }),
       subcommand('log', -2, forAdmins, 'Show the latest refusals of this node', {

@@ -24,3 +24,12 @@ test.skipIf(redisMajor() !== 7)('each command with keys needs the same rights as
     expect(await allowed(ours), rules).toEqual(await allowed(theirs))
   }
 })
+
+test.skipIf(redisMajor() !== 7)('a rule may name each command of Redis', async () => {
+  const redis = await RedisProcess.start()
+  onTestFinished(() => redis.stop())
+  const [ours, theirs] = await Promise.all([redisClient((await testNode()).node), redisClient({ resp: redis })])
+  const names = (await theirs.last('COMMAND LIST')).split(' ').slice(1)
+  expect(names).toContain('client|pause')
+  expect(await ours.last(`ACL SETUSER ada ${names.map((name) => `+${name} -${name}`).join(' ')}`)).toBe('+OK')
+})

@@ -3,6 +3,7 @@ import type { CatalogSelector, CatalogUser } from '@caskade/engine'
 import type { Command } from '../command.js'
 import type { CommandTable } from '../command-table.js'
 import { Glob } from '../glob.js'
+import { isAbsentCommand } from './absent-commands.js'
 
 /* The language of ACL SETUSER, as pure functions over what the catalog keeps. All text is latin1. */
 
@@ -137,6 +138,9 @@ function withRight(selector: CatalogSelector, given: string, table: CommandTable
   const rule = aliases.get(given.toLowerCase()) ?? given
   if (rule.toLowerCase() === 'resetkeys') return { ...selector, keys: [] }
   if (rule.toLowerCase() === 'resetchannels') return { ...selector, channels: [] }
+  if (rule.toLowerCase() === 'alldbs') return selector
+  if (/^(?:resetdbs$|db[+-]?=)/i.test(rule))
+    throw new RuleProblem('Rights hold in all databases here. Limit the user by key patterns instead')
   if (/^[~%]/.test(rule)) return { ...selector, keys: withKeys(selector.keys, rule) }
   if (rule.startsWith('&')) return { ...selector, channels: withChannels(selector.channels, rule.slice(1)) }
   if (/^[+-]/.test(rule)) return { ...selector, commands: withCommands(selector.commands, rule.toLowerCase(), table) }
@@ -204,7 +208,9 @@ function withCommands(rules: readonly string[], rule: string, table: CommandTabl
   const named = commandsNamed(name, table)
   if (named === undefined && rule[0] === '+' && table.named(name.replace(/\|[^|]*$/, ''))?.fullName.includes('|'))
     throw new RuleProblem('Allowing first-arg of a subcommand is not supported')
-  if (named === undefined || (named.firstArgument !== undefined && rule[0] === '-')) throw new RuleProblem(unknownName)
+  // The rule for an absent command is kept, and holds when a later release has that command.
+  const isKnown = named === undefined ? isAbsentCommand(name) : named.firstArgument === undefined || rule[0] === '+'
+  if (!isKnown) throw new RuleProblem(unknownName)
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule]
 }
 

@@ -5,7 +5,7 @@ import { type Command, firstScriptKey, scriptKeyCount } from '../command.js'
 import type { CommandTable } from '../command-table.js'
 import { Glob, literalStart } from '../glob.js'
 import { commandsNamed, readKeyRule } from './rules.js'
-import { keyRight, type Use } from './uses.js'
+import { keyRight, type NamedUse, type Use } from './uses.js'
 
 /** Why a request is refused. `object`: the command, or the key, prefix or channel as latin1. */
 export interface Denial {
@@ -51,6 +51,10 @@ class Pattern {
 class Selector {
   /** By the number of a command. */
   readonly #mayRun: Uint8Array
+  /** By the same number: the place of the last rule that has taken the command away, or given it by its name. 0: none. */
+  readonly #takenAt: Uint32Array
+  readonly #namedAt: Uint32Array
+  readonly #table: CommandTable
   /** Of commands that may run only with one of these as their first argument. */
   readonly #firstArguments = new Map<Command, string[]>()
   readonly #keys: readonly Pattern[]
@@ -65,15 +69,20 @@ class Selector {
       )
     this.#channels = channels.map((pattern) => new Pattern(pattern, 0))
     this.#mayRun = new Uint8Array(table.numbered.length)
-    for (const rule of commands) {
+    this.#takenAt = new Uint32Array(table.numbered.length)
+    this.#namedAt = new Uint32Array(table.numbered.length)
+    this.#table = table
+    for (const [i, rule] of commands.entries()) {
       // A node of a later release may have written it.
       const { commands: named = [], firstArgument } = commandsNamed(rule.slice(1), table) ?? {}
       for (const command of named) {
+        if (/^\+[^@]/.test(rule)) this.#namedAt[command.number] = i + 1
         if (firstArgument !== undefined)
           this.#firstArguments.set(command, [...(this.#firstArguments.get(command) ?? []), firstArgument])
         else {
           this.#firstArguments.delete(command)
           this.#mayRun[command.number] = Number(rule[0] === '+')
+          this.#takenAt[command.number] = rule[0] === '-' ? i + 1 : 0
         }
       }
     }
@@ -83,6 +92,21 @@ class Selector {
     if (this.#mayRun[command.number] === 1) return true
     const words = this.#firstArguments.get(command)
     return words !== undefined && args !== undefined && args.count > 1 && words.some((word) => args.is(1, word))
+  }
+
+  /** The first other command whose work `command` may not do. */
+  deniedCommand(command: Command, uses: readonly Use[]): string | undefined {
+    if (command.actsAs !== undefined) for (const name of command.actsAs) if (this.#isTaken(name, command)) return name
+    for (const use of uses) {
+      if (use.kind === 'like' && this.#isTaken(use.fullName, command)) return use.fullName
+      if (use.kind === 'command' && !this.mayRun(this.#table.named(use.fullName)!, undefined)) return use.fullName
+    }
+    return undefined
+  }
+
+  /** A later rule that gives `from` by its name gives all that it does. */
+  #isTaken(fullName: string, from: Command): boolean {
+    return this.#takenAt[this.#table.named(fullName)!.number]! > this.#namedAt[from.number]!
   }
 
   #mayUseKey(bytes: Uint8Array, start: number, end: number, right: number): boolean {
@@ -115,7 +139,7 @@ class Selector {
     return indexes.find((at, i) => !this.#mayUseKey(args.bytes, args.start(at), args.end(at), rightOf(at, i))) ?? 0
   }
 
-  permits(use: Use): boolean {
+  permits(use: NamedUse): boolean {
     const { name } = use
     switch (use.kind) {
       case 'key':
@@ -173,6 +197,11 @@ export class User {
     for (let i = 0; i < selectors.length; i++) {
       const selector = selectors[i]!
       if (!selector.mayRun(command, args)) continue
+      const other = selector.deniedCommand(command, uses)
+      if (other !== undefined) {
+        denial ??= { reason: 'command', object: other, command }
+        continue
+      }
       const at = args === undefined ? 0 : selector.deniedKey(command, args)
       const use = at === 0 && uses.length > 0 ? deniedUse(selector, uses) : undefined
       if (at === 0 && use === undefined) return undefined
@@ -187,7 +216,8 @@ export class User {
   }
 }
 
-const deniedUse = (selector: Selector, uses: readonly Use[]) => uses.find((use) => !selector.permits(use))
+const deniedUse = (selector: Selector, uses: readonly Use[]) =>
+  uses.find((use): use is NamedUse => 'name' in use && !selector.permits(use))
 
 /** What ACL DRYRUN answers, and an error over HTTP says. */
 export const describeDenial = ({ reason, object }: Denial): string =>

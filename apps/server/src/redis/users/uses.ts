@@ -1,4 +1,5 @@
-import { prefixSuccessor } from '@caskade/engine'
+import { temporaryKeepMs } from '@caskade/backup/node-side'
+import { type Catalog, type HistorySettings, prefixSuccessor } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Router } from '../../routing/router.js'
 import { literalStart } from '../glob.js'
@@ -8,7 +9,16 @@ import { literalStart } from '../glob.js'
 /** Bits. `any`: it tells only whether a key exists, its type or its size, so each of the two rights is enough. */
 export const keyRight = { any: 0, read: 1, write: 2 } as const
 
-export type Use =
+export type Use = NamedUse | CommandUse
+
+/** The request does what another command does. */
+export interface CommandUse {
+  /** `like`: no rule may have taken that command away. `command`: the user must have it. */
+  readonly kind: 'like' | 'command'
+  readonly fullName: string
+}
+
+export type NamedUse =
   | { readonly kind: 'key'; readonly name: Uint8Array; readonly right: number }
   /** All keys from `name` on, and before `lt`. */
   | { readonly kind: 'range'; readonly name: Uint8Array; readonly lt: Uint8Array | undefined; readonly right: number }
@@ -16,6 +26,9 @@ export type Use =
   | { readonly kind: 'channel' | 'pattern'; readonly name: Uint8Array }
 
 export const noUses: readonly Use[] = []
+
+export const like = (fullName: string): Use => ({ kind: 'like', fullName })
+export const needs = (fullName: string): Use => ({ kind: 'command', fullName })
 
 /** From Redis's flags of a key, such as `RW access update`. */
 export const rightOfFlags = (flags: string): number =>
@@ -43,3 +56,19 @@ export const keysOfIndex = ({ history }: Router, name: string): Use =>
 /** The arguments from the first to `last`. */
 export const channelsIn = (args: CommandArguments, kind: 'channel' | 'pattern', last = args.count - 1): Use[] =>
   Array.from({ length: last }, (_, i) => ({ kind, name: args.view(i + 1) }))
+
+/** For a listing. */
+export const valuesShown = (areShown: boolean): Use[] => (areShown ? [like('get')] : [])
+
+/** Settings that shorten the history remove changes, as switching it off does. */
+export function historyChange(
+  catalog: Catalog | undefined,
+  { keepMs = Infinity, bytesMax = Infinity }: Partial<HistorySettings>,
+): Use[] {
+  const now = catalog?.history
+  if (now === undefined) return []
+  // A runner takes one millisecond off a temporary history, to make it stay.
+  return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
+    ? [needs('caskade.history|off')]
+    : []
+}

@@ -1,0 +1,27 @@
+/** Commands and categories of Redis and Valkey that Caskade does not have. */
+const names: ReadonlySet<string> = new Set(
+  `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa
+  client|getredir client|import-source client|pause client|tracking client|trackinginfo client|unpause
+  clusterscan cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations
+  cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslot
+  cluster|flushslots cluster|forget cluster|getslotmigrations cluster|links cluster|meet cluster|migrateslots
+  cluster|migration cluster|myshardid cluster|replicas cluster|replicate cluster|reset cluster|saveconfig
+  cluster|set-config-epoch cluster|setslot cluster|slaves cluster|slot-stats cluster|syncslots commandlog
+  command|getkeysandflags config|rewrite debug delex delifeq digest failover fcall fcall_ro function|delete
+  function|dump function|kill function|list function|load function|restore function|stats geoadd geodist geohash
+  geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire
+  hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
+  latency|graph lolwut memory|doctor memory|malloc-stats memory|purge memory|stats migrate module monitor msetex
+  pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore-asking role script|debug script|show
+  sentinel sflush shutdown slaveof stralgo swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember
+  vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`.split(/\s+/),
+)
+
+/** Of the modules that come with Redis 8. */
+const moduleCommand = /^(?:json|_?ft|search|ts|timeseries|bf|cf|cms|topk|tdigest)\.[\w.]+$/
+
+/** Whether a rule may have this name, to no effect. Other unknown names are errors: `-flushal` must not pass for a guard. */
+export function isAbsentCommand(name: string): boolean {
+  const parent = /^([^@|]+)\|[\w-]+$/.exec(name)?.[1] ?? name
+  return names.has(name) || names.has(parent) || moduleCommand.test(parent)
+}
