@@ -14,6 +14,8 @@ export { nodeFlags } from '@caskade/server/node-flags'
 
 export interface ServerOptions {
   directory: string
+  /** Default: `caskadePath`. */
+  program?: string
   args?: readonly string[]
   /** Default: a free one. */
   respPort?: number
@@ -59,7 +61,7 @@ export class ServerProcess {
     this.respPort = respPort
     this.httpPort = httpPort
     const ports = ['--resp-port', String(respPort), '--http-port', String(httpPort)]
-    const [command, ...words] = [...wrapper, process.execPath, ...nodeArgs, caskadePath]
+    const [command, ...words] = [...wrapper, process.execPath, ...nodeArgs, options.program ?? caskadePath]
     this.#child = spawn(command, [...words, 'server', '--data-dir', directory, ...ports, ...args], {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],

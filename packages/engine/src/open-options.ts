@@ -48,6 +48,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   damagedTables: oneOf('stop', 'set-aside'),
   repairs: ofType('boolean'),
   readOnly: ofType('boolean'),
+  isMember: ofType('boolean'),
   sequenceMax: wholeNumber('writes', 0, Number.MAX_SAFE_INTEGER),
   beforeFlush: ofType('function'),
   uniqueVersions: ofType('boolean'),
@@ -65,6 +66,7 @@ const recordLogRules: Record<keyof RecordLogOptions, Rule> = {
   mmap: rules.mmap,
   segmentBytes: rules.memtableBytes,
   onEvent: rules.onEvent,
+  isMember: rules.isMember,
   onDamage: rules.onEvent,
   encryption: rules.encryption,
 }

@@ -16,6 +16,7 @@ import { memtableBytesMaxFor } from './lsm/compaction/growth-policy.js'
 import { LsmStore, lsmDefaults } from './lsm/lsm-store.js'
 import { currentName } from './manifest/manifest-format.js'
 import { readManifest } from './manifest/manifest-log.js'
+import { memberRefusal } from './manifest/member-directory.js'
 import { kindOf } from './manifest/store-directory.js'
 import { mappingFor } from './mapping-policy.js'
 import { checkOpenOptions, checkRecordLogOptions } from './open-options.js'
@@ -62,12 +63,15 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
   const keys = keyRingOf(options.encryption)
   const runners = newRunners(pool, mmap, keys)
   if (options.store === 'bitcask') return openBitcask(directory, options, mmap, runners)
+  const storage = storageFor(directory, mmap, keys)
+  const refusal = options.isMember === true ? undefined : memberRefusal(storage, resolve(directory))
   const whole = {
     ...lsmDefaults,
     memtableBytes: sizeForMemory(lsmDefaults.memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
+    ...(refusal && { readOnly: true, refusal }),
     tables: {
       blockBytes: options.blockBytes ?? lsmDefaults.tables.blockBytes,
       bloomBitsPerKey: options.bloomBitsPerKey ?? lsmDefaults.tables.bloomBitsPerKey,
@@ -77,7 +81,7 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return LsmStore.open(storageFor(directory, mmap, keys), resolve(directory), whole, runners)
+  return LsmStore.open(storage, resolve(directory), whole, runners)
 }
 
 function openBitcask(
@@ -109,7 +113,10 @@ export async function openRecordLog(directory: string, options: RecordLogOptions
   const whole = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
   const keys = keyRingOf(options.encryption)
   const runners = { allocator: pool.runner('writers', mmap, keys), remover: pool.runner('writers', mmap, keys) }
-  return StoredRecordLog.open(storageFor(directory, mmap, keys), resolve(directory), whole, runners)
+  const storage = storageFor(directory, mmap, keys)
+  const refusal = options.isMember === true ? undefined : memberRefusal(storage, resolve(directory))
+  if (refusal !== undefined) throw refusal
+  return StoredRecordLog.open(storage, resolve(directory), whole, runners)
 }
 
 /** The backend of the store in a directory; `undefined` if there is no store. Takes no lock. */

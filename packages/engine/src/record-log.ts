@@ -1,6 +1,6 @@
 import type { CorruptionError } from './errors.js'
 import type { EncryptionOptions } from './key-ring.js'
-import type { StoreEvent } from './store.js'
+import type { StoreEvent, VerifyReport } from './store.js'
 
 export interface RecordLogOptions {
   /** `off`: files are read and written by calls instead of mapped, with the same results. Default `auto`. */
@@ -12,6 +12,8 @@ export interface RecordLogOptions {
   segmentBytes?: number
   /** As the option of a store. */
   encryption?: EncryptionOptions | undefined
+  /** Without it, the journal of a member of a cluster is refused. */
+  isMember?: boolean
   onEvent?: (event: StoreEvent) => void
   /**
    * If given, damaged records do not keep the log from being opened: `records` leaves them out, and calls this at each
@@ -64,6 +66,11 @@ export interface RecordLog extends AsyncDisposable {
    * each time.
    */
   records(from?: number): Iterable<PlacedRecord>
+  /**
+   * Verifies what an open needs besides the records. A damaged manifest is written anew from memory. A damaged header of a
+   * segment also goes to `onDamage`.
+   */
+  verifyStructure(): VerifyReport['errors']
   /** All records lie before it. Later ones lie at it or after it. */
   readonly end: number
   /** All records before it survive the end of the machine. */

@@ -21,6 +21,7 @@ import {
 } from './manifest/file-names.js'
 import { currentName } from './manifest/manifest-format.js'
 import { type RepairReport, salvageManifest } from './manifest/manifest-salvage.js'
+import { memberRefusal } from './manifest/member-directory.js'
 import { mappingFor } from './mapping-policy.js'
 import { checkKnownOptions } from './open-options.js'
 import type { OpenOptions } from './store.js'
@@ -68,6 +69,8 @@ export function hasBitcaskFiles(storage: Storage, directory: string): boolean {
  */
 export async function destroyStore(directory: string): Promise<void> {
   const storage = openNodeStorage({ mmap: 'off' })
+  const refusal = memberRefusal(storage, resolve(directory))
+  if (refusal !== undefined) throw refusal
   await destroyDirectory(storage, existing(storage, resolve(directory)))
 }
 

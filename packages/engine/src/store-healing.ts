@@ -1,3 +1,5 @@
+import type { VerifyReport } from './store.js'
+
 export interface CheckedFile {
   readonly bytes: number
   /** Of all files of this check. */
@@ -22,6 +24,8 @@ export interface StoreHealing {
    * trust these, because the file is hardly read from the disk again. It costs one checksum for each read of such a record.
    */
   verifyLogReads(): void
+  /** Verifies CURRENT and the manifest, and writes them anew from memory if one is damaged. No record is affected. */
+  checkManifest(): VerifyReport['errors']
   /** Verifies the checksums of the tables and the log, in a background thread: one file for each step. */
   checkFiles(): AsyncIterable<CheckedFile>
   /**

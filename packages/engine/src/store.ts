@@ -180,8 +180,8 @@ export interface VerifyReport {
   files: number
   bytes: number
   records: number
-  /** One for each damaged place. Empty: every checksum matched. */
-  errors: { file: string; offset: number; message: string }[]
+  /** One for each damaged place. Empty: every checksum matched. `isHealed`: the file was written anew, and nothing is lost. */
+  errors: { file: string; offset: number; message: string; isHealed?: boolean }[]
   /**
    * Files that cannot be used, but only have copies of what is in others. No record is lost, and an open that needs such
    * a file writes it anew.
@@ -403,7 +403,7 @@ export interface Store extends AsyncDisposable {
   raiseFormatSync?(): void
   readonly isFormatRaised?: boolean
   stats(): StoreStats
-  /** Reads every file and verifies its checksums. */
+  /** Reads every file and verifies its checksums. A damaged manifest is written anew from memory. */
   verify(options?: AbortOptions): Promise<VerifyReport>
   close(): Promise<void>
 }
@@ -493,6 +493,8 @@ export interface OpenOptions {
    * checkpoint. Each open replays the log into memory.
    */
   readOnly?: boolean
+  /** Only for the node that owns the directory. Without it, that of a member of a cluster opens as with `readOnly`. */
+  isMember?: boolean
   /**
    * LSM: drops every write after this sequence, for good, as if the log ended there. A batch that goes beyond it is
    * dropped whole. Throws `CASKADE_TOO_OLD` if tables have later writes: `beforeFlush` prevents that.

@@ -62,6 +62,11 @@ export async function openRecords(
     })
   const alone = async () => {
     const store = await open({})
+    const { readOnlyReason } = store.stats()
+    if (hasOthers && readOnlyReason !== undefined) {
+      await store.close()
+      throw new ConfigError(`this node needs a peer port: ${readOnlyReason}`)
+    }
     store.catalog?.takeBack()
     if (config.store === 'lsm') endStoredTransactions(store)
     return { store, partitions: undefined, closeStore: () => store.close() }

@@ -130,6 +130,11 @@ export class LogJournal implements JournalStorage {
     }
   }
 
+  /** See `RecordLog.verifyStructure`. */
+  verifyStructure(): ReturnType<RecordLog['verifyStructure']> {
+    return this.#log.verifyStructure()
+  }
+
   /**
    * The store has records already, and the log is new. They become those after a first entry of each partition, which
    * other owners can only get as a snapshot. `time`: the latest hybrid time that the store has used.

@@ -1,6 +1,7 @@
 import type { CaskadeError, Store, StoreEvent } from '@caskade/engine'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
+import type { NoteWriter } from './member-note.js'
 import type { StrongDisk } from './open-strong-disk.js'
 
 /** A step of a check of all files. */
@@ -25,6 +26,7 @@ export interface MemberParts {
   readonly disk: StrongDisk
   /** The store with the node's own state and the multi-master buckets. */
   readonly state: Store
+  readonly notes: NoteWriter
   /** See `EngineReplicaStore.rewriteMeta`. */
   readonly rewriteMeta: () => void
   readonly event: NodeSink['event']
@@ -43,6 +45,8 @@ const healAgainMs = 5000
 export class MemberFiles {
   /** In the store with the node's state. */
   #lastingDamage: string | undefined
+  /** Of a manifest that the last check could not write anew. */
+  #manifestDamage: string | undefined
   readonly #parts: MemberParts
   #isClosed = false
   /** Multi-master records are being replaced, and then their damaged tables are rewritten. */
@@ -67,7 +71,7 @@ export class MemberFiles {
     const isBusy = this.#healing !== undefined || this.#healingLog !== undefined || strong?.isHealing === true
     return {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
-      lasting: ofOnlyCopy ?? this.#lastingDamage,
+      lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage,
       partitionsWithLosses: withLosses,
     }
   }
@@ -89,8 +93,19 @@ export class MemberFiles {
   }
 
   async *check(): AsyncGenerator<CheckedBytes> {
-    const { disk, state } = this.#parts
-    yield* this.#checkJournal()
+    const { disk, state, notes } = this.#parts
+    const { damages } = disk.storage
+    const known = damages.size
+    // Damaged segments of the journal heal with its records.
+    const ofJournal = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
+    const ofManifests = [
+      ...ofJournal,
+      ...[disk.store.records, state].flatMap(({ healing }) => healing!.checkManifest()),
+    ]
+    this.#manifestDamage = ofManifests.find(({ isHealed }) => isHealed !== true)?.message
+    for (const { message } of ofManifests) yield { bytes: 0, damage: message }
+    yield* this.#checkJournal(known)
+    yield { bytes: 0, damage: await notes.check() }
     // The store tells the node of its damage.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
@@ -99,10 +114,10 @@ export class MemberFiles {
     }
   }
 
-  *#checkJournal(): Generator<CheckedBytes> {
+  /** `known`: so many damages it had before the check. */
+  *#checkJournal(known: number): Generator<CheckedBytes> {
     const { disk, node, wake } = this.#parts
     const { damages } = disk.storage
-    const known = damages.size
     let bytes = 0
     for (const length of disk.storage.check()) {
       bytes += length

@@ -62,6 +62,15 @@ export class NoteWriter {
     this.#timer ??= setTimeout(() => this.#begin(), delayMs)
   }
 
+  /** Writes the note anew if it is damaged or gone. Returns what was wrong. */
+  async check(): Promise<string | undefined> {
+    const note = readNote(this.#directory)
+    if (note?.id !== undefined || note?.step !== undefined || this.#isClosed) return undefined
+    await this.#write()
+    // A member that has just begun has none yet.
+    return note && `${notePath(this.#directory)} was damaged, and is written anew`
+  }
+
   #begin(): void {
     this.#timer = undefined
     // A failed sync is reported by those who wait for it, and a full disk leaves the older note.

@@ -34,7 +34,9 @@ export interface StrongDiskParts {
   openLog(options: Pick<RecordLogOptions, 'onDamage'>): Promise<RecordLog>
   /** Moves a log away that cannot be opened. Absent: that is an error. */
   setLogAside?(): Promise<void>
-  openRecords(options: Pick<OpenOptions, 'sequenceMax' | 'beforeFlush' | 'repairs' | 'uniqueVersions'>): Promise<Store>
+  openRecords(
+    options: Pick<OpenOptions, 'sequenceMax' | 'beforeFlush' | 'repairs' | 'uniqueVersions' | 'isMember'>,
+  ): Promise<Store>
 }
 
 const hasCode = (error: unknown, code: CaskadeError['code']): error is CaskadeError =>
@@ -113,7 +115,12 @@ async function openRecords(
   { onDamage }: StrongDiskOptions,
 ): Promise<Store> {
   // A leap of the sequence could hide a lost tail. Records have their own versions.
-  const options = { beforeFlush, uniqueVersions: false, ...(hasOtherCopies === true && { repairs: true }) }
+  const options = {
+    beforeFlush,
+    isMember: true,
+    uniqueVersions: false,
+    ...(hasOtherCopies === true && { repairs: true }),
+  }
   const sequenceMax = storage.storeSequence
   // If the log is damaged, the records may be all that is left of some entries.
   if (!storage.wentDown || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)

@@ -187,7 +187,7 @@ test('a node that starts again has caught up when it has the writes that it miss
 
 /** Changes what a node that does not run knows of itself. */
 async function changeState(data: string, change: (state: EngineReplicaStore) => void): Promise<void> {
-  const engine = await openStore(join(data, 'cluster/node'), replicaEngineOptions)
+  const engine = await openStore(join(data, 'cluster/node'), { ...replicaEngineOptions, isMember: true })
   change(new EngineReplicaStore(engine, { onDurable: () => {}, onSyncFailed: () => {} }))
   await engine.close()
 }

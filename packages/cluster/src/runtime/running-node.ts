@@ -212,6 +212,7 @@ export class RunningNode {
   readonly #changes = new Map<number, (result: ChangeResult) => void>()
   #replaces: MemberNumber | undefined
   readonly #holdUps = new HoldUps()
+  #notes: NoteWriter | undefined
   #isTurnDue = false
   /** More input has arrived since `tick` was put off. */
   #hasMore = false
@@ -370,7 +371,7 @@ export class RunningNode {
     } else {
       this.#transport.clusterId = randomId()
       const beforeFlush = async () => this.#disk?.storage.noteStore()
-      this.#records = this.#add(await openRecords({ beforeFlush }))
+      this.#records = this.#add(await openRecords({ beforeFlush, isMember: true }))
       this.#records.catalog?.takeBack()
       endStoredTransactions(this.#records)
       this.#isAlone = true
@@ -382,7 +383,7 @@ export class RunningNode {
     const { join: members, openRecords, stranger, signal, sink } = this.#options
     if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
     if (isNew) {
-      const records = await openRecords({})
+      const records = await openRecords({ isMember: true })
       const { sequence } = records.stats()
       const users = records.catalog?.value?.users ?? []
       await records.close()
@@ -489,6 +490,7 @@ export class RunningNode {
       await openStore(join(this.#options.directory, 'node'), {
         ...this.#options.stateOptions,
         ...replicaEngineOptions,
+        isMember: true,
         onEvent: (event) => {
           this.#options.stateOptions?.onEvent?.(event)
           if (this.files === undefined) this.#stateEvents.push(event)
@@ -501,6 +503,7 @@ export class RunningNode {
     const { failed } = this.#options.sink
     // A node must never forget who it is, or how it has voted. Hints are as durable as the records in them.
     const notes = new NoteWriter(this.#options.directory, engine, () => this.#noted)
+    this.#notes = notes
     const mustReachDisk = (name: string) => {
       if (name.startsWith('hint/')) return false
       notes.changed()
@@ -540,6 +543,7 @@ export class RunningNode {
     const openLog: StrongDiskParts['openLog'] = async (damage) => {
       const log = await openRecordLog(join(directory, 'journal'), {
         ...damage,
+        isMember: true,
         encryption,
         ...(onEvent && { onEvent }),
       })
@@ -652,6 +656,7 @@ export class RunningNode {
       node: this.#node,
       disk: this.#disk!,
       state: this.#stateStore!,
+      notes: this.#notes!,
       rewriteMeta: () => this.#state!.rewriteMeta(),
       event: sink.event,
       wake,

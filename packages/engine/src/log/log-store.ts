@@ -30,7 +30,7 @@ import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve } from './disk-space.js'
 import { GroupSync, syncSegments } from './group-sync.js'
 import type { LogChanges } from './log-changes.js'
-import { walkFrames } from './segment-frames.js'
+import { verifyFile, verifySegment } from './segment-jobs.js'
 import type { SegmentLog } from './segment-log.js'
 import { SegmentSupply } from './segment-supply.js'
 import type { SegmentWriter } from './segment-writer.js'
@@ -40,6 +40,8 @@ export interface LogStoreOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
+  /** Why it is `readOnly`, if the caller has not asked for that. */
+  refusal?: CaskadeError
   uniqueVersions?: boolean
   segmentGrowth?: number
   staggersFlushes?: boolean
@@ -132,10 +134,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#lock = lock
     this.runners = runners
     if (options.readOnly)
-      this.readOnlyReason = new CaskadeError(
-        'CASKADE_READ_ONLY',
-        `${directory} was opened with readOnly: to write, open it without`,
-      )
+      this.readOnlyReason =
+        options.refusal ??
+        new CaskadeError('CASKADE_READ_ONLY', `${directory} was opened with readOnly: to write, open it without`)
     this.#space = new DiskSpace(storage, directory, () => this.backgroundBytes(), options.onEvent)
     this.live = new LiveFiles(manifest, runners.remover, (error) => this.fail(error))
     this.supply = new SegmentSupply(storage, directory, segmentBytes, runners.allocator, {
@@ -537,14 +538,10 @@ export abstract class LogStore<S extends SegmentWriter> {
   async verify(options?: AbortOptions): Promise<VerifyReport> {
     if (this.isClosed) throw closedError()
     const signal = checkedSignal(options)
-    const report: VerifyReport = { files: 0, bytes: 0, records: 0, errors: [], unusable: [] }
-    for (const segment of [...this.log.sealed, this.log.active].filter(({ isEmpty }) => !isEmpty)) {
-      const { salt, file, end } = segment
-      const walk = walkFrames(segment, salt, file.path, end, () => report.records++)
-      report.files++
+    const report: VerifyReport = { files: 0, bytes: 0, records: 0, errors: this.live.checkManifest(), unusable: [] }
+    for (const { salt, file, end } of [...this.log.sealed, this.log.active].filter(({ isEmpty }) => !isEmpty)) {
+      verifyFile(report, () => verifySegment(this.storage, { path: file.path, salt, end }, () => report.records++))
       report.bytes += end
-      if (walk.end < end)
-        report.errors.push({ file: file.path, offset: walk.end, message: 'a record does not match its checksum' })
     }
     const jobs = this.verifyJobs()
     const unpin = this.live.pin()

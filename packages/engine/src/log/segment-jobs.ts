@@ -1,10 +1,12 @@
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { viewOf } from '../bytes/bytes.js'
 import { CorruptionError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import type { Job } from '../jobs/job-runner.js'
+import { parseFileName } from '../manifest/file-names.js'
 import type { VerifyReport } from '../store.js'
+import { openSynced } from './replay.js'
 import { walkFrames } from './segment-frames.js'
 
 export type SegmentJob = CreateJob | AllocateJob
@@ -50,8 +52,15 @@ export interface SegmentPlace {
   end: number
 }
 
-/** Checks every frame up to the end that the manifest has of the segment. Throws `CorruptionError`. */
+/** Of a segment that has records. Throws `CorruptionError`. */
+export function verifyHeader(storage: Storage, { path, salt, end }: SegmentPlace): void {
+  const { number } = parseFileName(basename(path))!
+  openSynced(storage, path, { number, salt, end }).source.close()
+}
+
+/** Checks the header, and every frame up to the end that the manifest has of the segment. Throws `CorruptionError`. */
 export function verifySegment(storage: Storage, { path, salt, end }: SegmentPlace, onRecord: () => void): void {
+  verifyHeader(storage, { path, salt, end })
   const bytes = readWhole(storage, path, end)
   const walk = walkFrames({ bytes, view: viewOf(bytes) }, salt, path, end, onRecord)
   if (walk.end < end) throw new CorruptionError(path, walk.end, 'a record does not match its checksum')

@@ -1,6 +1,7 @@
 import { isPassing } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import type { Job, JobRunner } from '../jobs/job-runner.js'
+import type { VerifyReport } from '../store.js'
 import { manifestVersion } from './manifest-format.js'
 import type { ManifestLog } from './manifest-log.js'
 import type { ManifestEdit } from './manifest-state.js'
@@ -62,6 +63,21 @@ export class LiveFiles {
     } catch (error) {
       if (!isPassing(error)) this.#onFailure(error)
       throw error
+    }
+  }
+
+  /** Verifies CURRENT and the manifest. If one is damaged, it writes both anew. Blocks. */
+  checkManifest(): VerifyReport['errors'] {
+    const damage = this.manifest.damage()
+    if (damage === undefined) return []
+    const { file, offset, message } = damage
+    if (this.#isHalted) return [{ file, offset, message }]
+    try {
+      this.manifest.rewrite()
+      return [{ file, offset, message: `${file} was damaged at offset ${offset}, and is written anew`, isHealed: true }]
+    } catch (error) {
+      if (!isPassing(error)) this.#onFailure(error)
+      return [{ file, offset, message: `${message}; it cannot be written anew: ${(error as Error).message}` }]
     }
   }
 

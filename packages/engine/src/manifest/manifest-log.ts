@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CaskadeError, CorruptionError, FilesLostError } from '../errors.js'
+import { CaskadeError, CorruptionError, FilesLostError, NewerFormatError, WrongKeyError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { AppendFile, Storage } from '../io/storage.js'
 import { removeQuietly, writeWhole } from '../io/write-whole.js'
@@ -57,6 +57,8 @@ export class ManifestLog {
   #stopLooking: (() => void) | undefined
   #file: AppendFile | undefined
   #path = ''
+  /** Of a manifest that an earlier process has written. */
+  #resumedBytes = 0
   #bytesMax = manifestBytesMin
   /** The file may end with part of an edit. Nothing may be appended to it, but the edits before are valid. */
   #torn = false
@@ -87,6 +89,7 @@ export class ManifestLog {
   static resume(storage: Storage, directory: string, state: ManifestState, path: string): ManifestLog {
     const log = new ManifestLog(storage, directory, state)
     log.#path = path
+    log.#resumedBytes = storage.size(path) ?? 0
     return log
   }
 
@@ -183,13 +186,43 @@ export class ManifestLog {
   raiseFormat(version: number): void {
     const { format } = this.state
     if (format >= version) return
+    this.state.format = version
+    try {
+      this.rewrite()
+    } catch (error) {
+      this.state.format = format
+      throw error
+    }
+  }
+
+  /** Reads CURRENT and the manifest as the next open would. Returns why that would not find the state in memory. */
+  damage(): CorruptionError | undefined {
+    // Open for reading only.
+    if (this.#path === '') return undefined
+    let read: ManifestRead | undefined
+    try {
+      read = readManifest(this.#storage, this.#directory)
+    } catch (error) {
+      if (error instanceof CorruptionError) return error
+      if (!(error instanceof NewerFormatError || error instanceof WrongKeyError)) throw error
+      return new CorruptionError(this.#path, 0, 'its header has changed')
+    }
+    if (this.#torn) return undefined
+    if (read?.path !== this.#path)
+      return new CorruptionError(join(this.#directory, currentName), 0, 'it does not name the manifest in use')
+    const { offset, bytes } = read.tail
+    const isWhole =
+      this.#file === undefined ? this.#storage.size(this.#path) === this.#resumedBytes : offset === this.#file.length
+    return isWhole && bytes === 0 ? undefined : new CorruptionError(this.#path, offset, 'its end is damaged or missing')
+  }
+
+  /** Puts a new manifest with the state in memory in force, on disk. Blocks. If it throws, either one may be in force. */
+  rewrite(): void {
     this.#checkSound()
     this.checkLog()
-    this.state.format = version
     try {
       this.#begin()
     } catch (error) {
-      this.state.format = format
       // CURRENT may name the new file already: an edit in the old one would be lost.
       this.#torn = true
       throw error

@@ -18,6 +18,7 @@ import {
   recordHeaderBytes,
   valueLengthAt,
 } from '../log/segment-format.js'
+import { verifyHeader } from '../log/segment-jobs.js'
 import { cutBehind, ReadWindow } from '../log/segment-reader.js'
 import { recordEnd, type SegmentBytes } from '../log/segment-record.js'
 import { nextFrame } from '../log/segment-salvage.js'
@@ -25,7 +26,7 @@ import { SegmentSupply } from '../log/segment-supply.js'
 import { LiveFiles } from '../manifest/live-files.js'
 import type { ManifestEdit } from '../manifest/manifest-state.js'
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
-import type { StoreEvent } from '../store.js'
+import type { StoreEvent, VerifyReport } from '../store.js'
 import { FrameCache } from './frame-cache.js'
 import { RecordChain } from './record-chain.js'
 import { firstPlace, type RecordFile, segmentNumberEnd } from './record-file.js'
@@ -294,6 +295,20 @@ export class StoredRecordLog implements RecordLog {
     } finally {
       file.release()
     }
+  }
+
+  verifyStructure(): VerifyReport['errors'] {
+    if (this.#refusal !== undefined) throw this.#refusal
+    const errors = this.#live.checkManifest()
+    for (const file of this.#files)
+      try {
+        if (this.#wholeEnd(file) > framesStart) verifyHeader(this.#storage, file)
+      } catch (error) {
+        if (!(error instanceof CorruptionError)) throw error
+        this.#options.onDamage?.(error)
+        errors.push({ file: error.file, offset: error.offset, message: error.message })
+      }
+    return errors
   }
 
   #whole({ path, end }: RecordFile): SegmentBytes {

@@ -4,7 +4,7 @@ import type { Pace } from './pace.js'
 
 export interface CheckedFiles {
   readonly bytes: number
-  check(): AsyncIterable<CheckedBytes>
+  check(): AsyncIterable<CheckedBytes & { readonly isHealed?: boolean | undefined }>
 }
 
 export interface FileProgress {
@@ -12,6 +12,8 @@ export interface FileProgress {
   /** About. */
   readonly bytesTotal: number
   readonly damage: readonly string[]
+  /** At a node alone: so many of them have healed. */
+  readonly healed?: number | undefined
   readonly isDone: boolean
   /** Why not all files were read. */
   readonly failure?: string | undefined
@@ -23,10 +25,12 @@ const damagesMax = 100
 export const filesOf = (store: Store): CheckedFiles => ({
   bytes: store.stats().diskBytes,
   async *check() {
-    if (store.healing !== undefined) return yield* store.healing.checkFiles()
-    const { bytes, errors } = await store.verify()
+    const { healing } = store
+    const { bytes, errors } =
+      healing === undefined ? await store.verify() : { bytes: 0, errors: healing.checkManifest() }
     yield { bytes }
-    for (const { message } of errors) yield { bytes: 0, damage: message }
+    for (const { message, isHealed } of errors) yield { bytes: 0, damage: message, isHealed }
+    if (healing !== undefined) yield* healing.checkFiles()
   },
 })
 
@@ -35,6 +39,7 @@ export class FileCheck implements FileProgress {
   bytes = 0
   readonly bytesTotal: number
   readonly damage: string[] = []
+  healed: number | undefined
   isDone = false
   failure: string | undefined
 
@@ -52,7 +57,8 @@ export class FileCheck implements FileProgress {
   async #run(files: CheckedFiles, pace: Pace): Promise<void> {
     await pace.rest(0)
     let beganMs = performance.now()
-    for await (const { bytes, damage } of files.check()) {
+    for await (const { bytes, damage, isHealed } of files.check()) {
+      if (isHealed === true) this.healed = (this.healed ?? 0) + 1
       this.bytes += bytes
       if (damage !== undefined && this.damage.length < damagesMax) this.damage.push(damage)
       await pace.rest(performance.now() - beganMs)

@@ -111,7 +111,8 @@ export class ScrubRun {
     for (; ; await this.#pause()) {
       const all = await Promise.all(nodes().map(async (node) => ({ node, ...(await ask(node, 'health', {})) })))
       // Without a cluster, no other node has the records.
-      const cannotHeal = (node: number) => rows().length === 0 && this.#files.get(node)!.damage.length > 0
+      const cannotHeal = (node: number) =>
+        rows().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
       this.#damagedNodes = all
         .filter((each) => each.healing || each.hasLastingDamage || cannotHeal(each.node))
         .map(({ node }) => node)

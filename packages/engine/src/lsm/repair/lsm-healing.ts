@@ -2,6 +2,7 @@ import { CaskadeError } from '../../errors.js'
 import { type JobRunner, resultOf } from '../../jobs/job-runner.js'
 import { tablePath } from '../../manifest/file-names.js'
 import type { LiveFiles } from '../../manifest/live-files.js'
+import type { VerifyReport } from '../../store.js'
 import type { CheckedFile, StoreHealing } from '../../store-healing.js'
 import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
@@ -54,6 +55,11 @@ export class LsmHealing implements StoreHealing {
     if (!this.wasRepaired) return
     live.apply({ repaired: false })
     await live.sync()
+  }
+
+  checkManifest(): VerifyReport['errors'] {
+    this.#parts.checkOpen()
+    return this.#parts.live.checkManifest()
   }
 
   async *checkFiles(): AsyncGenerator<CheckedFile> {
