@@ -161,6 +161,9 @@ test('a wrong key, another database, a moment that is not covered and a director
   await expect(restore(target, inside('data'), { key })).rejects.toEqual(hasCode('CASKADE_BAD_DESTINATION'))
   expect(existsSync(to)).toBe(false)
   expect((await restore(target, to, { key })).records).toBe(0)
+  await first.db.close()
+  await using readOnly = await open(inside('data'), { readOnly: true })
+  await expect(backup(readOnly, target, { key, once: true })).rejects.toEqual(hasCode('CASKADE_READ_ONLY'))
 })
 
 test('writes that went past the history cause a gap and a new base', async () => {
@@ -220,10 +223,10 @@ test.each(['', 'repository.json', 'bases/', 'parts/', 'changes/', 'the last part
     const inside = scratch()
     const { db, clock } = await database(inside('data'))
     await fill(db, 30)
-    const runner = new Runner(db, inside('target'))
+    const runner = new Runner(db, inside('target'), { progressEveryMs: 0 })
     await runner.reach(1, clock.tick)
     const names = objectsIn(inside('target')).sort()
-    const lastPart = names.findLast((name) => name.startsWith('parts/'))
+    const lastPart = names.findLast((name) => name.startsWith('parts/') && !name.endsWith('.progress'))
     for (const name of names)
       if (lost === 'the last part' ? name === lastPart : name.startsWith(lost))
         rmSync(inside(`target/${name}`), { force: true })
@@ -232,6 +235,8 @@ test.each(['', 'repository.json', 'bases/', 'parts/', 'changes/', 'the last part
     await runner.reach(clock.nowMs + 1, clock.tick)
     await runner.stop()
     expect((await restoredKeys(inside('target'))).keys).toEqual(await db.keys().toArray())
+    for (const at of (await listBackup(inside('target'))).bases) await restoredKeys(inside('target'), { at })
+    expect(JSON.parse(readFileSync(inside('target/repository.json'), 'utf8')).format).toBe(2)
   },
 )
 

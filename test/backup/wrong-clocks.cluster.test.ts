@@ -84,3 +84,21 @@ test('while the time of a store stands still, its newest writes can be restored'
   await runner.stop()
   expect(await restoredKeys(target)).toMatchObject({ keys: ['ahead', 'later'], inexactUpTo: expect.any(Date) })
 })
+
+test('after all clocks of a cluster were ahead, the moments since their jump are not offered', async () => {
+  const target = scratch()('target')
+  let shiftMs = -3 * hourMs
+  const { cluster, db } = await clusterOf(3, () => ({ clock: () => Date.now() + shiftMs }))
+  await backup(db, target, { key: writeKey, once: true })
+  shiftMs += hourMs
+  await db.put('ahead', 1)
+  const at = new Date(Date.now() + shiftMs - hourMs + 1)
+  await Promise.all(cluster.nodes.map((node) => cluster.stop(node)))
+  // Ten minutes have passed.
+  shiftMs -= hourMs - 600_000
+  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
+  const runner = new Runner(db, target, { pieceEveryMs: 100 })
+  await runner.until('unsure')
+  await runner.stop()
+  await expect(restoredKeys(target, { at })).rejects.toThrow('cannot be restored exactly')
+})

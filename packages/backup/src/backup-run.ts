@@ -3,7 +3,7 @@ import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
 import type { BackupOptions, Timing } from './backup-options.js'
 import { type ListedBase, listBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isKeptByAnother } from './chain-policy.js'
-import { aliveSpan, basesOn, endOfMs, restorableSpans, sureParts, sureUpTo, wholeMsOf } from './coverage-policy.js'
+import { basesOn, endOfMs, restorableSpans, sureParts, sureUpTo, wholeMsOf } from './coverage-policy.js'
 import { BackupError, PassingRefusal } from './errors.js'
 import { temporaryKeepMs } from './node-side.js'
 import { type Base, type Contents, type Point, takeoverName } from './object-name-format.js'
@@ -52,6 +52,8 @@ export class BackupRun {
   #pieces!: PieceWriter
   /** The newest one that the pieces go on from. */
   #base: Base | undefined
+  /** The latest `from` of a base with a summary. Such a base is never continued, even if it has lost a part. */
+  #finishedFrom = 0
   #running: RunningBase | undefined
   #pruning: Promise<unknown> | undefined
   #prunesAtMs = Number.POSITIVE_INFINITY
@@ -75,8 +77,9 @@ export class BackupRun {
     const isDescribed = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
     if (!isDescribed) this.#report.restorableAt = 0
     const status = await history.status()
-    if (!status.isOn) await history.set({})
-    else if (status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
+    if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
+    // The first time in any case, which refuses a read-only store: its time stands still.
+    else if (!status.isOn || repository.databaseId === '') await history.set({})
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
     const newest = restorableSpans(contents).at(-1)
@@ -87,27 +90,30 @@ export class BackupRun {
     // After the listing, so that no piece of this past is later.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#past.confirm()
-    await this.#takeOver(contents, now.end.time)
+    await this.#takeOver(contents)
     const chain = this.#chainToContinue(contents, now)
-    this.#base = chain && basesOn(contents, chain).findLast(({ base }) => base.isWhole)?.base
+    const bases = chain === undefined ? [] : basesOn(contents, chain).map(({ base }) => base)
+    this.#base = bases.findLast(({ isWhole }) => isWhole)
+    this.#finishedFrom = Math.max(0, ...bases.map(({ from }) => from))
     const end = chain
       ? endOf(chain)
       : this.#past.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
-    const agreed = newest === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
-    this.#unsure = new UnsureWriter(repository, contents.unsure, agreed)
+    const agreed = chain === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
+    this.#unsure = new UnsureWriter(repository, this.#past.newest.id, contents, chain, agreed)
     const parts = { source: this.#source, past: this.#past, repository, unsure: this.#unsure }
     this.#pieces = new PieceWriter(parts, chain?.from ?? end.time, end, (reason) => this.#noteGap(reason))
   }
 
   /** Makes this past the present one of the target. */
-  async #takeOver(contents: Contents, now: number): Promise<void> {
+  async #takeOver(contents: Contents): Promise<void> {
     const { id, began } = this.#past.newest
     const last = contents.takeovers.at(-1)
+    if (id !== '') await this.#report.aside('format', this.#signal, () => this.#repository.raiseFormat())
     if ((last?.timeline ?? '') === id) return
-    if (isKeptByAnother(contents, id, Math.max(began, now - aliveSpan))) {
+    if (isKeptByAnother(contents, id, began)) {
       this.#report.restorableAt = 0
       throw new PassingRefusal(
-        `another copy of this database is being backed up to ${this.#repository.place}: name another path for this one`,
+        `another copy of this database is being backed up to ${this.#repository.place}: name another path for this one, or stop the other and restart this database`,
       )
     }
     await this.#repository.write(takeoverName((last?.number ?? 0) + 1, id), new Uint8Array())
@@ -197,7 +203,7 @@ export class BackupRun {
   async #list(settings: Settings, signal: AbortSignal): Promise<ListedBase> {
     const { chainStart, written } = this.#pieces
     const settingsHash = settingsHashOf(settings)
-    const fromMin = Math.max(chainStart, (this.#base?.from ?? 0) + 1)
+    const fromMin = Math.max(chainStart, this.#finishedFrom + 1)
     const unfinished = await unfinishedBase(this.#repository, this.#past, fromMin, settingsHash)
     const begun = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
     const onRecords = (records: number) => this.#options.onEvent?.({ type: 'progress', records })
@@ -226,6 +232,7 @@ export class BackupRun {
     if (!hasWaited && !this.#unsure.isAhead && this.#restorableFrom(listed.base) === undefined) return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base
+    this.#finishedFrom = listed.base.from
     this.#running = undefined
     return listed
   }
@@ -238,7 +245,7 @@ export class BackupRun {
 
   /** The newest hybrid time that this base gives exactly. */
   #restorableFrom(base: Base): number | undefined {
-    return sureParts([{ from: base.to, to: this.#pieces.written.time }], this.#unsure.spans).at(-1)?.to
+    return sureParts({ from: base.to, to: this.#pieces.written.time }, this.#unsure.spans).at(-1)?.to
   }
 
   async #lookAtTarget(): Promise<void> {

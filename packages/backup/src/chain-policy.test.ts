@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { piecesBetween } from './chain-policy.js'
-import { chooseMoment, endOfMs, restorableSpans, usableBases } from './coverage-policy.js'
+import { isKeptByAnother, piecesBetween } from './chain-policy.js'
+import { chooseMoment, endOfMs, pruneBefore, restorableSpans, usableBases } from './coverage-policy.js'
 import { baseName, contentsOf, partName, pieceName, takeoverName, unsureName } from './object-name-format.js'
 
 const startMs = Date.UTC(2027, 0)
@@ -51,7 +51,7 @@ test('the past that has taken the target over last counts, also if another one h
 })
 
 test('unsure moments, and those of a base without its parts, are not offered', () => {
-  const names = [...base(0, 1, a), piece(0, 50, a), unsureName({ from: timeOf(10), to: timeOf(20) })]
+  const names = [...base(0, 1, a), piece(0, 50, a), unsureName({ from: timeOf(10), to: timeOf(20) }, a)]
   expect(restorableSpans(contentsOf(names))).toEqual([
     { from: timeOf(1), to: timeOf(10) },
     { from: timeOf(21), to: timeOf(50) },
@@ -59,4 +59,28 @@ test('unsure moments, and those of a base without its parts, are not offered', (
   expect(() => chooseMoment(contentsOf(names), startMs + 11)).toThrow(/exactly.*\.010Z and .*\.021Z/)
   expect(chooseMoment(contentsOf(names), startMs + 11, true).time).toBe(timeOf(11))
   expect(restorableSpans(contentsOf(names.filter((name) => !name.startsWith('parts'))))).toEqual([])
+})
+
+test('a wrong clock of an abandoned past neither blocks the moments of the new one, nor pruning', () => {
+  const abandoned = [...base(0, 1, a), piece(0, 900, a), unsureName({ from: timeOf(5), to: timeOf(900) }, a)]
+  const contents = contentsOf([
+    ...abandoned,
+    takeoverName(1, a),
+    takeoverName(2, b),
+    ...base(10, 11, b),
+    piece(10, 20, b),
+  ])
+  expect(restorableSpans(contents).at(-1)).toEqual({ from: timeOf(11), to: timeOf(20) })
+  expect(pruneBefore(contents, timeOf(15))).toBe(timeOf(10))
+})
+
+test('a clone that has given way does not get the target when its original restarts', () => {
+  const isKept = (timeline: string, order: string[]) =>
+    isKeptByAnother(
+      contentsOf([piece(0, 20, a), piece(10, 15, c), ...order.map((id, i) => takeoverName(i + 1, id))]),
+      timeline,
+      timeOf(10),
+    )
+  expect([isKept(c, [a]), isKept(a, [a, c]), isKept(b, [a, c, a])]).toEqual([false, false, false])
+  expect([isKept(c, [a, c, a]), isKept(c, [a, c, a, b])]).toEqual([true, true])
 })

@@ -1,4 +1,4 @@
-import type { TimeSpan } from '@caskade/engine'
+import { joinedSpans, type TimeSpan } from '@caskade/engine'
 import type { Contents, Piece } from './object-name-format.js'
 
 /* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */
@@ -11,6 +11,8 @@ export interface Chain extends TimeSpan {
   readonly timeline: string
   /** The number of the last takeover for the newest of its timelines that has one. */
   readonly takeover: number
+  /** They ascend. Those from before the chain began may be of an abandoned past, and its runner has written its own. */
+  readonly unsure: readonly TimeSpan[]
 }
 
 /** Pieces of one timeline that touch or overlap. */
@@ -22,7 +24,7 @@ interface Stretch {
 }
 
 /** The present past is last: they ascend by `takeover`, then by time. */
-export function chainsOf({ pieces, takeovers }: Contents): Chain[] {
+export function chainsOf({ pieces, takeovers, unsure }: Contents): Chain[] {
   const stretches: Stretch[] = []
   const newest = new Map<string, Stretch>()
   for (const piece of pieces) {
@@ -42,21 +44,29 @@ export function chainsOf({ pieces, takeovers }: Contents): Chain[] {
   const numbers = new Map(takeovers.map(({ timeline, number }) => [timeline, number]))
   return stretches
     .filter((stretch) => !continued.has(stretch))
-    .map((last) => chainUpTo(last, numbers))
+    .map((last) => chainUpTo(last, numbers, unsure))
     .sort((a, b) => a.takeover - b.takeover || a.to - b.to)
 }
 
-function chainUpTo(last: Stretch, numbers: ReadonlyMap<string, number>): Chain {
+function chainUpTo(last: Stretch, numbers: ReadonlyMap<string, number>, unsure: Contents['unsure']): Chain {
   const lists: Chain['pieces'][] = []
   let end = last.to
-  let takeover: number | undefined
+  const own: number[] = []
   for (let stretch: Stretch | undefined = last; stretch !== undefined; stretch = stretch.parent) {
     const before = stretch.pieces.filter(({ from }) => from < end)
     lists.unshift(before.map((piece) => (piece.to > end ? { ...piece, to: end, isCut: true } : piece)))
-    takeover ??= numbers.get(stretch.pieces[0]!.timeline)
+    own.push(numbers.get(stretch.pieces[0]!.timeline) ?? 0)
     end = stretch.from
   }
-  return { from: end, to: last.to, pieces: lists.flat(), timeline: last.pieces[0]!.timeline, takeover: takeover ?? 0 }
+  const first = Math.min(...own)
+  return {
+    from: end,
+    to: last.to,
+    pieces: lists.flat(),
+    timeline: last.pieces[0]!.timeline,
+    takeover: own.find((number) => number !== 0) ?? 0,
+    unsure: joinedSpans(unsure.filter(({ timeline }) => (numbers.get(timeline) ?? 0) >= first)),
+  }
 }
 
 /** `undefined`: the chain does not have this time. */
@@ -74,15 +84,10 @@ export function piecesBetween({ pieces }: Chain, from: number, to: number): Chai
   return chosen
 }
 
-/**
- * Whether another copy of the database keeps the target: it was there before `timeline`, has taken it back, and has written
- * changes after `aliveAfter`.
- */
-export function isKeptByAnother({ takeovers, pieces }: Contents, timeline: string, aliveAfter: number): boolean {
-  const holder = takeovers.at(-1)?.timeline
-  const firstTakeoverOf = (id: string | undefined) => takeovers.findIndex((takeover) => takeover.timeline === id)
-  return (
-    firstTakeoverOf(holder) < firstTakeoverOf(timeline) &&
-    pieces.some((piece) => piece.timeline === holder && piece.to > aliveAfter)
-  )
+/** Whether another copy of the database was there first, has run beside this timeline, and has taken the target back from it. */
+export function isKeptByAnother({ takeovers, pieces }: Contents, timeline: string, began: number): boolean {
+  const order = takeovers.map((takeover) => takeover.timeline)
+  const own = order.indexOf(timeline)
+  const seniors = new Set(order.slice(own + 1).filter((id) => id !== '' && order.indexOf(id) < own))
+  return timeline !== '' && pieces.some((piece) => seniors.has(piece.timeline) && piece.to > began)
 }

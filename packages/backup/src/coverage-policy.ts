@@ -18,7 +18,7 @@ export interface Moment {
 }
 
 /** A runner that is alive writes more often. */
-export const aliveSpan: number = 60_000 * 4096
+const aliveSpan = 60_000 * 4096
 
 /** The last hybrid time of a millisecond. */
 export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
@@ -43,9 +43,9 @@ export const wholeBases = (contents: Contents): UsableBase[] => usableBases(cont
 export const sureUpTo = (unsure: readonly TimeSpan[], time: number): number =>
   joinedSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
 
-/** The whole milliseconds of the spans that are not unsure. */
-export function sureParts(spans: readonly TimeSpan[], unsure: readonly TimeSpan[]): TimeSpan[] {
-  let parts = joinedSpans(spans)
+/** The whole milliseconds of the span that are not unsure. */
+export function sureParts(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpan[] {
+  let parts = [span]
   for (const hole of joinedSpans(unsure))
     parts = parts
       .flatMap(({ from, to }) => [
@@ -56,7 +56,8 @@ export function sureParts(spans: readonly TimeSpan[], unsure: readonly TimeSpan[
   return parts
 }
 
-export const restorableSpans = (contents: Contents): TimeSpan[] => sureParts(wholeBases(contents), contents.unsure)
+export const restorableSpans = (contents: Contents): TimeSpan[] =>
+  joinedSpans(wholeBases(contents).flatMap((each) => sureParts(each, each.chain.unsure)))
 
 const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
@@ -85,7 +86,7 @@ export function chooseMoment(contents: Contents, atMs: number | undefined, isIne
   const covering = usable.filter(({ from, to }) => from <= time && time <= to)
   const last = covering.at(-1)
   if (last === undefined) throw refusal(`${momentText(time)} cannot be restored${nearestText(contents, time)}`)
-  if (atMs !== undefined && !isInexact && sureUpTo(contents.unsure, time) < time)
+  if (atMs !== undefined && !isInexact && sureUpTo(last.chain.unsure, time) < time)
     throw refusal(
       `${momentText(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack earlier writes. ` +
         `--inexact restores it all the same${nearestText(contents, time)}`,
@@ -125,8 +126,10 @@ export function gapAfter({ pieces }: Contents, time: number): string {
  */
 export function pruneBefore(contents: Contents, oldest: number): number {
   const usable = wholeBases(contents)
-  const isNeeded = ({ chain, to }: UsableBase, next: UsableBase | undefined) =>
-    next === undefined || (to >= oldest && (next.chain !== chain || next.from > oldest))
+  // An abandoned past whose clock was far ahead must not keep everything.
+  const endOf = (chain: Chain) => (chain === usable.at(-1)!.chain ? chain.to : sureUpTo(chain.unsure, chain.to))
+  const isNeeded = ({ chain }: UsableBase, next: UsableBase | undefined) =>
+    next === undefined || (endOf(chain) >= oldest && (next.chain !== chain || next.from > oldest))
   const kept = usable.filter((each, i) => isNeeded(each, usable[i + 1]))
   return kept.length === 0 ? 0 : Math.min(...kept.map(({ base }) => base.from))
 }

@@ -29,7 +29,7 @@ import { restoreTo } from './restore-run.js'
 export interface BackupList {
   /** Every moment in these can be restored. */
   readonly spans: readonly { readonly from: Date; readonly to: Date }[]
-  /** The moments in these may lack earlier writes, because a clock was wrong or writes were lost. */
+  /** In the present past, the moments in these may lack earlier writes, because a clock was wrong or writes were lost. */
   readonly unsure: readonly { readonly from: Date; readonly to: Date }[]
   /** The first moment of each base. */
   readonly bases: readonly Date[]
@@ -49,7 +49,7 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   return {
     spans: datesOf(restorableSpans(contents)),
     bases: [...new Set(wholeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
-    unsure: datesOf(joinedSpans(contents.unsure)),
+    unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
 }

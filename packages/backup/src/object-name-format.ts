@@ -14,19 +14,17 @@ export interface Point {
 
 export interface NamedSpan extends TimeSpan {
   readonly name: string
+  readonly timeline: string
 }
 
 /** Has all commits after `from`, up to `to`. They are of one timeline. */
 export interface Piece extends NamedSpan {
-  readonly timeline: string
   /** The timeline of `from`. */
   readonly parent: string
 }
 
-/** Was listed after `from`, and has no version later than `to`. */
+/** Was listed after `from`, and has no version later than `to`. Its timeline is that of `to`. */
 export interface Base extends NamedSpan {
-  /** That of `to`. */
-  readonly timeline: string
   /** Changes with the settings of buckets and the catalog. */
   readonly settingsHash: string
   /** The target has all its parts. */
@@ -45,7 +43,7 @@ export interface Contents {
   readonly bases: readonly Base[]
   readonly pieces: readonly Piece[]
   readonly takeovers: readonly Takeover[]
-  /** A moment after `from`, up to `to`, may lack writes that were acknowledged before it. */
+  /** A moment after `from`, up to `to`, may lack writes that were acknowledged before it. `timeline`: that of its runner. */
   readonly unsure: readonly NamedSpan[]
 }
 
@@ -69,7 +67,8 @@ export const partName = (from: number, number: number, run: string): string =>
 
 export const takeoverName = (number: number, timeline: string): string =>
   `takeovers/${timeText(number)}-${idText(timeline)}`
-export const unsureName = ({ from, to }: TimeSpan): string => `unsure/${spanText(from, to)}`
+export const unsureName = ({ from, to }: TimeSpan, timeline: string): string =>
+  `unsure/${spanText(from, to)}-${idText(timeline)}`
 
 /** Other names are ignored. */
 export function contentsOf(names: readonly string[]): Contents {
@@ -98,6 +97,9 @@ export function contentsOf(names: readonly string[]): Contents {
       number: Number(number),
       timeline: timelineIn(id),
     })),
-    unsure: matches(/^unsure\/(\d{16})-(\d{16})$/).map(spanOf),
+    unsure: matches(/^unsure\/(\d{16})-(\d{16})-(\w{12})$/).map((match) => ({
+      ...spanOf(match),
+      timeline: timelineIn(match[3]),
+    })),
   }
 }

@@ -9,7 +9,7 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
   const before = pruneBefore(contents, hybridTimeOf(oldestMs))
   if (before === 0) return 0
   const parts = await repository.target.list('parts')
-  const keptTimelines = new Set(pieces.filter(({ to }) => to > before).map(({ timeline }) => timeline))
+  const keptTimelines = new Set([...pieces, ...unsure].filter(({ to }) => to > before).map(({ timeline }) => timeline))
   const namesOf = (objects: readonly { name: string }[]) => objects.map(({ name }) => name)
   // In this order, so that an interruption leaves no base without its parts.
   const groups = [

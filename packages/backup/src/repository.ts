@@ -42,7 +42,8 @@ export interface Summary extends Settings {
 }
 
 const descriptionName = 'repository.json'
-const format = 1
+/** 2: names may have timelines. */
+const format = 2
 
 interface Description {
   readonly format: number
@@ -82,12 +83,22 @@ export class Repository implements Disposable {
       // A runner that has seen the description knows whose bases these are.
       if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
         throw damaged(descriptionName, 'is missing')
-      const description: Description = { format, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
-      await this.target.put(descriptionName, Buffer.from(`${JSON.stringify(description)}\n`))
+      const description: Description = { format: 1, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
+      await this.#putDescription(description)
       found = (await this.#describe()) ?? description
     }
     this.#checkWriter(found, databaseId)
     this.#databaseId = databaseId
+  }
+
+  /** Before the first name with a timeline. Releases of format 1 would pass over such objects, and restore an old moment. */
+  async raiseFormat(): Promise<void> {
+    const found = await this.#describe()
+    if (found !== undefined && found.format < format) await this.#putDescription({ ...found, format })
+  }
+
+  #putDescription(description: Description): Promise<void> {
+    return this.target.put(descriptionName, Buffer.from(`${JSON.stringify(description)}\n`))
   }
 
   /** `needs`: the names of the objects are not encrypted. */
@@ -133,7 +144,7 @@ export class Repository implements Disposable {
     try {
       found = JSON.parse(bytes.toString())
     } catch {}
-    if (found?.format === format && /^[0-9a-f]{32}$/.test(found.databaseId)) return found
+    if ((found?.format === 1 || found?.format === format) && /^[0-9a-f]{32}$/.test(found.databaseId)) return found
     if (Number(found?.format) > format)
       throw new BackupError('CASKADE_BAD_TARGET', `a later release has written ${this.place}: use that one`)
     throw damaged(descriptionName, 'is damaged')

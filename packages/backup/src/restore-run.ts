@@ -117,7 +117,7 @@ export async function restoreTo(
     }
   }
   await destination.finish(settings)
-  const sure = sureUpTo(contents.unsure, time)
+  const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
   return { at: new Date(wholeMsOf(sure)), ...beyond, records: plan.records, omittedBuckets }
 }

@@ -1,7 +1,7 @@
 import type { BackupEvent } from './backup-options.js'
 import type { BackupState, Source } from './source.js'
 
-type Task = 'backup' | 'target' | 'prune' | 'proofs' | 'report' | 'clocks'
+type Task = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
 
 /** What a runner tells its database and its caller. It outlasts the runner's failures. */
 export class RunnerReport {

@@ -1,21 +1,27 @@
 import { hybridTimeOf, isAheadOfClock, joinedSpans, type TimeSpan, wallMsOf } from '@caskade/engine'
+import type { Chain } from './chain-policy.js'
 import { endOfMs, momentText } from './coverage-policy.js'
-import { unsureName } from './object-name-format.js'
+import { type Contents, unsureName } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
 /** Notes in a target which moments may lack writes that were acknowledged before them. */
 export class UnsureWriter {
-  /** Those in the target, joined. */
+  /** Those that count for the chain, joined. */
   spans: readonly TimeSpan[]
   /** At the last comparison, the database had times ahead of the runner's clock. */
   isAhead = false
   readonly #repository: Repository
+  readonly #timeline: string
+  /** Those of this timeline, which also count for a new chain. */
+  #written: readonly TimeSpan[]
   /** Up to this hybrid time it had none. */
   #agreed: number
 
-  constructor(repository: Repository, found: readonly TimeSpan[], agreed: number) {
+  constructor(repository: Repository, timeline: string, contents: Contents, chain: Chain | undefined, agreed: number) {
     this.#repository = repository
-    this.spans = joinedSpans(found)
+    this.#written = joinedSpans(contents.unsure.filter((span) => span.timeline === timeline))
+    this.spans = chain?.unsure ?? this.#written
+    this.#timeline = timeline
     this.#agreed = agreed
   }
 
@@ -27,8 +33,9 @@ export class UnsureWriter {
   }
 
   async add(span: TimeSpan): Promise<void> {
-    if (span.to <= span.from || this.spans.some(({ from, to }) => from <= span.from && span.to <= to)) return
-    await this.#repository.write(unsureName(span), new Uint8Array())
+    if (span.to <= span.from || this.#written.some(({ from, to }) => from <= span.from && span.to <= to)) return
+    await this.#repository.write(unsureName(span, this.#timeline), new Uint8Array())
+    this.#written = joinedSpans([...this.#written, span])
     this.spans = joinedSpans([...this.spans, span])
   }
 

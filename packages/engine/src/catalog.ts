@@ -16,9 +16,11 @@ export interface TimeSpan {
 
 /** The part of a history from one start of the database to the next. It has the hybrid times after `from`. */
 export interface Timeline {
-  /** 12 random hexadecimal digits. Empty: nobody has read the history since it began. */
+  /** 12 random hexadecimal digits. Empty: several opens share it, and it gets its id with the first reader. */
   readonly id: string
   readonly from: number
+  /** The latest time from before the start, if that is after `from`: a cluster may have commits that no reader has got. */
+  readonly stopped?: number
   /** When the database started. */
   readonly began: number
 }

@@ -71,7 +71,7 @@ export class ClusterHistory implements StoreHistory {
     this.#node = node
     this.#store = store
     this.#warn = warn
-    this.times = new HistoryTimes(node, (edit) => this.changeCatalog(edit))
+    this.times = new HistoryTimes(node, store.records, (edit) => this.changeCatalog(edit))
     this.#space = new HistorySpace(store.records, (lower, upper) => store.removeRange(lower, upper))
     this.#feed = new HistoryFeed({
       get catalog() {

@@ -1,12 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  aheadSince,
   CaskadeError,
   type Catalog,
   type CatalogHistory,
+  ClockJumps,
   hasAhead,
   hybridTimeOf,
   isAheadOfClock,
   newTimelineId,
+  type Store,
   withAhead,
   withTimeline,
 } from '@caskade/engine'
@@ -41,13 +44,16 @@ export class HistoryTimes {
   readonly #startedMs: number
   #isInTimeline = false
   #joining: Promise<void> | undefined
-  #lookedAtMs: number
+  readonly #records: Pick<Store, 'borrowRange'>
+  readonly #jumps = new ClockJumps()
+  /** Of the last look at the times of the partitions. */
+  #lookedAtMs: number | undefined
 
-  constructor(node: TimesNode, changeCatalog: ChangeCatalog) {
+  constructor(node: TimesNode, records: Pick<Store, 'borrowRange'>, changeCatalog: ChangeCatalog) {
     this.#node = node
     this.#changeCatalog = changeCatalog
     this.#startedMs = Math.floor(node.now.wallMs)
-    this.#lookedAtMs = node.now.monotonicMs
+    this.#records = records
   }
 
   get areKept(): boolean {
@@ -100,15 +106,23 @@ export class HistoryTimes {
     const history = this.#history
     const time = history && this.#node.strong?.times.latest
     const { wallMs, monotonicMs } = this.#node.now
+    this.#jumps.see(hybridTimeOf(wallMs))
     if (time && isAheadOfClock(time, wallMs) && !hasAhead(history, { from: hybridTimeOf(wallMs), to: time })) {
       const reports = await this.#gather()
-      const unseenMs = this.#node.now.monotonicMs - this.#lookedAtMs
       await this.#change((found) => {
-        const span = missingAhead(found, time, reports, unseenMs)
+        const span = missingAhead(found, time, reports, (now) => this.#aheadSince(found, now))
         return span === undefined ? found : withAhead(found, span)
       })
     }
-    this.#lookedAtMs = monotonicMs
+    if (time !== 0) this.#lookedAtMs = monotonicMs
+  }
+
+  /** Since the last look, unless the clock here was ahead too, or the process has just started. */
+  #aheadSince(history: CatalogHistory, now: number): number {
+    const { wallMs, monotonicMs } = this.#node.now
+    if (this.#lookedAtMs === undefined || isAheadOfClock(this.#jumps.latest, wallMs))
+      return aheadSince(this.#records, history, now, this.#jumps)
+    return now - Math.ceil(monotonicMs - this.#lookedAtMs) * 4096
   }
 
   /** Both edits may be repeated, so an unknown outcome is only a reason to try again. */

@@ -34,3 +34,25 @@ export function joinedSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   }
   return all
 }
+
+/** A clock is looked at once a second. A longer step is a jump, or a pause of the process. As a hybrid time. */
+const jumpMin = 2000 * 4096
+const jumpsMax = 16
+
+/** Remembers which hybrid times a clock has skipped. If it is set back to one of them, it has been wrong since that jump. */
+export class ClockJumps {
+  /** The latest that the clock has shown. 0: none yet. */
+  latest = 0
+  #jumps: TimeSpan[] = []
+
+  see(time: number): void {
+    if (this.latest !== 0 && time - this.latest > jumpMin)
+      this.#jumps = [...this.#jumps.slice(1 - jumpsMax), { from: this.latest, to: time }]
+    this.latest = Math.max(this.latest, time)
+  }
+
+  /** Where the jump over this time began. 0: there was none. */
+  before(time: number): number {
+    return this.#jumps.find(({ from, to }) => from <= time && time < to)?.from ?? 0
+  }
+}

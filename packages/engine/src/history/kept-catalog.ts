@@ -14,7 +14,7 @@ import type { Store, StoreEvent } from '../store.js'
 import type { HistoryPosition, HistoryStatus, StoreHistory } from '../store-history.js'
 import type { StoreIndexes } from '../store-indexes.js'
 import { valueTag } from '../value-tag.js'
-import { withAhead } from './clock-lead-policy.js'
+import { ClockJumps, withAhead } from './clock-lead-policy.js'
 import { CommitTimes } from './commit-times.js'
 import { Commits, markOfTime, type PlainWrites } from './commits.js'
 import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
@@ -26,7 +26,7 @@ import { HistoryWitness } from './history-witness.js'
 import { RecentCommits } from './recent-commits.js'
 import { recoveredTimes, unnotedAhead } from './stored-times.js'
 import { cursorAfter } from './timeline-format.js'
-import { begunAt, withTimeline } from './timeline-policy.js'
+import { begunAt, withLastId, withOpen } from './timeline-policy.js'
 
 /** What a store gives its catalog. */
 export interface CatalogHost {
@@ -75,6 +75,7 @@ export class KeptCatalog implements StoreCatalog {
   #isHandedOver = false
   /** What the open has found and not written yet: see `#begin`. */
   #start: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
+  readonly #jumps = new ClockJumps()
   #witness: HistoryWitness | undefined
   /** The time of the newest history record, as far as it is known. */
   #lastCommit = 0
@@ -194,12 +195,14 @@ export class KeptCatalog implements StoreCatalog {
     let value = hasStaleIndexes === true ? withStale(state.value) : state.value
     const { history } = value
     if (past === 'copied')
-      value = { ...value, ...newCatalog(), ...(history && { history: begunAt(history, times.close(), '') }) }
+      value = {
+        ...value,
+        ...newCatalog(),
+        ...(history && { history: begunAt(history, times.close(), newTimelineId()) }),
+      }
     else if (history !== undefined) {
       if (mayHaveLost) commits.reset()
-      // Opens without a reader share one timeline, so that many short runs of a program do not fill the catalog.
-      if (history.timelines?.at(-1)?.id !== '')
-        value = { ...value, history: withTimeline(history, { id: '', ...start }) }
+      value = { ...value, history: withOpen(history, start, newTimelineId) }
     }
     this.#note({ ...state, value })
     this.#start = undefined
@@ -207,14 +210,12 @@ export class KeptCatalog implements StoreCatalog {
     this.#noted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
-  /** A timeline gets its id before its first cursor. */
+  /** A shared timeline gets its id before its first cursor. */
   #beginReading(): void {
     this.#begin()
     this.#noteClockLead()
     const history = this.value?.history
-    const last = history?.timelines?.at(-1)
-    if (last?.id !== '' || !this.#mayNote) return
-    this.#noteHistory({ ...history!, timelines: history!.timelines!.with(-1, { ...last, id: newTimelineId() }) })
+    if (history?.timelines?.at(-1)?.id === '' && this.#mayNote) this.#noteHistory(withLastId(history, newTimelineId()))
   }
 
   /** Notes it for backups if commits get times ahead of the clock. */
@@ -222,7 +223,7 @@ export class KeptCatalog implements StoreCatalog {
     const history = this.value?.history
     if (history === undefined || !this.#mayNote) return
     this.#trying(() => {
-      const span = unnotedAhead(this.#host.store, history, this.latest)
+      const span = unnotedAhead(this.#host.store, history, this.latest, this.#jumps)
       if (span !== undefined) this.#noteHistory(withAhead(history, span))
     })
   }
@@ -351,7 +352,9 @@ export class KeptCatalog implements StoreCatalog {
     await this.change((catalog) => {
       const changed = withHistory(catalog, settings, this.#active!.times.close())
       const { history } = changed
-      return history && !catalog.history ? { ...changed, history: begunAt(history, history.since, '') } : changed
+      return history && !catalog.history
+        ? { ...changed, history: begunAt(history, history.since, newTimelineId()) }
+        : changed
     })
     await this.#trimming
     await this.#trim()

@@ -4,7 +4,7 @@ import { CaskadeError } from '../errors.js'
 import type { Witnesses } from '../io/storage.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import type { Store } from '../store.js'
-import { hasAhead, isAheadOfClock } from './clock-lead-policy.js'
+import { type ClockJumps, hasAhead, isAheadOfClock } from './clock-lead-policy.js'
 import { endOfTime } from './cursor-format.js'
 import { historyHeaderBytes, historyKeyAfter, historyKeys, timeOfHistoryKey } from './history-format.js'
 import { HistoryWitness } from './history-witness.js'
@@ -43,25 +43,40 @@ export function recoveredTimes(
 }
 
 /** The span that `history.ahead` lacks, if the next commit would get a time ahead of the clock. */
-export function unnotedAhead(store: TimedStore, history: CatalogHistory, latest: number): TimeSpan | undefined {
+export function unnotedAhead(
+  store: TimedStore,
+  history: CatalogHistory,
+  latest: number,
+  jumps: ClockJumps,
+): TimeSpan | undefined {
   const clockMs = store.clock.now() - (store.clock.behindMs ?? 0)
   const [now, to] = [hybridTimeOf(clockMs), Math.max(latest, hybridTimeOf(store.clock.latestMs))]
+  jumps.see(to)
   if (!isAheadOfClock(to, clockMs) || to <= history.since || hasAhead(history, { from: now, to })) return undefined
-  if (now < history.since || hasAhead(history, { from: now, to: now }) || !hasWritesAfter(store, now))
-    return { from: now, to }
-  // Those writes may have been made at any moment after the last commit whose time has passed.
-  return { from: Math.max(history.since, lastCommitUpTo(store, now)), to }
+  return { from: aheadSince(store, history, now, jumps), to }
+}
+
+/** The writes with times after `now` were made after the result: the last time up to `now` that the store is known to have had. */
+export function aheadSince(
+  store: Pick<Store, 'borrowRange'>,
+  history: CatalogHistory,
+  now: number,
+  jumps: ClockJumps,
+): number {
+  if (now < history.since || hasAhead(history, { from: now, to: now }) || !hasWritesAfter(store, now)) return now
+  const stopped = history.timelines?.findLast(({ from }) => from <= now)?.from ?? 0
+  return Math.max(history.since, stopped, jumps.before(now), lastCommitUpTo(store, now))
 }
 
 /** 0: there is none. */
-function lastCommitUpTo(store: TimedStore, time: number): number {
+function lastCommitUpTo(store: Pick<Store, 'borrowRange'>, time: number): number {
   const range = { gte: historyKeys.gte, lte: historyKeyAfter(endOfTime(time)), reverse: true, limit: 1 }
   for (const { keyBytes, keyStart } of store.borrowRange(range)) return timeOfHistoryKey(keyBytes, keyStart)
   return 0
 }
 
 /** A reset is no write. */
-function hasWritesAfter(store: TimedStore, time: number): boolean {
+function hasWritesAfter(store: Pick<Store, 'borrowRange'>, time: number): boolean {
   for (const { valueStart, valueEnd } of store.borrowRange({
     gt: historyKeyAfter(endOfTime(time)),
     lt: historyKeys.lt,

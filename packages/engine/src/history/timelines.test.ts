@@ -145,10 +145,10 @@ test('after a kill, and in a new cluster, times go on at the clock', async () =>
   expect(wallMsOf(again.catalog!.handOver())).toBe(time.nowMs)
 })
 
-test('opens without a reader share a timeline, and keep the cursors of read-only opens', async () => {
+test('many opens without a reader share a timeline, and keep the cursors of read-only opens', async () => {
   const { time, open, storage, store, first } = await start()
   await store.close()
-  for (let run = 0; run < 5; run++) {
+  for (let run = 0; run < 105; run++) {
     time.nowMs += 1000
     await using writer = await open(storage)
     put(writer, `${run}`)
@@ -157,15 +157,19 @@ test('opens without a reader share a timeline, and keep the cursors of read-only
   const { cursors } = await read(readOnly, first)
   await readOnly.close()
   const reader = await open(storage)
-  expect((await read(reader, cursors[2])).events).toEqual(['3', '4'])
-  expect(reader.catalog!.value!.history!.timelines).toHaveLength(2)
+  expect((await read(reader, cursors[102])).events).toEqual(['103', '104'])
+  expect(reader.catalog!.value!.history!.timelines).toHaveLength(101)
 })
 
 test.each([false, true])(
-  'a clock that was ahead is noted from the last commit before it; restart: %s',
+  'a clock that was ahead is noted from the last time that was right; restart: %s',
   async (restarts) => {
     const { time, open, storage, store } = await start()
-    const before = put(store, 'right')
+    put(store, 'right')
+    time.nowMs += 1000
+    await read(store, undefined)
+    // A process that has seen the jump knows better than its commits.
+    const before = hybridTimeOf(time.nowMs - (restarts ? 1000 : 0))
     time.nowMs += 3_600_000
     const ahead = put(store, 'ahead')
     if (restarts) await store.close()
@@ -183,4 +187,20 @@ test('after a power cut the times are ahead, but the moments before it stay sure
   await read(store, first)
   const again = await open(storage.crashClone(0, 1))
   expect(again.catalog!.value!.history!.ahead).toMatchObject([{ from: hybridTimeOf(time.nowMs) }])
+})
+
+test('the cursor of a read-only open names its timeline, although no writer has read the history', async () => {
+  const { time, open, storage, store, first } = await start()
+  await store.close()
+  const write = async (disk: PowerCutStorage, key: string) => {
+    time.nowMs += 1000
+    await using writer = await open(disk)
+    put(writer, key)
+  }
+  await write(storage, 'shared')
+  const copy = storage.processCrashClone()
+  await write(storage, 'lost')
+  const { end } = await read(await open(storage, { readOnly: true }), first)
+  await write(copy, 'new')
+  expect((await read(await open(copy, { readOnly: true }), end)).events).toEqual(['reset', 'new'])
 })

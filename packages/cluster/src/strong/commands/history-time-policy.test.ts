@@ -6,7 +6,7 @@ import { missingAhead, type TimeReport, timelineStep } from './history-time-poli
 const startMs = Date.UTC(2030, 0)
 const members = [1, 2, 3]
 const first = begunAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTimeOf(startMs), 'first')
-const idle = { member: 1, found: 0, startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
+const idle = { member: 1, found: [], startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
 
 /**
  * A model of rule 8. Three nodes stop and start, readers close times, and all disks are copied and put back. A cursor must be
@@ -18,6 +18,8 @@ function violationOf(seed: number, decide: typeof timelineStep): string | undefi
   let copy = structuredClone(disks)
   const running = new Map<number, TimeReport>()
   const cursors = new Map<number, string | undefined>()
+  // The clock of a leader was ahead, and has left its time in the second partition.
+  const foundAt = (member: number) => [disks.noted.get(member) ?? 1, hybridTimeOf(startMs + 3_600_000)]
   const enter = (member: number) => running.set(member, { ...running.get(member)!, isInTimeline: true })
   for (let nowMs = startMs + 1; nowMs < startMs + 120; nowMs++) {
     const member = random.pick(members)
@@ -29,9 +31,9 @@ function violationOf(seed: number, decide: typeof timelineStep): string | undefi
       disks = structuredClone(copy)
     } else if (dice < 6) running.delete(member)
     else if (own === undefined)
-      running.set(member, { ...idle, member, found: disks.noted.get(member) ?? 0, startedMs: nowMs, ownId: `${nowMs}` })
+      running.set(member, { ...idle, member, found: foundAt(member), startedMs: nowMs, ownId: `${nowMs}` })
     else if (!own.isInTimeline) {
-      const step = decide(disks.history.timelines!.at(-1), [...running.values()], [members])
+      const step = decide(disks.history.timelines!.at(-1), [...running.values()], [members, members])
       if (step === 'go on') enter(member)
       else if (step !== 'wait') disks.history = withTimeline(disks.history, { id: own.ownId, ...step })
     } else if (running.size >= 2) {
@@ -60,7 +62,11 @@ test('a cursor is valid exactly if this past has given it', () => {
 
 test('each part of the rule is needed', () => {
   expect(violationsOf(() => 'go on')).toContain('a cursor of another past passes')
-  expect(violationsOf((newest, reports) => timelineStep(newest, reports, []))).toContain('a needless reset')
+  const trustsOne: typeof timelineStep = (newest, [own]) => timelineStep(newest, [own!], [[own!.member]])
+  expect(violationsOf(trustsOne)).toContain('a needless reset')
+  expect(violationsOf((newest, reports) => timelineStep(newest, reports, []))).toContain(
+    'a cursor of another past passes',
+  )
   const forgetful = (report: TimeReport) => ({ ...report, isInTimeline: false })
   expect(violationsOf((newest, reports, owners) => timelineStep(newest, reports.map(forgetful), owners))).toContain(
     'a needless reset',
@@ -69,10 +75,11 @@ test('each part of the rule is needed', () => {
 
 test('a time is ahead by the clocks of most nodes, and is noted once', () => {
   const clocks = (...offsetsMs: number[]) => offsetsMs.map((ms) => ({ ...idle, clockMs: startMs + ms }))
+  const sinceOf = (now: number) => now - 1000 * 4096
   const at = (ms: number) => hybridTimeOf(startMs + ms)
-  expect(missingAhead(first, at(0), clocks(-60_000, 0, 0), 1000)).toBeUndefined()
-  expect(missingAhead(first, at(200), clocks(0, 0, 200), 1000)).toBeUndefined()
-  const span = missingAhead(first, at(60_000), clocks(0, 0, 60_000), 1000)
+  expect(missingAhead(first, at(0), clocks(-60_000, 0, 0), sinceOf)).toBeUndefined()
+  expect(missingAhead(first, at(200), clocks(0, 0, 200), sinceOf)).toBeUndefined()
+  const span = missingAhead(first, at(60_000), clocks(0, 0, 60_000), sinceOf)
   expect(span).toEqual({ from: at(-1000), to: at(60_000) })
-  expect(missingAhead(withAhead(first, span!), at(60_000) + 7, clocks(5000, 5000, 5000), 1000)).toBeUndefined()
+  expect(missingAhead(withAhead(first, span!), at(60_000) + 7, clocks(5000, 5000, 5000), sinceOf)).toBeUndefined()
 })

@@ -14,8 +14,8 @@ import { majorityOf } from '../../port/row.js'
 /** What a member answers. It is sent as JSON. */
 export interface TimeReport {
   readonly member: MemberNumber
-  /** The latest hybrid time that its disk had when the process started. */
-  readonly found: number
+  /** By partition: the latest hybrid time that its disk had when the process started. 0 or absent: it had no copy. */
+  readonly found: readonly number[]
   readonly startedMs: number
   readonly clockMs: number
   /** The process has run in the newest timeline. */
@@ -44,13 +44,26 @@ export function timelineStep(
     const from = hybridTimeOf(commonClockMs(reports) + announceMs)
     return newest === undefined ? { from, began: from } : 'go on'
   }
-  // A majority of each partition has noted every time that a reader has got.
   const reporters = new Set(reports.map(({ member }) => member))
   if (owners.some((some) => some.filter((owner) => reporters.has(owner)).length < majorityOf(some))) return 'wait'
+  const began = hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs)))
+  const stopped = Math.max(...reports.map(({ found }) => Math.max(0, ...found))) || began
+  // The lowest, since a clock that was ahead leaves times in some partitions that no reader has reached.
   return {
-    from: Math.max(...reports.map(({ found }) => found)),
-    began: hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs))),
+    from: Math.min(stopped, ...owners.map((some, partition) => closedAtMost(partition, some, reports))),
+    stopped,
+    began,
   }
+}
+
+/**
+ * Every time that a reader has got is on two disks of the partition, or on its only one. That also holds if it has got another
+ * owner since. An owner that tells nothing may have any time.
+ */
+function closedAtMost(partition: number, owners: readonly MemberNumber[], reports: readonly TimeReport[]): number {
+  const times = new Map(owners.map((owner) => [owner, Number.MAX_SAFE_INTEGER]))
+  for (const { member, found } of reports) if (found[partition]) times.set(member, found[partition])
+  return [...times.values()].sort((a, b) => b - a)[owners.length > 1 ? 1 : 0]!
 }
 
 /** The median, and of two in the middle the earlier one. */
@@ -58,17 +71,17 @@ const commonClockMs = (reports: readonly TimeReport[]): number =>
   reports.map(({ clockMs }) => clockMs).sort((a, b) => a - b)[(reports.length - 1) >> 1]!
 
 /**
- * The span that the catalog lacks, if `time` is ahead of most clocks. `time` was seen before the reports were made, and the
- * look before it was `unseenMs` ago.
+ * The span that the catalog lacks, if `time` is ahead of most clocks. `time` was seen before the reports were made.
+ * `sinceOf` gets the present time, and tells since when it may have been ahead.
  */
 export function missingAhead(
   history: CatalogHistory,
   time: number,
   reports: readonly TimeReport[],
-  unseenMs: number,
+  sinceOf: (now: number) => number,
 ): TimeSpan | undefined {
   const clockMs = commonClockMs(reports)
   if (!isAheadOfClock(time, clockMs) || hasAhead(history, { from: hybridTimeOf(clockMs), to: time })) return undefined
-  const from = hybridTimeOf(clockMs - Math.ceil(unseenMs))
+  const from = sinceOf(hybridTimeOf(clockMs))
   return { from, to: hasAhead(history, { from, to: from }) ? time + extendMs * 4096 : time }
 }

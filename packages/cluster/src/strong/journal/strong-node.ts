@@ -107,7 +107,7 @@ export class StrongNode {
   beats = 0
   beatsMs = 0
   readonly closing: Closing
-  readonly #foundTime: number
+  readonly #foundTimes: readonly number[]
   readonly #parts: StrongParts
   readonly #data: OwnerData
   readonly #pass: StorePass
@@ -176,7 +176,10 @@ export class StrongNode {
       touch,
     })
     this.#restore()
-    this.#foundTime = Math.max(hybridTimeOf(storage.notedMs), ...Array.from(this.#present(), ({ time }) => time))
+    const noted = hybridTimeOf(storage.notedMs)
+    this.#foundTimes = Array.from(storage.isDamaged ? [] : this.#owners, (owner) =>
+      owner === undefined || owner.partial || owner.time === 0 ? 0 : Math.max(noted, owner.time),
+    )
     if (storage.isDamaged) for (const [partition, term] of terms) this.#noteDamage(partition, term)
     if (storage.wentDown || storage.isDamaged) storage.noteRecovered()
     if (storage.isDamaged) this.#data.dropLog()
@@ -515,11 +518,11 @@ export class StrongNode {
     return appliedTime || time
   }
 
-  /** Hybrid times: the latest one that was `found` on the disk at the start, and the `latest` of an applied entry or a leader. */
-  get times(): { readonly found: number; readonly latest: number; readonly hasNoted: boolean } {
+  /** `found`: see `TimeReport`. `latest`: the hybrid time of an applied entry or a leader. */
+  get times(): { readonly found: readonly number[]; readonly latest: number; readonly hasNoted: boolean } {
     const applied = Array.from(this.#present(), ({ appliedTime }) => appliedTime)
     const latest = Math.max(this.#parts.leases.latestTime, ...applied)
-    return { found: this.#foundTime, latest, hasNoted: this.closing.hasNoted }
+    return { found: this.#foundTimes, latest, hasNoted: this.closing.hasNoted }
   }
 
   /** The hybrid time that a partition has reached here. It may be ahead of the clock. */
