@@ -12,12 +12,13 @@ const directories = [
   { name: 'lsm-v1/lz4', store: 'lsm' },
   { name: 'lsm-v1/none', store: 'lsm' },
   { name: 'encrypted-v1/directory', store: 'lsm' },
+  { name: 'manifest-v3/directory', store: 'lsm' },
   { name: 'bitcask-v1/directory', store: 'bitcask' },
 ] as const
 const cases = directories.flatMap((golden) => (['auto', 'off'] as const).map((mmap) => ({ ...golden, mmap })))
 const goldenOptions = { clock: () => goldenClock }
 
-describe.each(cases)('a directory of format version 1, $name, mmap $mmap', ({ name, store: backend, mmap }) => {
+describe.each(cases)('the directory $name, mmap $mmap', ({ name, store: backend, mmap }) => {
   const encryption = name.startsWith('encrypted') ? goldenEncryption : undefined
   const open = (directory: string, options: OpenOptions) =>
     openStore(directory, { ...goldenOptions, store: backend, encryption, ...options })
@@ -70,7 +71,7 @@ test.each([
   cpSync(join(fixtures, name), copy, { recursive: true })
   const path = join(copy, readdirSync(copy).find((file) => pattern.test(file))!)
   const bytes = readFileSync(path)
-  const known = pattern.test('MANIFEST') ? 2 : 1
+  const known = pattern.test('MANIFEST') ? 3 : 1
   bytes.writeUInt32LE(known + 1, 8)
   const end = checksumAt < 0 ? bytes.length + checksumAt : checksumAt
   bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)

@@ -6,7 +6,8 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 import { contentOf, goldenClock, goldenEncryption } from './golden-content.js'
 
 /**
- * Writes test/fixtures/lsm-v1, bitcask-v1 and encrypted-v1: `npm run build && node test/dist/golden/golden-main.js [lsm|bitcask|encrypted]`. Do
+ * Writes test/fixtures/lsm-v1, bitcask-v1, encrypted-v1 and manifest-v3:
+ * `npm run build && node test/dist/golden/golden-main.js [lsm|bitcask|encrypted|manifest]`. Do
  * this only while no release has the format. After that these directories must not change: every later release must be
  * able to read them.
  */
@@ -24,6 +25,10 @@ if (wanted === undefined || wanted === 'encrypted') {
   rmSync(join(fixtures, 'encrypted-v1'), { recursive: true, force: true })
   await writeLsm('encrypted-v1/directory', { encryption: goldenEncryption })
 }
+if (wanted === undefined || wanted === 'manifest') {
+  rmSync(join(fixtures, 'manifest-v3'), { recursive: true, force: true })
+  await writeLsm('manifest-v3/directory', {}, 3)
+}
 if (wanted === undefined || wanted === 'bitcask') {
   rmSync(join(fixtures, 'bitcask-v1'), { recursive: true, force: true })
   await writeBitcask()
@@ -35,11 +40,12 @@ function keep(store: Store, directory: string, golden: string): void {
   mkdirSync(target, { recursive: true })
   cpSync(directory, target, { recursive: true })
   writeFileSync(join(target, 'LOCK'), '')
+  rmSync(join(target, 'RESERVE'), { force: true })
   const lines = contentOf(store).map((record) => `${JSON.stringify(record)}\n`)
   writeFileSync(`${target}.ndjson`, lines.join(''))
 }
 
-async function writeLsm(golden: string, options: OpenOptions): Promise<void> {
+async function writeLsm(golden: string, options: OpenOptions, format?: 3): Promise<void> {
   using temporary = new TemporaryDirectory()
   const directory = join(temporary.path, 'store')
   const store = await openStore(directory, {
@@ -59,6 +65,7 @@ async function writeLsm(golden: string, options: OpenOptions): Promise<void> {
   await store.ingest(
     Array.from({ length: 20 }, (_, i) => ({ key: bytes(`ingested ${i + 10}`), value: bytes(`value ${i}`), tag: 1 })),
   )
+  if (format !== undefined) await store.raiseFormat(format)
   await put(33, 'in the log')
   await store.write([
     { type: 'put', key: bytes('\0\xff'), value: bytes('') },
