@@ -31,7 +31,10 @@ export class OpenScripts implements Asker {
   readonly client: number
   readonly #partitions: Partitions
   readonly #scripts: OpenScript[] = []
-  #missing = 0
+  /** By partition, the answers that have not come. Scripts of one partition may be held back until those of another are over. */
+  readonly #missing = new Map<number, number>()
+  /** Partitions in which an answer has left a script open. */
+  readonly #unsettled = new Set<number>()
   /** Partitions in which a script was uncertain, since the scripts were last sent. */
   readonly #interrupted = new Set<number>()
 
@@ -55,7 +58,7 @@ export class OpenScripts implements Asker {
       state: 'sent',
       isOvertaken: false,
     }
-    this.#missing++
+    this.#missing.set(partition, (this.#missing.get(partition) ?? 0) + 1)
     partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
   }
 
@@ -74,27 +77,27 @@ export class OpenScripts implements Asker {
     else if (outcome !== 'ok' || reply[0] === laneState.unknown) this.#end(script, 'uncertain')
     else if (reply[0] === laneState.notRun) script.state = 'unavailable'
     else this.#end(script, 'ok', reply.subarray(1), version)
-    if (--this.#missing === 0 && this.#scripts.some(({ state }) => state !== 'over')) queueMicrotask(() => this.#goOn())
+    const { partition } = script
+    const missing = this.#missing.get(partition)! - 1
+    this.#missing.set(partition, missing)
+    if (script.state !== 'over') this.#unsettled.add(partition)
+    if (missing === 0 && this.#unsettled.has(partition)) queueMicrotask(() => this.#goOn(partition))
   }
 
-  /** First it asks about all uncertain scripts. Then it sends those again that have not run, in their order. */
-  #goOn(): void {
-    if (this.#missing > 0) return
-    const scripts = this.#scripts
+  /** First it asks about the uncertain scripts of the partition. Then it sends those again that have not run, in their order. */
+  #goOn(partition: number): void {
+    if (this.#missing.get(partition)! > 0) return
+    const scripts = this.#scripts.filter((script) => script.partition === partition)
     const nowMs = performance.now()
     const hasTime = ({ deadlineMs }: OpenScript) => deadlineMs > nowMs && !this.#partitions.isClosed
     for (const script of scripts) if (script.state === 'uncertain' && !hasTime(script)) this.#end(script, 'uncertain')
     let next = scripts.filter(({ state }) => state === 'uncertain')
     for (const script of next) script.state = 'asked'
     if (next.length === 0) {
-      const passed = new Set<number>()
-      for (const script of scripts.toReversed()) {
-        const { state, partition } = script
-        if (state === 'over') passed.add(partition)
-        else if (script.isOvertaken || passed.has(partition) || !this.#interrupted.has(partition) || !hasTime(script))
-          this.#end(script, 'unavailable')
-      }
-      this.#interrupted.clear()
+      let maySend = this.#interrupted.delete(partition)
+      for (const script of scripts.toReversed())
+        if (script.state === 'over') maySend = false
+        else if (script.isOvertaken || !maySend || !hasTime(script)) this.#end(script, 'unavailable')
       next = scripts.filter(({ state }) => state !== 'over')
       for (const script of next) {
         this.#partitions.lanes.release(script.partition, script.token)
@@ -102,11 +105,18 @@ export class OpenScripts implements Asker {
         script.state = 'sent'
       }
     }
-    this.#missing = next.length
+    this.#missing.set(partition, next.length)
     for (const script of next) {
-      const { token, state, command, partition, deadlineMs } = script
+      const { token, state, command, deadlineMs } = script
       const bytes = encodeLaneCommand(token, state === 'sent' ? command : noBytes)
-      this.#partitions.node.submit(this, scripts.indexOf(script), partition, bytes, true, Math.ceil(deadlineMs - nowMs))
+      this.#partitions.node.submit(
+        this,
+        this.#scripts.indexOf(script),
+        partition,
+        bytes,
+        true,
+        Math.ceil(deadlineMs - nowMs),
+      )
     }
   }
 

@@ -50,3 +50,16 @@ test('so it does with protocol 6', async () => {
   expect(nodes[1]!.partitions!.node.topology!.protocol).toBe(6)
   await Promise.all(nodes.map((node, i) => expectOrder(node, i + 1)))
 })
+
+test('an earlier script whose leader is lost does not wait for those that wait for it', async () => {
+  const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })
+  onTestFinished(() => cluster.close())
+  const names = Array.from({ length: 100 }, (_, i) => `key${i}`)
+  const [here, other, lost] = [1, 2, 3].map((node) => names.find((key) => cluster.leaderOf(key).number === node))
+  const redis = await redisClient(cluster.node(1).server)
+  const declared = "EVAL return(redis.call('incr',KEYS[1])) 1"
+  expect(await redis.all(`${declared} ${lost}`)).toEqual([':1'])
+  cluster.partition(3, { silent: true })
+  const undeclared = `EVAL return(redis.call('incr',ARGV[1])) 1 ${here} ${other}`
+  expect(await redis.all(`${declared} ${lost}`, undeclared, `${declared} ${here}`)).toEqual([':2', ':1', ':1'])
+})
