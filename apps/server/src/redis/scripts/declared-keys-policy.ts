@@ -4,9 +4,11 @@ import type { CommandIndex } from '../command.js'
 
 /** Longer scripts are not read. */
 const sourceLengthMax = 8192
+const commasMax = 400
 /** A comment, a string, a name or number, an operator. */
 const word =
   /(?:--)?\[(=*)\[[\s\S]*?\]\1\]|--[^\r\n]*|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'|\w+|[=~<>]=|\.+|\S/g
+const operator = /^(?:[-+*/%^<>.:]|\.\.|[=~<>]=|and|or)$/
 /** With these, a script reaches `redis` and `KEYS` without naming them. */
 const indirect: readonly string[] = ['_G', 'getfenv', 'setfenv', 'load', 'loadstring']
 /** They do not change the table that they get. */
@@ -16,18 +18,32 @@ type Words = readonly string[]
 
 const isName = (text = ''): boolean => /^[a-z_]/i.test(text)
 
-/** Whether the source shows that each key of each command is an element of `KEYS`. */
-export function usesOnlyDeclaredKeys(source: string, commands: Pick<CommandIndex, 'findText'>): boolean {
-  if (source.length > sourceLengthMax) return false
+/**
+ * - `declared`: each key of each command is an element of `KEYS`.
+ * - `suffixed`: or it begins with one, and so has its hash tag, if that has one.
+ */
+export type KeyUse = 'declared' | 'suffixed' | 'any'
+
+type Commands = Pick<CommandIndex, 'findText'>
+
+/** What the source of a script shows of its keys. */
+export function keyUseOf(source: string, commands: Commands): KeyUse {
+  if (source.length > sourceLengthMax) return 'any'
   const words = (source.match(word) ?? []).filter((text) => !text.startsWith('--'))
-  const others = namesOfOtherValues(words)
+  // Long lists would take time by the square of their length.
+  if (words.filter((text) => text === ',').length > commasMax) return 'any'
+  return (['declared', 'suffixed'] as const).find((use) => hasUse(words, use, commands)) ?? 'any'
+}
+
+function hasUse(words: Words, use: KeyUse, commands: Commands): boolean {
+  const others = namesOfOtherValues(words, use)
   if (['KEYS', ...readers].some((name) => others.has(name))) return false
   return words.every((text, at) => {
     if (text === 'KEYS') return isOnlyRead(words, at)
     if (text !== 'redis') return !indirect.includes(text)
     if (words[at + 1] !== '.') return false
     if (words[at + 2] !== 'call' && words[at + 2] !== 'pcall') return true
-    return words[at + 3] === '(' && callsWithKeys(listAt(words, at + 3), others, commands)
+    return words[at + 3] === '(' && callsWithKeys(listAt(words, at + 3), others, use, commands)
   })
 }
 
@@ -39,6 +55,17 @@ function afterBrackets(words: Words, at: number): number {
     else if (')]}'.includes(words[at]!)) depth--
   } while (++at < words.length && depth > 0)
   return at
+}
+
+/** After the expression that begins at `at`. */
+function afterExpression(words: Words, at: number): number {
+  for (;;) {
+    while (['#', '-', 'not'].includes(words[at]!)) at++
+    at = afterBrackets(words, at)
+    while (/^[[({'"]/.test(words[at] ?? '')) at = afterBrackets(words, at)
+    if (!operator.test(words[at] ?? '')) return at
+    at++
+  }
 }
 
 /** The words of each item in the brackets that open at `at`. */
@@ -55,10 +82,7 @@ function listAt(words: Words, at: number): Words[] {
 
 /** Whether what ends before `at` is in a list of variables that get values. */
 function isAssigned(words: Words, at: number): boolean {
-  while (words[at] === ',') {
-    at = afterBrackets(words, at + 1)
-    while (/^[.:[({'"]/.test(words[at] ?? '')) at = '.:'.includes(words[at]!) ? at + 2 : afterBrackets(words, at)
-  }
+  while (words[at] === ',') at = afterExpression(words, at + 1)
   return words[at] === '=' || words[at] === 'in'
 }
 
@@ -69,36 +93,45 @@ function isOnlyRead(words: Words, at: number): boolean {
 }
 
 /** The names that get a value anywhere, except by `local name = KEYS[…]` and `for _, name in ipairs(KEYS)`. */
-function namesOfOtherValues(words: Words): Set<string> {
+function namesOfOtherValues(words: Words, use: KeyUse): Set<string> {
   const names = new Set<string>()
   for (const [at, text] of words.entries()) {
     if (text === 'function') for (const name of words.slice(at, words.indexOf(')', at))) names.add(name)
-    else if (isName(text) && isAssigned(words, at + 1) && !getsKey(words, at)) names.add(text)
+    else if (isName(text) && isAssigned(words, at + 1) && !getsKey(words, at, use)) names.add(text)
   }
   return names
 }
 
-function getsKey(words: Words, at: number): boolean {
-  const follows = (text: string) => text.split(' ').every((each, i) => words[at + 1 + i] === each)
-  if (words[at - 3] === 'for') return follows('in ipairs ( KEYS ) do')
-  if (words[at - 1] !== 'local' || !follows('= KEYS [')) return false
-  const next = words[afterBrackets(words, at + 3)]
-  return next === ';' || (isName(next) && next !== 'and' && next !== 'or')
+function getsKey(words: Words, at: number, use: KeyUse): boolean {
+  if (words[at - 3] === 'for') return words.slice(at + 1, at + 7).join(' ') === 'in ipairs ( KEYS ) do'
+  let [first, from] = [at, at + 1]
+  while (words[first - 1] === ',') first -= 2
+  while (words[from] === ',') from += 2
+  if (words[first - 1] !== 'local' || words[from] !== '=') return false
+  for (; first < at; first += 2) {
+    from = afterExpression(words, from + 1)
+    if (words[from] !== ',') return false
+  }
+  return (
+    words[from + 1] === 'KEYS' &&
+    keepsKey(words.slice(afterBrackets(words, from + 2), afterExpression(words, from + 1)), use)
+  )
 }
 
-function callsWithKeys(
-  args: readonly Words[],
-  others: ReadonlySet<string>,
-  commands: Pick<CommandIndex, 'findText'>,
-): boolean {
+/** Whether an expression is such a key, if it begins with one and goes on with these words. */
+const keepsKey = (rest: Words, use: KeyUse): boolean =>
+  rest.length === 0 || (use === 'suffixed' && rest[0] === '..' && !rest.includes('and') && !rest.includes('or'))
+
+function callsWithKeys(args: readonly Words[], others: ReadonlySet<string>, use: KeyUse, commands: Commands): boolean {
   const command = commands.findText(/^['"](\w+)['"]$/.exec(args[0]!.join(' '))?.[1] ?? '?')
   if (command === undefined || (command.children ?? command.findKeys ?? command.usesOtherKeys) !== undefined)
     return false
   const { firstKey, lastKey, keyStep } = command
   if (firstKey === 0) return true
   const isKey = (arg: Words) => {
-    if (arg.length === 1) return isName(arg[0]) && arg[0] !== '_VERSION' && !others.has(arg[0]!)
-    return arg[0] === 'KEYS' ? afterBrackets(arg, 1) === arg.length : arg.join('') === 'unpack(KEYS)'
+    if (arg[0] === 'KEYS') return keepsKey(arg.slice(afterBrackets(arg, 1)), use)
+    if (arg[0] === 'unpack') return arg.join('') === 'unpack(KEYS)'
+    return isName(arg[0]) && arg[0] !== '_VERSION' && !others.has(arg[0]!) && keepsKey(arg.slice(1), use)
   }
   const last = lastKey < 0 ? Number.POSITIVE_INFINITY : lastKey
   return args.every((arg, i) => {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { LimitError } from '@caskade/engine'
+import type { KeyUse } from './declared-keys-policy.js'
 
 export interface Script {
   readonly sha: string
@@ -9,8 +10,8 @@ export interface Script {
   readonly body: string
   /** Of that line, if there is one. */
   readonly flags: readonly string[] | undefined
-  /** See `usesOnlyDeclaredKeys`. Absent until a cluster needs it. */
-  hasOnlyDeclaredKeys?: boolean
+  /** Absent until a cluster needs it. */
+  keyUse?: KeyUse
 }
 
 const scriptsMax = 10_000

@@ -21,7 +21,11 @@ async function expectOrder(node: Node, seed: number): Promise<void> {
       const [key, other] = [pick(), pick()]
       // Some are new, some have stayed in their partition so far, and some have left it.
       const rest = `--${seed}.${round}.${random.below(4)} 1 ${key} ${other}`
-      const kind = random.below(6)
+      const kind = random.below(7)
+      // The declared key is its beginning, with or without the whole hash tag.
+      const cut = random.pick([2, 3])
+      const suffixed = `EVAL return(redis.call('incr',KEYS[1]..ARGV[1]))--${seed}.${round} 1 ${key.slice(0, cut)} ${key.slice(cut)}`
+      if (kind === 4) return [suffixed, `:${count(key)}`]
       if (kind === 0) return [`INCR ${key}`, `:${count(key)}`]
       if (kind === 1) return [`GET ${key}`, `${counts.get(key)}`]
       if (kind === 2) return [`EVAL return(redis.call('incr',KEYS[1])) 1 ${key}`, `:${count(key)}`]

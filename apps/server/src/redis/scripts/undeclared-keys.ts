@@ -4,12 +4,12 @@ import { storeBelow } from '../../keyspace/key-view.js'
 import { outcomeOf } from '../../routing/partition-error.js'
 import { severalPartitions } from '../../routing/request.js'
 import { runOnce } from '../../routing/run-once.js'
-import type { Command } from '../command.js'
+import { type Command, keyIndexes } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import type { PartitionReplies } from '../partition-replies.js'
 import { ReplyError } from '../record-type.js'
 import type { RespNode, Session } from '../session.js'
-import { usesOnlyDeclaredKeys } from './declared-keys-policy.js'
+import { keyUseOf } from './declared-keys-policy.js'
 
 /*
  * A script whose declared keys are in one partition is an ordinary command. If it reaches for a key of another one, it has no
@@ -66,6 +66,9 @@ export function submitAsTransaction(
   )
 }
 
+const haveHashTags = (command: Command, args: CommandArguments): boolean =>
+  keyIndexes(command, args).every((index) => /^[^{]*\{[^}]+\}/.test(args.text(index)))
+
 /** The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. */
 export function orAsTransaction(
   session: Session,
@@ -79,8 +82,8 @@ export function orAsTransaction(
   // Without lanes, no key is fetched for a script.
   if (node.partitionCount === 1 || !hasLanes) return replies
   const script = scriptIn(node, command, args)
-  if (script !== undefined) script.hasOnlyDeclaredKeys ??= usesOnlyDeclaredKeys(script.body, node.commands)
-  const keepsPlace = script?.hasOnlyDeclaredKeys !== true
+  if (script !== undefined) script.keyUse ??= keyUseOf(script.body, node.commands)
+  const keepsPlace = script?.keyUse === 'suffixed' ? !haveHashTags(command, args) : script?.keyUse !== 'declared'
   if (keepsPlace) {
     replies.onlyPartition = partition
     // Leaders of the release before would run the later commands.
