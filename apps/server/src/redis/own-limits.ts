@@ -40,7 +40,10 @@ export function wholeOrNothing<T>(node: RespNode, out: ReplyWriter, run: () => T
   } catch (error) {
     // DBSIZE may have counted writes that are taken back.
     node.counted.clear()
-    throw isOwnFailure(error) ? new ReplyError(execAbort(storeFailure(node, 'exec', error))) : error
+    if (!isOwnFailure(error)) throw error
+    const reason = storeFailure(node, 'exec', error)
+    // Programs react to the other words, such as MISCONF and TRYAGAIN.
+    throw new ReplyError(reason.startsWith('ERR ') ? execAbort(reason) : reason)
   } finally {
     out.canBeUndone = false
   }

@@ -229,9 +229,8 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     replies = decodeReplies(reply)
     if (!session.closed) session.gather(bytes + reply.length)
   } catch (error) {
-    throw error instanceof CaskadeError && error.message.startsWith('EXECABORT ')
-      ? new ReplyError(error.message)
-      : error
+    // The leader has undone it, and the message is its reply.
+    throw error instanceof CaskadeError && error.code === 'CASKADE_TOO_LARGE' ? new ReplyError(error.message) : error
   } finally {
     session.endTransaction()
   }

@@ -247,7 +247,7 @@ describe('the store', () => {
     expect(await client.call('SET', 'a', '2')).toMatch(/^-MISCONF The disk is full/)
     expect(await client.call('GET', 'a')).toBe('$1\r\n1\r\n')
     client.send('MULTI\r\nSET a 3\r\nGET a\r\nEXEC\r\n')
-    expect((await client.replies(4))[3]).toMatch(/^-EXECABORT .*: MISCONF [^\r]*\r\n$/)
+    expect((await client.replies(4))[3]).toMatch(/^-MISCONF [^\r]*\r\n$/)
     store.error = new CaskadeError('CASKADE_READ_ONLY', 'fsync failed')
     expect(await client.call('INCR', 'a')).toMatch(/^-MISCONF The store is read-only/)
     store.error = new CaskadeError('CASKADE_CORRUPTION', 'unreadable')
