@@ -539,9 +539,13 @@ export abstract class LogStore<S extends SegmentWriter> {
     if (this.isClosed) throw closedError()
     const signal = checkedSignal(options)
     const report: VerifyReport = { files: 0, bytes: 0, records: 0, errors: this.live.checkManifest(), unusable: [] }
-    for (const { salt, file, end } of [...this.log.sealed, this.log.active].filter(({ isEmpty }) => !isEmpty)) {
+    for (const { salt, file, end, isEmpty } of [...this.log.sealed, this.log.active].filter(
+      ({ number }) => number !== 0,
+    )) {
       verifyFile(report, () => verifySegment(this.storage, { path: file.path, salt, end }, () => report.records++))
-      report.bytes += end
+      // The figures are of the files that have records.
+      if (isEmpty) report.files--
+      else report.bytes += end
     }
     const jobs = this.verifyJobs()
     const unpin = this.live.pin()

@@ -52,7 +52,7 @@ export interface SegmentPlace {
   end: number
 }
 
-/** Of a segment that has records. Throws `CorruptionError`. */
+/** Throws `CorruptionError`. */
 export function verifyHeader(storage: Storage, { path, salt, end }: SegmentPlace): void {
   const { number } = parseFileName(basename(path))!
   openSynced(storage, path, { number, salt, end }).source.close()

@@ -61,6 +61,23 @@ describe.each<OpenOptions>([
     }
   })
 
+  test('finds a damaged header in a segment that is still empty', async () => {
+    await using store = await reopened()
+    await store.put(key, key)
+    await store.flush()
+    const file = pathsOf(store, /\.log$/).at(-1)!
+    expect((await store.verify()).errors).toEqual([])
+    flip(file, 13)
+    expect((await store.verify()).errors).toMatchObject([{ file }])
+    if (store.healing === undefined) return
+    store.healing.onDamage = () => true
+    let found = ''
+    for await (const { damage = '' } of store.healing.checkFiles()) found += damage
+    expect(found).toContain(file)
+    await store.healing.discardDamagedLog()
+    expect((await store.verify()).errors).toEqual([])
+  })
+
   test('finds a damaged header in each segment that has records', async () => {
     await using store = await reopened()
     const before = pathsOf(store, /\.(log|data)$/).length

@@ -90,7 +90,9 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedLog(): Promise<void> {
     const { log, background, live } = this.#parts
     this.#parts.mayLoseRecords()
-    log.rotate()
+    // The header of an empty segment may be damaged too.
+    if (log.active.isEmpty && log.active.number !== 0) log.makeRoom(0)
+    else log.rotate()
     await background.flushReadable()
     this.#parts.mayLoseRecords()
     await live.drain()
@@ -100,7 +102,7 @@ export class LsmHealing implements StoreHealing {
     const { directory, tree, log } = this.#parts
     const inLog = () => [...log.sealed, log.active]
     const segments = inLog()
-      .filter(({ isEmpty }) => !isEmpty)
+      .filter(({ number }) => number !== 0)
       .map(
         ({ number, file: { path }, salt, end }): LiveFile => ({
           number,
