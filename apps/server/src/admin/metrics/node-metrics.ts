@@ -39,8 +39,8 @@ export interface MetricSources {
   backups: Pick<Backups, 'completedAt' | 'target'>
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
-  /** `undefined`: the node is alone. */
   stalledPartitions: () => number
+  /** `undefined`: the node is alone. */
   damage: () => MemberDamage | undefined
   /** Milliseconds since the epoch. 0: never. */
   scrubbedAt: () => number
