@@ -145,7 +145,10 @@ export class HistoryFeed {
         if (isDone || performance.now() >= deadlineMs) break
         await this.#grown(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
-        if (isCursor(since) && latest > 0 && selection.end.time > latest + aheadMax) throw foreignCursor(since)
+        if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
+        // The tail may be from before a step of the clocks, and the cursor from another node.
+        latest = Math.max(latest, (await this.#newest()).latest)
+        if (selection.end.time > latest + aheadMax) throw foreignCursor(since)
         continue
       }
       const first = firstAfter(span.changes, selection.end)
