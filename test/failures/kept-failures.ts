@@ -21,7 +21,7 @@ function keep(paths: readonly string[]): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   for (const [name, { title, text }] of recentLogs) writeFileSync(join(directory, name), `${title}\n\n${text}`)
   for (const path of paths) {
-    const kept = join(directory, basename(path, '-kept'))
+    const kept = join(directory, basename(path).replace(/^kept-/, ''))
     try {
       renameSync(path, kept)
     } catch {

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 
 /*
  * A test removes its directories before anyone knows whether it has failed. So in a process that loads this module, removing
@@ -26,12 +26,14 @@ function noted<Path>(path: Path): Path {
 /** False: the caller must remove it. */
 function hold(path: fs.PathLike): boolean {
   if (!made.delete(path)) return false
+  // With another beginning, since tests look for leftovers by that.
+  const kept = join(dirname(String(path)), `kept-${basename(String(path))}`)
   try {
-    renameSync(path, `${path}-kept`)
+    renameSync(path, kept)
   } catch {
     return false
   }
-  if (held.push(`${path}-kept`) > heldMax) remove(held.shift()!)
+  if (held.push(kept) > heldMax) remove(held.shift()!)
   return true
 }
 
