@@ -105,7 +105,9 @@ export class ScriptClient {
     const refusal = refused(this.#session, command, args)
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
     const limit = refusal ?? tooLarge(this.node, args) ?? this.#refusedInCluster(command, args)
-    if (limit !== undefined && !this.needsTransaction) limitReply(this.out, limit)
+    // There is no write to undo yet, and no script can count on a certain key from it.
+    const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
+    if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
   }
 
