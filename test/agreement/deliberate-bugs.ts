@@ -24,7 +24,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     },
     {
       title: 'an entry of an index keeps its expiry when only that of the record changes',
-      file: 'indexes/index-writes.js',
+      file: 'database/indexes/index-writes.js',
       text: 'old?.expiresAt === next?.expiresAt',
       instead: 'true',
       ground: 'alone',
@@ -44,7 +44,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'work that was taken back leaves something derived': [
     {
       title: 'the history keeps an inner batch that has failed',
-      file: 'history/commits.js',
+      file: 'database/history/commits.js',
       text: 'this.#derived.takeBack(mark);',
       instead: 'if (isOuter) this.#derived.takeBack(mark);',
       ground: 'embedded',
@@ -64,7 +64,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'a wait for the disk or for other nodes is left out': [
     {
       title: 'readers get changes that are not synced',
-      file: 'history/kept-catalog.js',
+      file: 'database/history/kept-catalog.js',
       text: 'store.durable()',
       instead: 'undefined',
       ground: 'embedded',
@@ -93,7 +93,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'a reader sees a state in between': [
     {
       title: 'each record of a long commit ends a commit',
-      file: 'history/history-format.js',
+      file: 'database/history/history-format.js',
       text: 'isLast && end === valueEnd',
       instead: 'end === valueEnd',
       ground: 'embedded',
@@ -113,7 +113,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'another past or a wrong clock goes unnoticed': [
     {
       title: 'the cursor of another past goes on',
-      file: 'history/history-feed.js',
+      file: 'database/history/history-feed.js',
       text: 'untagged(this.#catalog.history, given)',
       instead: 'untagged(this.#catalog.history, given) ?? { position: given, isCertain: true }',
       ground: 'embedded',
@@ -122,7 +122,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     },
     {
       title: 'no time is ahead of the clock',
-      file: 'history/clock-lead-policy.js',
+      file: 'database/history/clock-lead-policy.js',
       text: '> clockToleranceMs',
       instead: '> Infinity',
       ground: 'embedded',

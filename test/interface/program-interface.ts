@@ -24,13 +24,15 @@ export async function interfaceOf(checkout: string): Promise<string[]> {
   return [...new Set(lines)].sort()
 }
 
+const isPromised = (entry: string) => entry !== './package.json' && entry !== './internal'
+
 async function* exportsOf(checkout: string): AsyncGenerator<string> {
   for (const directory of packagesOf(checkout)) {
     const manifest = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
     if (manifest.private) continue
     const { name, exports, publishConfig, bin = {} } = manifest
     for (const command of Object.keys(bin)) yield `program ${command}`
-    for (const entry of Object.keys(publishConfig?.exports ?? exports).filter((entry) => entry !== './package.json')) {
+    for (const entry of Object.keys(publishConfig?.exports ?? exports).filter(isPromised)) {
       const module = name + entry.slice(1)
       for (const type of declaredNames(join(directory, exports[entry].types))) yield `export ${module} ${type}`
       for (const [key, value] of Object.entries(await load(directory, exports[entry].default))) {

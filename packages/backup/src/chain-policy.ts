@@ -1,4 +1,5 @@
-import { joinedSpans, type TimeSpan } from '@caskade/engine'
+import type { TimeSpan } from '@caskade/engine'
+import { joinedSpans } from '@caskade/engine/internal'
 import type { Contents, Piece } from './object-name-format.js'
 
 /* Which pieces belong together. Those of a database that went back or was cloned form a tree, and a chain is one branch. */

@@ -1,4 +1,5 @@
-import { hybridTimeOf, joinedSpans, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { joinedSpans } from '@caskade/engine/internal'
 import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
 import { type Base, type Contents, pieceName } from './object-name-format.js'

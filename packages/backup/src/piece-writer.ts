@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
-import { cursorOf, type HistoryChange, isEndOfTime } from '@caskade/engine'
+import { cursorOf, type HistoryChange } from '@caskade/engine'
+import { isEndOfTime } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import { type Point, pieceName } from './object-name-format.js'

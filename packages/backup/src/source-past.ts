@@ -1,4 +1,5 @@
-import { type Catalog, cursorAfter, type Timeline, type TimeSpan, timelineAt } from '@caskade/engine'
+import type { Catalog, Timeline, TimeSpan } from '@caskade/engine'
+import { cursorAfter, timelineAt } from '@caskade/engine/internal'
 import type { Point } from './object-name-format.js'
 import type { Settings } from './repository.js'
 import type { Source } from './source.js'

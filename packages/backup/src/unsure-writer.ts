@@ -1,4 +1,5 @@
-import { hybridTimeOf, isAheadOfClock, joinedSpans, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
+import { isAheadOfClock, joinedSpans } from '@caskade/engine/internal'
 import type { Chain } from './chain-policy.js'
 import { endOfMs, momentText } from './coverage-policy.js'
 import { type Contents, unsureName } from './object-name-format.js'

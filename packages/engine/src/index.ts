@@ -23,7 +23,7 @@ export {
 export { slotCount, slotOfKey } from './bytes/key-slot.js'
 export { textOf, Utf8Scratch } from './bytes/utf8-text.js'
 export type * from './catalog.js'
-export * from './collections/collection.js'
+export * from './database/collections/collection.js'
 export {
   DamagedCollection,
   decodeHead,
@@ -32,33 +32,24 @@ export {
   pageKey,
   pageNumberOf,
   withShortLivedPages,
-} from './collections/collection-format.js'
-export * from './collections/collection-json.js'
-export * from './collections/members.js'
-export * from './collections/stored-collections.js'
-export * from './collections/stream.js'
-export * from './collections/stream-group.js'
-export type { Tree, TreeEntry } from './collections/tree.js'
-export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
-export { checkEncryption, encryptStore, fileKeys } from './encrypt-store.js'
-export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encrypted-blocks.js'
-export type { FileKey } from './encryption/rewrite-run.js'
-export * from './errors.js'
-export { EventTurn } from './event-turn.js'
-export * from './hidden-key-format.js'
-export { ClockJumps, hasAhead, isAheadOfClock, joinedSpans, withAhead } from './history/clock-lead-policy.js'
+} from './database/collections/collection-format.js'
+export * from './database/collections/collection-json.js'
+export * from './database/collections/members.js'
+export * from './database/collections/stored-collections.js'
+export * from './database/collections/stream.js'
+export * from './database/collections/stream-group.js'
+export type { Tree, TreeEntry } from './database/collections/tree.js'
 export {
   CursorTooOldError,
   comparePositions,
   cursorOf,
   endOfTime,
-  isCursorOf,
   positionOf,
   positionOfStreamId,
-} from './history/cursor-format.js'
-export { type DerivedTarget, DerivedWrites } from './history/derived-writes.js'
-export { followHistory, type ListedRecord, type StreamEvent } from './history/follow.js'
-export { HistoryFeed, type SourcePage } from './history/history-feed.js'
+} from './database/history/cursor-format.js'
+export { type DerivedTarget, DerivedWrites } from './database/history/derived-writes.js'
+export { followHistory, type ListedRecord, type StreamEvent } from './database/history/follow.js'
+export { HistoryFeed, type SourcePage } from './database/history/history-feed.js'
 export {
   asDeletion,
   decodeHistoryPage,
@@ -69,21 +60,25 @@ export {
   markOfHistoryKey,
   readHistoryRecord,
   timeOfHistoryKey,
-} from './history/history-format.js'
-export { historyOf } from './history/history-of.js'
-export { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history/history-policy.js'
-export { HistorySpace } from './history/history-records.js'
-export { newCatalog, newTimelineId } from './history/kept-catalog.js'
-export { aheadSince } from './history/stored-times.js'
-export { cursorAfter, isEndOfTime } from './history/timeline-format.js'
-export { begunAt, timelineAt, withTimeline } from './history/timeline-policy.js'
-export { IndexBuilder } from './indexes/index-builder.js'
-export { isIndexKey, recordKeyOf } from './indexes/index-key-format.js'
-export { checkIndexDefinition, checkIndexName } from './indexes/index-policy.js'
-export { checkIndexQuery } from './indexes/index-query.js'
-export type * from './indexes/index-source.js'
-export { type IndexWork, type IndexWorkDone, workOnIndex } from './indexes/index-writes.js'
-export { Indexes, indexesOf } from './indexes/indexes.js'
+} from './database/history/history-format.js'
+export { historyOf } from './database/history/history-of.js'
+export { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './database/history/history-policy.js'
+export { HistorySpace } from './database/history/history-records.js'
+export { newCatalog } from './database/history/kept-catalog.js'
+export { IndexBuilder } from './database/indexes/index-builder.js'
+export { isIndexKey, recordKeyOf } from './database/indexes/index-key-format.js'
+export { checkIndexDefinition, checkIndexName } from './database/indexes/index-policy.js'
+export { checkIndexQuery } from './database/indexes/index-query.js'
+export type * from './database/indexes/index-source.js'
+export { type IndexWork, type IndexWorkDone, workOnIndex } from './database/indexes/index-writes.js'
+export { Indexes, indexesOf } from './database/indexes/indexes.js'
+export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
+export { checkEncryption, encryptStore, fileKeys } from './encrypt-store.js'
+export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encrypted-blocks.js'
+export type { FileKey } from './encryption/rewrite-run.js'
+export * from './errors.js'
+export { EventTurn } from './event-turn.js'
+export * from './hidden-key-format.js'
 export { inspectFile } from './inspect/inspect-file.js'
 export { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 export {

@@ -1,17 +1,15 @@
 import {
   collectionTypeOf,
   comparePositions,
-  cursorAfter,
   cursorOf,
   databaseOfKey,
   endOfTime,
   type HistoryChange,
   type HistoryPage,
   type HistoryRequest,
-  isCursorOf,
-  isEndOfTime,
   positionOfStreamId,
 } from '@caskade/engine'
+import { cursorAfter, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { plainKey, storedKey } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  begunAt,
   CaskadeError,
   type Catalog,
   type CatalogHistory,
@@ -17,13 +16,13 @@ import {
   historyOff,
   historyStatusOf,
   newCatalog,
-  newTimelineId,
   type SourcePage,
   type StoreHistory,
   timeOfHistoryKey,
   wallMsOf,
   withHistory,
 } from '@caskade/engine'
+import { begunAt, newTimelineId } from '@caskade/engine/internal'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { Topology } from '../port/topology.js'

@@ -1,18 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CaskadeError, type Catalog, type CatalogHistory, hybridTimeOf, type Store } from '@caskade/engine'
 import {
   aheadSince,
-  CaskadeError,
-  type Catalog,
-  type CatalogHistory,
   ClockJumps,
   hasAhead,
-  hybridTimeOf,
   isAheadOfClock,
   newTimelineId,
-  type Store,
   withAhead,
   withTimeline,
-} from '@caskade/engine'
+} from '@caskade/engine/internal'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { protocolOf, timelineProtocol } from '../port/protocol.js'

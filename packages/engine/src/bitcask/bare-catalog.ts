@@ -1,5 +1,5 @@
 import type { Catalog } from '../catalog.js'
-import { newCatalog } from '../history/kept-catalog.js'
+import { newCatalog } from '../database/history/kept-catalog.js'
 import type { LiveFiles } from '../manifest/live-files.js'
 import type { Store } from '../store.js'
 

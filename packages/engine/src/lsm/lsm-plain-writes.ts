@@ -1,6 +1,6 @@
 import { noBytes } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
-import type { PlainWrites } from '../history/commits.js'
+import type { PlainWrites } from '../database/history/commits.js'
 import { kindDelete, kindPut } from '../log/record.js'
 import type { Store } from '../store.js'
 import type { MemtableLog } from './memtable-log.js'

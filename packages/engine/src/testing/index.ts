@@ -3,7 +3,7 @@
  * storage that simulates power cuts, and parts of the engine that are measured alone. It is not published.
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
-export { withIndex, withoutIndex } from '../indexes/index-policy.js'
+export { withIndex, withoutIndex } from '../database/indexes/index-policy.js'
 export { canMount } from './can-mount.js'
 export { openInlineBitcask } from './inline-bitcask.js'
 export { openInlineRecordLog } from './inline-record-log.js'

@@ -2,7 +2,6 @@ import {
   type Catalog,
   CursorTooOldError,
   comparePositions,
-  cursorAfter,
   endOfHistoryKey,
   endOfTime,
   type HistoryChange,
@@ -12,6 +11,7 @@ import {
   readHistoryRecord,
   type SourcePage,
 } from '@caskade/engine'
+import { cursorAfter } from '@caskade/engine/internal'
 import { WriteCursor } from '../journal/write-list.js'
 import type { ListedPage } from './listing.js'
 import type { PageRange } from './page-format.js'

@@ -1,4 +1,5 @@
-import { begunAt, hybridTimeOf, timelineAt, withAhead, withTimeline } from '@caskade/engine'
+import { hybridTimeOf } from '@caskade/engine'
+import { begunAt, timelineAt, withAhead, withTimeline } from '@caskade/engine/internal'
 import { SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { missingAhead, type TimeReport, timelineStep } from './history-time-policy.js'

@@ -1,11 +1,5 @@
-import {
-  type CatalogHistory,
-  hasAhead,
-  hybridTimeOf,
-  isAheadOfClock,
-  type Timeline,
-  type TimeSpan,
-} from '@caskade/engine'
+import { type CatalogHistory, hybridTimeOf, type Timeline, type TimeSpan } from '@caskade/engine'
+import { hasAhead, isAheadOfClock } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf } from '../../port/row.js'
 

@@ -1,0 +1,64 @@
+import { isUtf8 } from 'node:buffer'
+import type { BorrowedRecord } from '../../store.js'
+import { type Collection, type CollectionRecords, collectionTypeOf } from './collection.js'
+import { decodeHead } from './collection-format.js'
+import { Fields, Members, SortedMembers } from './members.js'
+import { storedCollection } from './stored-collections.js'
+import { Stream, streamIdMax, streamIdText } from './stream.js'
+
+/* What readers of values get in place of a head: docs/engine/collections.md#what-other-readers-see */
+
+/** A read holds up all other clients, so a larger collection comes without its members. */
+const membersBytesMax = 1 << 20
+
+const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
+const text = (bytes: Buffer) => (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') })
+
+/** For listings, the type and the size. Without the bytes of the head only the type. Other records stay as they are. */
+export function withoutHead<T extends { readonly tag: number; readonly value: Uint8Array }>(record: T): T {
+  const type = collectionTypeOf(record.tag)
+  if (type === undefined) return record
+  const size = record.value.length === 0 ? undefined : decodeHead(record.value).trees[0]!.count
+  return { ...record, value: json({ type, size }) }
+}
+
+/** For a read of one key, also the members. `key`: as `records` has it. */
+export function withMembers(
+  records: Pick<CollectionRecords, 'borrow'>,
+  key: Uint8Array,
+  record: BorrowedRecord,
+): BorrowedRecord {
+  if (collectionTypeOf(record.tag) === undefined) return record
+  // Reading a page may change the borrowed object.
+  const { sequence, expiresAt, tag, stamp } = record
+  const collection = storedCollection(records, key, record)!
+  const bytes = json({ type: collection.type, size: collection.size, members: fewMembers(collection) })
+  return { bytes, valueStart: 0, valueEnd: bytes.length, sequence, expiresAt, tag, stamp }
+}
+
+function fewMembers(collection: Collection): unknown[] | undefined {
+  // Each takes at least a character, two quotes and a comma.
+  if (4 * collection.size > membersBytesMax) return undefined
+  const members: unknown[] = []
+  let bytes = 0
+  for (const member of membersOf(collection)) {
+    bytes += JSON.stringify(member).length + 1
+    if (bytes > membersBytesMax) return undefined
+    members.push(member)
+  }
+  return members
+}
+
+function* membersOf(collection: Collection): Generator<unknown, undefined> {
+  const { type, size, trees } = collection
+  if (type === 'list') for (const { value } of trees[0]!.fromRank(0)) yield text(value)
+  else if (type === 'set') for (const { key } of new Members(trees[0]!).entries()) yield text(key)
+  else if (type === 'hash')
+    for (const { key, value } of new Fields(collection).entries()) yield [text(key), text(value)]
+  else if (type === 'zset')
+    for (const { member, score } of new SortedMembers(collection).range(0, size))
+      yield [text(member), Number.isFinite(score) ? score : score > 0 ? 'inf' : '-inf']
+  else
+    for (const { id, fields } of new Stream(collection).range(0n, streamIdMax, size).entries)
+      yield [streamIdText(id), fields.map(text)]
+}

@@ -1,0 +1,166 @@
+import { copyBytes } from '../../bytes/copy-bytes.js'
+import type { Collection } from './collection.js'
+import { entryBytes, entryParts, newPage, readEntry, writeEntry } from './collection-format.js'
+import type { Tree, TreeEntry } from './tree.js'
+
+/* docs/engine/collections.md#streams */
+
+/** Milliseconds in the upper 64 bits, and a sequence number in the lower ones. */
+export type StreamId = bigint
+
+export const sequenceMax: bigint = 2n ** 64n - 1n
+export const streamIdMax: StreamId = 2n ** 128n - 1n
+export const streamIdText = (id: StreamId): string => `${id >> 64n}-${id & sequenceMax}`
+
+const idBytes = 16
+
+/** The methods of `Buffer` for such numbers take several times as long. */
+const idView = new DataView(new ArrayBuffer(idBytes))
+const idRoom = new Uint8Array(idView.buffer)
+
+function writeStreamId(bytes: Uint8Array, at: number, id: StreamId): void {
+  idView.setBigUint64(0, id >> 64n)
+  idView.setBigUint64(8, id)
+  copyBytes(idRoom, 0, idBytes, bytes, at)
+}
+
+export function encodeStreamId(id: StreamId): Buffer {
+  const bytes = newPage(idBytes)
+  writeStreamId(bytes, 0, id)
+  return bytes
+}
+
+export function decodeStreamId(bytes: Buffer, at = 0): StreamId {
+  copyBytes(bytes, at, at + idBytes, idRoom, 0)
+  return (idView.getBigUint64(0) << 64n) | idView.getBigUint64(8)
+}
+
+export function encodeNumbers(...numbers: number[]): Buffer {
+  const bytes = Buffer.allocUnsafe(8 * numbers.length)
+  for (const [i, number] of numbers.entries()) bytes.writeDoubleLE(number, 8 * i)
+  return bytes
+}
+
+export interface StreamEntry {
+  readonly id: StreamId
+  /** Names and values in turn. */
+  readonly fields: Buffer[]
+}
+
+function entryOf({ key, value }: TreeEntry): StreamEntry {
+  const fields: Buffer[] = []
+  for (let at = 0; at < value.length; ) {
+    at = readEntry(value, at)
+    fields.push(value.subarray(entryParts.keyStart, entryParts.keyEnd), value.subarray(entryParts.keyEnd, at))
+  }
+  return { id: decodeStreamId(key), fields }
+}
+
+/** The entries of a stream. Call `store` after a change, and then save the collection. */
+export class Stream {
+  readonly collection: Collection
+  /** The highest id that it has ever had. */
+  lastId: StreamId = 0n
+  /** The highest one that `delete` has removed. */
+  deletedId: StreamId = 0n
+  /** How many entries it has ever had. */
+  added = 0
+  readonly #tree: Tree
+
+  constructor(collection: Collection) {
+    const { attributes, trees } = collection
+    this.collection = collection
+    this.#tree = trees[0]!
+    if (attributes.length === 0) return
+    this.lastId = decodeStreamId(attributes)
+    this.deletedId = decodeStreamId(attributes, idBytes)
+    this.added = attributes.readDoubleLE(2 * idBytes)
+  }
+
+  store(): void {
+    const attributes = newPage(2 * idBytes + 8)
+    writeStreamId(attributes, 0, this.lastId)
+    writeStreamId(attributes, idBytes, this.deletedId)
+    attributes.writeDoubleLE(this.added, 2 * idBytes)
+    this.collection.attributes = attributes
+  }
+
+  get size(): number {
+    return this.#tree.count
+  }
+
+  /** Of the first entry, or of the last one. 0: it is empty. */
+  idAtEnd(isLast: boolean): StreamId {
+    return this.size === 0 ? 0n : decodeStreamId(this.#tree.at(isLast ? this.size - 1 : 0).key)
+  }
+
+  /** The id must be above `lastId`. */
+  add(id: StreamId, fields: readonly Uint8Array[]): void {
+    let length = 0
+    for (let i = 0; i < fields.length; i += 2) length += entryBytes(fields[i]!, fields[i + 1]!)
+    const pairs = newPage(length)
+    for (let i = 0, at = 0; i < fields.length; i += 2) at = writeEntry(pairs, at, fields[i]!, fields[i + 1]!)
+    this.#tree.insertAt(this.size, encodeStreamId(id), pairs)
+    this.lastId = id
+    this.added++
+  }
+
+  get(id: StreamId): StreamEntry | undefined {
+    const key = encodeStreamId(id)
+    const value = this.#tree.get(key)
+    return value && entryOf({ key, value })
+  }
+
+  /** Returns whether it was there. */
+  delete(id: StreamId): boolean {
+    const isFound = this.#tree.delete(encodeStreamId(id))
+    if (isFound && id > this.deletedId) this.deletedId = id
+    return isFound
+  }
+
+  /** How many entries have a lower id. */
+  rankOf(id: StreamId): number {
+    return id > streamIdMax ? this.size : this.#tree.rankOf(encodeStreamId(id))
+  }
+
+  /** Removes so many of the oldest entries. `byLeaves`: only those that fill leaves. Returns how many. */
+  trim(count: number, byLeaves: boolean): number {
+    const removed = count >= this.size ? this.size : byLeaves ? this.#tree.leafStart(count) : count
+    this.#tree.deleteAt(0, removed)
+    return removed
+  }
+
+  /** Up to `limit` entries from `first` to `last`. `isBack`: the highest first. */
+  range(
+    first: StreamId,
+    last: StreamId,
+    limit: number,
+    isBack = false,
+  ): { count: number; entries: Iterable<StreamEntry> } {
+    const from = first === 0n ? 0 : this.rankOf(first)
+    const to = this.rankOf(last + 1n)
+    const count = Math.max(0, Math.min(limit, to - from))
+    return {
+      count,
+      entries: count === 0 ? [] : firstEntries(isBack ? this.#tree.beforeRank(to) : this.#tree.fromRank(from), count),
+    }
+  }
+
+  /** Whether `delete` has left a gap at this id or after it. */
+  hasGapFrom(id: StreamId): boolean {
+    return this.size > 0 && this.deletedId !== 0n && id <= this.deletedId && this.idAtEnd(false) <= this.deletedId
+  }
+
+  /** How many entries were added up to this id. `undefined`: deletions hide it, or it lies in the future. */
+  addedUpTo(id: StreamId): number | undefined {
+    if (this.added === 0) return 0
+    if (id === this.lastId || (this.size === 0 && id < this.lastId)) return this.added
+    const first = this.idAtEnd(false)
+    if (id > this.lastId || id > first || (this.deletedId !== 0n && this.deletedId >= first)) return undefined
+    return this.added - this.size + Number(id === first)
+  }
+}
+
+function* firstEntries(entries: Iterator<TreeEntry, undefined>, count: number): Generator<StreamEntry, undefined> {
+  for (let i = 0; i < count; i++) yield entryOf(entries.next().value!)
+}

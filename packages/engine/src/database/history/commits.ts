@@ -1,0 +1,175 @@
+import { applySync } from '../../apply-sync.js'
+import { compareBytes } from '../../bytes/bytes.js'
+import { ownedCopy } from '../../bytes/copy-bytes.js'
+import { versionMin } from '../../bytes/hybrid-time.js'
+import { slotCount } from '../../bytes/key-slot.js'
+import type { Catalog } from '../../catalog.js'
+import { derivedKeys, isDerivedKey, slotMark } from '../../hidden-key-format.js'
+import type { IngestRecord, StoreClock } from '../../store.js'
+import type { RangeTarget } from '../indexes/index-writes.js'
+import type { CommitTimes } from './commit-times.js'
+import { type DerivedTarget, DerivedWrites } from './derived-writes.js'
+
+/** A store without what its catalog adds. Its writes check nothing, and a disk that is nearly full takes them. */
+export interface PlainWrites extends DerivedTarget, RangeTarget {
+  atomic<T>(apply: () => T): T
+  /** The same for one write of a user, which fails before it has written anything unless the disk does. */
+  single<T>(apply: () => T): T
+}
+
+/** The history of a store alone lies in all slots, so that its partitions are of one size if it becomes a cluster. */
+export const markOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
+
+/**
+ * The writes of a store that has a catalog. Each write, or atomic batch, is a commit: it gets one hybrid time as the version
+ * of its records, and is stored together with what is derived from it.
+ */
+export class Commits {
+  readonly #plain: PlainWrites
+  readonly #times: CommitTimes
+  readonly #clock: StoreClock
+  readonly #derived: DerivedWrites
+  readonly #committed: (time: number, records: number, bytes: number) => void
+  #depth = 0
+  /** Of the open commit. 0: it has written nothing yet. */
+  #time = 0
+  #records = 0
+  #bytes = 0
+
+  /** `committed` hears how many history records a commit has taken. */
+  constructor(
+    plain: PlainWrites,
+    times: CommitTimes,
+    clock: StoreClock,
+    committed: (time: number, records: number, bytes: number) => void,
+  ) {
+    this.#plain = plain
+    this.#times = times
+    this.#clock = clock
+    this.#derived = new DerivedWrites(plain)
+    this.#committed = committed
+  }
+
+  set catalog(catalog: Catalog) {
+    this.#derived.catalog = catalog
+  }
+
+  get isOpen(): boolean {
+    return this.#depth > 0
+  }
+
+  isIndexed(source: Uint8Array, start: number, end: number): boolean {
+    return this.#derived.indexes.covers(source, start, end)
+  }
+
+  /** Returns the version of the record. */
+  put(
+    keySource: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    valueSource: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    expiresAt: number,
+    tag: number,
+    stamp: number,
+  ): number {
+    if (keySource[keyStart] === 0) refuseDerived(keySource, keyStart, keyEnd)
+    if (this.isIndexed(keySource, keyStart, keyEnd)) {
+      valueSource = ownedCopy(valueSource, valueStart, valueEnd)
+      valueStart = 0
+      valueEnd = valueSource.length
+    }
+    return this.#run(() => {
+      const time = this.#begin(stamp)
+      const given = stamp < versionMin ? 0 : stamp
+      this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, given)
+      this.#plain.putFrom(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, given || time)
+      return given || time
+    }, true)
+  }
+
+  delete(source: Uint8Array, start: number, end: number): number {
+    refuseDerived(source, start, end)
+    return this.#run(() => {
+      const time = this.#begin(0)
+      this.#derived.delete(source, start, end)
+      this.#plain.deleteFrom(source, start, end)
+      return time
+    }, true)
+  }
+
+  /** Derived records stay, but for the entries of the deleted ones. */
+  deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number {
+    const { gte, lt } = derivedKeys
+    return this.#run(() => {
+      const time = this.#begin(0)
+      this.#derived.indexes.deleteRange(this.#plain, lower, upper)
+      this.#derived.deleteRange(lower, upper)
+      if (compareBytes(lower, gte) < 0)
+        this.#plain.deleteRange(lower, upper && compareBytes(upper, gte) < 0 ? upper : gte)
+      if (!upper || compareBytes(lt, upper) < 0)
+        this.#plain.deleteRange(compareBytes(lt, lower) < 0 ? lower : lt, upper)
+      return time
+    }, true)
+  }
+
+  atomic<T>(apply: () => T): T {
+    return this.#run(apply, false)
+  }
+
+  /** A commit that tells readers to read all records again. Returns its time. */
+  reset(): number {
+    const time = this.#times.next(this.#clock.now())
+    this.#derived.reset(time, markOfTime(time))
+    this.#committed(time, 1, 0)
+    return time
+  }
+
+  /** Ingested records without a version would have a lower one than those that they replace. */
+  async *versioned(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>): AsyncGenerator<IngestRecord> {
+    const time = this.#times.next(this.#clock.now())
+    this.#committed(time, 0, 0)
+    for await (const record of records) {
+      if (record?.key?.[0] === 0) refuseDerived(record.key, 0, record.key.length)
+      yield record?.version === undefined ? { ...record, writtenAt: undefined, version: time } : record
+    }
+  }
+
+  /** Most writers have just read the clock, and give that as `stamp`. */
+  #begin(stamp: number): number {
+    this.#time ||= this.#times.next(stamp !== 0 && stamp === this.#clock.latestMs ? stamp : this.#clock.now())
+    return this.#time
+  }
+
+  #run<T>(apply: () => T, isSingle: boolean): T {
+    const { mark } = this.#derived
+    const isOuter = this.#depth++ === 0
+    if (isOuter) this.#time = 0
+    let result: T
+    try {
+      const whole = isOuter ? () => this.#end(applySync(apply)) : apply
+      result = isSingle ? this.#plain.single(whole) : this.#plain.atomic(whole)
+    } catch (error) {
+      this.#derived.takeBack(mark)
+      throw error
+    } finally {
+      this.#depth--
+    }
+    if (isOuter && this.#time !== 0) this.#committed(this.#time, this.#records, this.#bytes)
+    return result
+  }
+
+  #end<T>(result: T): T {
+    this.#bytes = this.#derived.mark
+    this.#records = this.#derived.end(this.#time, markOfTime(this.#time))
+    return result
+  }
+}
+
+function refuseDerived(source: Uint8Array, start: number, end: number): void {
+  if (isDerivedKey(source, start, end))
+    throw new RangeError(
+      'keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from 32 to 47 are kept for history and indexes',
+    )
+}

@@ -1,0 +1,225 @@
+import { Buffer } from 'node:buffer'
+import { u32At, viewOf, writeU32 } from '../../bytes/bytes.js'
+import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
+import { hiddenPrefix, hiddenPrefixBytes, hiddenSpace, slotMarkBytes, writeSlotMark } from '../../hidden-key-format.js'
+import type { HistoryChange, HistoryPage, HistoryPosition } from '../../store-history.js'
+import { placeCount } from './cursor-format.js'
+
+/*
+ * docs/engine/history.md#history-format
+ *
+ *   key:   prefix of space 40 | time, 9 digits of 6 bits | slot mark | 0xff, or the place of its last write as u32 BE
+ *   value: place of its first write u32 | writes
+ *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53] | key | value
+ *
+ * Only the last record of a commit has 0xff. A record without writes is a reset.
+ */
+const flag = { delete: 1, expires: 2, version: 4, range: 8 } as const
+
+const timeDigits = 9
+/** The digits are 0x30 to 0x6f, so none is "{". */
+const zero = 0x30
+const timeAt = hiddenPrefixBytes
+const markAt = timeAt + timeDigits
+const suffixAt = markAt + slotMarkBytes
+const endsCommit = 0xff
+const prefix = hiddenPrefix(hiddenSpace.history)
+
+export const historyKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
+  gte: prefix,
+  lt: hiddenPrefix(hiddenSpace.history + 1),
+}
+
+/** Of the last record of a commit. */
+export const historyKeyBytes: number = suffixAt + 1
+export const historyHeaderBytes = 4
+
+/** Memory for `writeHistoryKey`. */
+export function newHistoryKey(): Uint8Array {
+  const key = new Uint8Array(suffixAt + 4)
+  key.set(prefix)
+  return key
+}
+
+/** `lastPlace`: -1 for the last record of a commit. Returns the length of the key. */
+export function writeHistoryKey(key: Uint8Array, time: number, mark: number, lastPlace: number): number {
+  let high = Math.floor(time / 2 ** 30)
+  let low = (time - high * 2 ** 30) | 0
+  for (let at = markAt - 1; at >= markAt - 5; at--, low >>= 6) key[at] = zero + (low & 63)
+  for (let at = markAt - 6; at >= timeAt; at--, high >>= 6) key[at] = zero + (high & 63)
+  writeSlotMark(key, markAt, mark)
+  if (lastPlace < 0) {
+    key[suffixAt] = endsCommit
+    return historyKeyBytes
+  }
+  for (let i = 0; i < 4; i++) key[suffixAt + i] = lastPlace >>> (24 - 8 * i)
+  return suffixAt + 4
+}
+
+/** The records with changes after the position have greater keys. */
+export function historyKeyAfter({ time, order }: HistoryPosition): Uint8Array {
+  const key = newHistoryKey()
+  const place = order % placeCount
+  const end = writeHistoryKey(key, time, Math.floor(order / placeCount), place === placeCount - 1 ? -1 : place)
+  return key.subarray(0, end)
+}
+
+export function timeOfHistoryKey(bytes: Uint8Array, start: number): number {
+  let time = 0
+  for (let at = start + timeAt; at < start + markAt; at++) time = time * 64 + (bytes[at]! - zero)
+  return time
+}
+
+export const markOfHistoryKey = (bytes: Uint8Array, start: number): number =>
+  (bytes[start + markAt + 1]! << 8) | bytes[start + markAt + 2]!
+
+/** The position after all changes of the record with this key. */
+export function endOfHistoryKey(bytes: Uint8Array, start: number): HistoryPosition {
+  const place = bytes[start + suffixAt] === endsCommit ? placeCount - 1 : viewOf(bytes).getUint32(start + suffixAt)
+  return { time: timeOfHistoryKey(bytes, start), order: markOfHistoryKey(bytes, start) * placeCount + place }
+}
+
+const u53 = (bytes: Uint8Array, at: number): number => u32At(bytes, at) + u32At(bytes, at + 4) * 2 ** 32
+
+function setU53(bytes: Uint8Array, at: number, value: number): number {
+  writeU32(bytes, at, value >>> 0)
+  writeU32(bytes, at + 4, Math.floor(value / 2 ** 32))
+  return at + 8
+}
+
+/** A write takes at most so much besides its key and value. */
+export const writeHeaderBytesMax = 23
+/** For `tag` of `writeWrite`. The value of a range is the key after it. */
+export const asDeletion = -1
+export const asRange = -2
+
+/** `version` 0: the time of the commit. Returns where the write ends. */
+export function writeWrite(
+  target: Uint8Array,
+  start: number,
+  keySource: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  valueSource: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+  expiresAt: number,
+  tag: number,
+  version: number,
+): number {
+  const kind = tag === asDeletion ? flag.delete : tag === asRange ? flag.range : tag << 4
+  target[start] = kind | (expiresAt === 0 ? 0 : flag.expires) | (version === 0 ? 0 : flag.version)
+  target[start + 1] = keyEnd - keyStart
+  target[start + 2] = (keyEnd - keyStart) >> 8
+  if (tag === asDeletion) return copyBytes(keySource, keyStart, keyEnd, target, start + 3)
+  writeU32(target, start + 3, valueEnd - valueStart)
+  let at = start + 7
+  if (expiresAt !== 0) at = setU53(target, at, expiresAt)
+  if (version !== 0) at = setU53(target, at, version)
+  return copyBytes(valueSource, valueStart, valueEnd, target, copyBytes(keySource, keyStart, keyEnd, target, at))
+}
+
+/** Where the write ends that begins at `at`. */
+export function endOfWrite(bytes: Uint8Array, at: number): number {
+  const flags = bytes[at]!
+  const keyEnd = at + 3 + (bytes[at + 1]! | (bytes[at + 2]! << 8))
+  if (flags & flag.delete) return keyEnd
+  return keyEnd + 4 + (flags & flag.expires ? 8 : 0) + (flags & flag.version ? 8 : 0) + u32At(bytes, at + 3)
+}
+
+/** Its key and value are parts of `bytes`. */
+function readWrite(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  time: number,
+  order: number,
+  last: boolean,
+): HistoryChange {
+  const flags = bytes[start]!
+  const type = flags & flag.delete ? 'delete' : flags & flag.range ? 'deleteRange' : 'put'
+  let at = start + (type === 'delete' ? 3 : 7)
+  const expiresAt = flags & flag.expires ? u53(bytes, at) : 0
+  if (flags & flag.expires) at += 8
+  const version = flags & flag.version ? u53(bytes, at) : time
+  if (flags & flag.version) at += 8
+  const keyEnd = at + (bytes[start + 1]! | (bytes[start + 2]! << 8))
+  const key = bytes.subarray(at, keyEnd)
+  const value = keyEnd === end ? noBytes : bytes.subarray(keyEnd, end)
+  return { time, order, type, key, value, tag: flags >> 4, expiresAt, version, last }
+}
+
+export function resetAt(time: number, order: number): HistoryChange {
+  return { time, order, type: 'reset', key: noBytes, value: noBytes, tag: 0, expiresAt: 0, version: time, last: true }
+}
+
+/** Adds the changes of a record. They keep parts of `bytes`, which must not change any more. */
+export function readHistoryRecord(
+  keyBytes: Uint8Array,
+  keyStart: number,
+  bytes: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+  changes: HistoryChange[],
+): void {
+  const time = timeOfHistoryKey(keyBytes, keyStart)
+  const isLast = keyBytes[keyStart + suffixAt] === endsCommit
+  let order = markOfHistoryKey(keyBytes, keyStart) * placeCount + u32At(bytes, valueStart)
+  if (valueEnd === valueStart + historyHeaderBytes) changes.push(resetAt(time, order))
+  for (let at = valueStart + historyHeaderBytes; at < valueEnd; order++) {
+    const end = endOfWrite(bytes, at)
+    changes.push(readWrite(bytes, at, end, time, order, isLast && end === valueEnd))
+    at = end
+  }
+}
+
+/*
+ * A page, for clients:
+ *
+ *   id, 16 bytes | end: time u53, order u53 | latest u53 | is newest u8 | changes
+ *   change: time u53 | order u53 | 0, 1 (last) or 2 (reset) u8 | a write, unless it is a reset
+ */
+const idBytes = 16
+const pageHeaderBytes = idBytes + 25
+const changeHeaderBytes = 17
+const isReset = 2
+
+export function encodeHistoryPage({ id, changes, end, latest, isNewest }: HistoryPage): Uint8Array {
+  let size = pageHeaderBytes
+  for (const { key, value } of changes) size += changeHeaderBytes + writeHeaderBytesMax + key.length + value.length
+  const bytes = Buffer.allocUnsafe(size)
+  bytes.write(id, 'hex')
+  let at = setU53(bytes, setU53(bytes, setU53(bytes, idBytes, end.time), end.order), latest)
+  bytes[at++] = Number(isNewest)
+  for (const { time, order, type, key, value, tag, expiresAt, version, last } of changes) {
+    at = setU53(bytes, setU53(bytes, at, time), order)
+    bytes[at++] = type === 'reset' ? isReset : Number(last)
+    if (type === 'reset') continue
+    const kind = type === 'put' ? tag : type === 'delete' ? asDeletion : asRange
+    const given = version === time ? 0 : version
+    at = writeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, given)
+  }
+  return bytes.subarray(0, at)
+}
+
+/** The changes keep parts of `page`. */
+export function decodeHistoryPage(page: Uint8Array): HistoryPage {
+  // The parts of a Buffer take longer to make.
+  const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
+  const changes: HistoryChange[] = []
+  for (let at = pageHeaderBytes; at < bytes.length; ) {
+    const time = u53(bytes, at)
+    const order = u53(bytes, at + 8)
+    const kind = bytes[at + 16]
+    const start = at + changeHeaderBytes
+    at = kind === isReset ? start : endOfWrite(bytes, start)
+    changes.push(kind === isReset ? resetAt(time, order) : readWrite(bytes, start, at, time, order, kind === 1))
+  }
+  return {
+    id: Buffer.from(bytes.subarray(0, idBytes)).toString('hex'),
+    changes,
+    end: { time: u53(bytes, idBytes), order: u53(bytes, idBytes + 8) },
+    latest: u53(bytes, idBytes + 16),
+    isNewest: bytes[idBytes + 24] === 1,
+  }
+}

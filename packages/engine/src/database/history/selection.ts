@@ -1,0 +1,81 @@
+import { compareSlices, prefixSuccessor } from '../../bytes/bytes.js'
+import { noBytes } from '../../bytes/copy-bytes.js'
+import { databaseKeys, databaseOfKey } from '../../database-key-format.js'
+import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
+import { isOfCollection } from '../collections/stored-collections.js'
+import { positionBefore } from './cursor-format.js'
+
+export const pageBytes: number = 256 << 10
+const limitDefault = 1000
+
+/** The changes that one request wants. The last one that it wants of each commit has `last`. */
+export class Selection {
+  readonly changes: HistoryChange[] = []
+  /** All changes up to here have been looked at. */
+  end: HistoryPosition
+  readonly #prefix: Uint8Array
+  readonly #database: number | undefined
+  readonly #limit: number
+  #bytes = 0
+  /** It is not known yet whether the last of `changes` is the last of its commit. */
+  #isOpen = false
+
+  constructor({ prefix = noBytes, database, limit = limitDefault }: HistoryRequest, after: HistoryPosition) {
+    this.#prefix = prefix
+    this.#database = database
+    this.#limit = limit
+    this.end = after
+  }
+
+  get isFull(): boolean {
+    return this.changes.length >= this.#limit || this.#bytes >= pageBytes
+  }
+
+  /** A change that is open is left for the next request, which must not be the same as this one. */
+  get canEnd(): boolean {
+    return !this.#isOpen || this.changes.length > 1
+  }
+
+  /** Looks at the changes from the index `first` on. False: it has no room for all that it wants. */
+  add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number): boolean {
+    const { changes } = this
+    for (let i = first; i < span.changes.length; i++) {
+      const change = span.changes[i]!
+      if (this.#wants(change)) {
+        if (this.isFull) {
+          this.#isOpen = false
+          this.end = changes.at(-1)!
+          return false
+        }
+        const isHead = this.#database !== undefined && change.type === 'put' && isOfCollection(change.tag)
+        changes.push(isHead ? { ...change, value: noBytes } : change)
+        this.#bytes += change.key.length + change.value.length
+        this.#isOpen = !change.last
+      } else if (change.last && this.#isOpen) {
+        changes.push({ ...changes.pop()!, last: true })
+        this.#isOpen = false
+      }
+    }
+    this.end = span.end
+    return true
+  }
+
+  #wants({ type, key, value }: HistoryChange): boolean {
+    if (type === 'reset') return true
+    const prefix = this.#prefix
+    const isUnder = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
+    if (type !== 'deleteRange')
+      return isUnder && (this.#database === undefined || databaseOfKey(key) === this.#database)
+    const isBefore = (a: Uint8Array, b: Uint8Array | undefined) =>
+      b === undefined || compareSlices(a, 0, a.length, b, 0, b.length) < 0
+    const upper = value.length === 0 ? undefined : value
+    const isOfOthers = !isBefore(key, databaseKeys.gte) && upper !== undefined && !isBefore(databaseKeys.lt, upper)
+    return isBefore(prefix, upper) && isBefore(key, prefixSuccessor(prefix)) && !(this.#database === 0 && isOfOthers)
+  }
+
+  result(): Pick<HistoryPage, 'changes' | 'end'> {
+    const { changes } = this
+    const { time, order } = this.#isOpen ? positionBefore(changes.pop()!) : this.end
+    return { changes, end: { time, order } }
+  }
+}

@@ -1,0 +1,115 @@
+import { Buffer } from 'node:buffer'
+import { slotOfKey } from '../../bytes/key-slot.js'
+import {
+  hiddenPrefix,
+  hiddenPrefixBytes,
+  hiddenSpace,
+  hiddenSpaceOf,
+  slotMark,
+  slotMarkBytes,
+  writeSlotMark,
+} from '../../hidden-key-format.js'
+import type { IndexValue } from '../../store-indexes.js'
+
+/*
+ * docs/engine/indexes.md#index-key-format
+ *
+ *   prefix of space 32 | number of the index: 8 bytes | values | slot mark | key of the record
+ *
+ * Encoded values are held in strings with one character for each byte, which compare as the bytes do.
+ */
+
+/** Of a longer string, the key has only so many bytes. */
+export const stringBytesMax = 256
+/** Records with longer keys get no entries. */
+export const indexedKeyBytesMax = 4096
+
+/** In place of values: why a record lacks entries. These sort before all values. */
+export const skipNote = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
+export const leastValue = '\x10'
+const [isFalse, isTrue, numberType, stringType] = ['\x11', '\x12', '\x13', '\x14']
+/** Sorts after whatever can follow a value, or a part of a string. */
+export const afterAll = '\xff'
+
+const numberBytes = 8
+const space = Buffer.from(hiddenPrefix(hiddenSpace.index)).toString('latin1')
+export const valuesAt: number = hiddenPrefixBytes + numberBytes
+const openBrace = 0x7b
+
+/** What the keys of an index begin with. */
+export function indexPrefix(number: number): string {
+  let digits = ''
+  for (let i = 0, rest = number; i < numberBytes; i++, rest = Math.floor(rest / 64))
+    digits = String.fromCharCode(0x30 + (rest % 64)) + digits
+  return space + digits
+}
+
+export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+export const bufferOf = (bytes: Uint8Array, start = 0, end: number = bytes.length): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start)
+
+export function encodeValue(value: IndexValue, bytesMax: number): string {
+  if (typeof value === 'string') return encodeString(utf8Of(value), bytesMax)
+  if (typeof value === 'number') return encodeNumber(value)
+  return value === null ? leastValue : value ? isTrue : isFalse
+}
+
+/** One character for each byte. */
+export const utf8Of = (text: string): string =>
+  Buffer.byteLength(text) === text.length ? text : Buffer.from(text).toString('latin1')
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: these bytes are escaped
+const escaped = /[\x00\x01z{]/g
+const escapes: Record<string, string> = { '\x00': '\x01\x01', '\x01': '\x01\x02', z: 'z\x01', '{': 'z\x02' }
+
+/** What all strings begin with that begin with these bytes. */
+export const stringStart = (utf8: string, bytesMax: number): string =>
+  stringType + utf8.slice(0, bytesMax).replace(escaped, (byte) => escapes[byte]!)
+
+export const encodeString = (utf8: string, bytesMax: number): string => `${stringStart(utf8, bytesMax)}\x00`
+
+const double = new DataView(new ArrayBuffer(8))
+
+/** The bits of the double, changed so that they sort as the numbers do. Each byte has seven of them, and so is no "{". */
+function encodeNumber(number: number): string {
+  // Makes 0 of -0.
+  double.setFloat64(0, number + 0)
+  const sign = double.getInt32(0) >> 31
+  const high = double.getInt32(0) ^ (sign | 0x8000_0000)
+  const low = double.getInt32(4) ^ sign
+  return numberType + sevenBitsEach(high) + sevenBitsEach(low)
+}
+
+const sevenBitsEach = (word: number) =>
+  String.fromCharCode(
+    0x80 | (word >>> 28),
+    0x80 | ((word >>> 21) & 0x7f),
+    0x80 | ((word >>> 14) & 0x7f),
+    0x80 | ((word >>> 7) & 0x7f),
+    0x80 | (word & 0x7f),
+  )
+
+/** Room for the longest key: four strings in which each byte is escaped. */
+export const newIndexKey = (): Buffer =>
+  Buffer.allocUnsafeSlow(valuesAt + 4 * (2 * stringBytesMax + 2) + slotMarkBytes + indexedKeyBytesMax)
+
+/** Writes the key of an entry, and returns its length. `name` stands for the record's key if that is too long. */
+export function writeIndexKey(target: Buffer, prefix: string, values: string, key: Uint8Array, name = key): number {
+  let at = 0
+  for (let i = 0; i < prefix.length; i++) target[at++] = prefix.charCodeAt(i)
+  for (let i = 0; i < values.length; i++) target[at++] = values.charCodeAt(i)
+  at = writeSlotMark(target, at, slotMark(slotOfKey(key, 0, key.length)))
+  target.set(name, at)
+  return at + name.length
+}
+
+export const isIndexKey = (bytes: Uint8Array, start: number, end: number): boolean =>
+  hiddenSpaceOf(bytes, start, end) === hiddenSpace.index
+
+const markAt = (indexKey: Uint8Array) => indexKey.indexOf(openBrace, valuesAt)
+
+export const recordKeyOf = (indexKey: Uint8Array): Uint8Array => indexKey.subarray(markAt(indexKey) + slotMarkBytes)
+
+export const valuesOf = (indexKey: Uint8Array): string =>
+  bufferOf(indexKey, valuesAt, markAt(indexKey)).toString('latin1')

@@ -1,0 +1,113 @@
+import { checkOptionsObject, kindOf } from '../../argument-types.js'
+import type { Catalog, CatalogIndex } from '../../catalog.js'
+import { CaskadeError } from '../../errors.js'
+import type { IndexDefinition } from '../../store-indexes.js'
+
+const indexesMax = 32
+const pathsMax = 4
+const pathLengthMax = 256
+const prefixBytesMax = 1024
+const loneSurrogate = /\p{Surrogate}/u
+/** A number is a counter times this, plus a random part: a power cut may take the counter back, but not the entries. */
+export const numbersPerCount = 2 ** 24
+
+export function checkIndexName(name: string): void {
+  if (typeof name !== 'string') throw new TypeError(`the name of an index is a string, not ${kindOf(name)}`)
+  if (!/^[\w-][\w.-]{0,63}$/.test(name))
+    throw new RangeError(
+      `the name of an index has 1 to 64 letters, digits, "_", "-" and ".", and no "." first, unlike ${JSON.stringify(name.slice(0, 80))}`,
+    )
+}
+
+/** Throws a `TypeError` or `RangeError`. */
+export function checkIndexDefinition(name: string, definition: IndexDefinition): void {
+  checkIndexName(name)
+  checkOptionsObject('an index', definition ?? null)
+  const { prefix = '', paths, ...others } = definition
+  const [other] = Object.keys(others)
+  if (other !== undefined) throw new TypeError(`an index has no option ${other}: it takes prefix, paths`)
+  if (typeof prefix !== 'string') throw new TypeError(`the prefix of an index is a string, not ${kindOf(prefix)}`)
+  if (loneSurrogate.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
+    throw new RangeError(`the prefix of an index is text of at most ${prefixBytesMax} bytes`)
+  if (!Array.isArray(paths)) throw new TypeError(`the paths of an index are an array, not ${kindOf(paths)}`)
+  if (paths.length < 1 || paths.length > pathsMax)
+    throw new RangeError(`an index has 1 to ${pathsMax} paths, not ${paths.length}`)
+  for (const path of paths) checkPath(path)
+  for (const [i, path] of paths.entries()) {
+    const other = paths.find((each, j) => j !== i && `${each}.`.startsWith(`${path}.`))
+    if (other !== undefined)
+      throw new RangeError(
+        `the paths of an index name different values, but ${JSON.stringify(path)} contains ${JSON.stringify(other)}`,
+      )
+  }
+}
+
+function checkPath(path: string): void {
+  if (typeof path !== 'string') throw new TypeError(`a path is a string such as "customer.id", not ${kindOf(path)}`)
+  if (path.length > pathLengthMax) throw new RangeError(`a path has at most ${pathLengthMax} characters`)
+  const names = path.split('.')
+  if (names.includes('') || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
+    throw new RangeError(
+      `${JSON.stringify(path)} is no path: give names of members with dots between them, as in "customer.id". An array needs no brackets`,
+    )
+}
+
+export const indexNamed = (catalog: Catalog | undefined, name: string): CatalogIndex | undefined =>
+  catalog?.indexes?.find((index) => index.name === name)
+
+/** Whether the catalog has this index. Throws if it cannot get it. */
+export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = '', paths }: IndexDefinition): boolean {
+  const known = indexNamed(catalog, name)
+  if (known === undefined) {
+    if ((catalog?.indexes?.length ?? 0) < indexesMax) return false
+    throw new RangeError(`a database has at most ${indexesMax} indexes: drop one first`)
+  }
+  if (known.prefix === prefix && JSON.stringify(known.paths) === JSON.stringify(paths)) return true
+  throw new CaskadeError(
+    'CASKADE_INDEX_EXISTS',
+    `the index ${name} exists with the prefix ${JSON.stringify(known.prefix)} and the paths ${JSON.stringify(known.paths)}: drop it first, or choose another name`,
+  )
+}
+
+/** `random`: from 0 up to 1. */
+export function withIndex(catalog: Catalog, name: string, definition: IndexDefinition, random: number): Catalog {
+  if (hasIndex(catalog, name, definition)) return catalog
+  const { prefix = '', paths } = definition
+  const indexCount = (catalog.indexCount ?? 0) + 1
+  const index = { name, prefix, paths: [...paths], ...unbuilt(indexCount, random) }
+  return { ...catalog, indexCount, indexes: [...(catalog.indexes ?? []), index] }
+}
+
+const unbuilt = (count: number, random: number) => ({
+  number: count * numbersPerCount + Math.floor(random * numbersPerCount),
+  building: { after: '', scanned: 0 },
+})
+
+export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
+  ...catalog,
+  indexes: catalog.indexes?.filter((index) => index.name !== name),
+})
+
+/** These indexes begin again with new numbers, and so without entries. */
+export function withRebuilt(catalog: Catalog, isStale: (index: CatalogIndex) => boolean, random: number): Catalog {
+  if (catalog.indexes?.some(isStale) !== true) return catalog
+  let indexCount = catalog.indexCount!
+  const indexes = catalog.indexes.map((index) =>
+    isStale(index) ? { ...index, ...unbuilt(++indexCount, random) } : index,
+  )
+  return { ...catalog, indexCount, indexes }
+}
+
+/** `building` absent: it is ready. An index that is ready stays so. */
+export const withProgress = (catalog: Catalog, number: number, building: CatalogIndex['building']): Catalog => ({
+  ...catalog,
+  indexes: catalog.indexes?.map((index) => {
+    if (index.number !== number || index.building === undefined) return index
+    const { building: _, ...ready } = index
+    return building === undefined ? ready : { ...ready, building }
+  }),
+})
+
+/** Whether writes no longer keep up some index that they did. */
+export const dropsIndex = (before: Catalog | undefined, after: Catalog): boolean =>
+  before?.indexes?.some(({ number }) => after.indexes?.some((index) => index.number === number) !== true) === true

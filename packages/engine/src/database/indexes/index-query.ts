@@ -1,0 +1,152 @@
+import { crc32 } from 'node:zlib'
+import { checkBoolean, checkOptionsObject, kindOf } from '../../argument-types.js'
+import type { CatalogIndex } from '../../catalog.js'
+import { CaskadeError } from '../../errors.js'
+import type { Entry } from '../../store.js'
+import type { IndexQuery, IndexValue } from '../../store-indexes.js'
+import {
+  afterAll,
+  bufferOf,
+  bytesOf,
+  encodeValue,
+  leastValue,
+  stringBytesMax,
+  stringStart,
+  utf8Of,
+  valuesAt,
+  valuesOf,
+} from './index-key-format.js'
+import { IndexShape } from './index-shape.js'
+
+const boundNames = ['gt', 'gte', 'lt', 'lte'] as const
+const optionNames: readonly string[] = ['eq', ...boundNames, 'startsWith', 'reverse', 'limit', 'cursor']
+
+/** Throws a `TypeError` or `RangeError`. */
+export function checkIndexQuery(query: IndexQuery): void {
+  checkOptionsObject('query', query)
+  for (const name in query)
+    if (!optionNames.includes(name))
+      throw new TypeError(`query has no option ${name}: it takes ${optionNames.join(', ')}`)
+  const { eq = [], startsWith = '', reverse, limit = 0, cursor = '' } = query
+  if (!Array.isArray(eq))
+    throw new TypeError(`eq is an array with a value for each of the first paths, not ${kindOf(eq)}`)
+  for (const value of eq) checkValue('an element of eq', value)
+  for (const name of boundNames) if (query[name] !== undefined) checkValue(name, query[name])
+  if (typeof startsWith !== 'string') throw new TypeError(`startsWith is a string, not ${kindOf(startsWith)}`)
+  checkBoolean('reverse', reverse)
+  if (typeof limit !== 'number') throw new TypeError(`limit is a number of records, not ${kindOf(limit)}`)
+  if (limit < 0 || Math.floor(limit) !== limit) throw new RangeError(`limit is a whole number from 0 up, not ${limit}`)
+  if (typeof cursor !== 'string')
+    throw new TypeError(`cursor is the string that a page has given, not ${kindOf(cursor)}`)
+}
+
+function checkValue(what: string, value: unknown): void {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) return
+  throw new TypeError(
+    `${what} is a string, a finite number, a boolean or null, not ${typeof value === 'number' ? value : kindOf(value)}`,
+  )
+}
+
+/** Encoded values from `gte` up to `lt`. */
+interface ValueRange {
+  readonly gte: string
+  readonly lt: string
+}
+
+const isLong = (value: IndexValue | undefined, bytesMax: number) =>
+  typeof value === 'string' && 3 * value.length >= bytesMax && Buffer.byteLength(value) >= bytesMax
+
+/** With strings cut to `bytesMax`. Then it also has the values that differ from a bound only after that. */
+function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax: number): ValueRange {
+  let base = ''
+  for (const value of eq) base += encodeValue(value, bytesMax)
+  let lower = base || leastValue
+  let upper = base + afterAll
+  const from = (bound: string) => {
+    if (base + bound > lower) lower = base + bound
+  }
+  const upTo = (bound: string) => {
+    if (base + bound < upper) upper = base + bound
+  }
+  if (gte !== undefined) from(encodeValue(gte, bytesMax))
+  if (gt !== undefined) from(encodeValue(gt, bytesMax) + (isLong(gt, bytesMax) ? '' : afterAll))
+  if (lte !== undefined) upTo(encodeValue(lte, bytesMax) + afterAll)
+  if (lt !== undefined) upTo(encodeValue(lt, bytesMax) + (isLong(lt, bytesMax) ? afterAll : ''))
+  if (startsWith !== undefined) {
+    const start = stringStart(utf8Of(startsWith), bytesMax)
+    from(start)
+    upTo(start + afterAll)
+  }
+  return { gte: lower, lt: upper }
+}
+
+/** A query of one index, as a range of its entries. */
+export class IndexRange {
+  readonly gte: Uint8Array
+  readonly lt: Uint8Array
+  readonly isEmpty: boolean
+  /** Whether entries in the range may be of values that the query does not want. */
+  readonly isInexact: boolean
+  readonly #shape: IndexShape
+  readonly #query: IndexQuery
+  readonly #range: ValueRange
+  #whole: ValueRange | undefined
+
+  constructor(index: CatalogIndex, query: IndexQuery) {
+    const { eq = [], gt, gte, lt, lte, startsWith } = query
+    const bounds = [gt, gte, lt, lte, startsWith]
+    const wanted = eq.length + Number(bounds.some((bound) => bound !== undefined))
+    if (wanted > index.paths.length)
+      throw new RangeError(
+        `the query has conditions for ${wanted} paths, and the index ${index.name} has only ${index.paths.join(', ')}: ` +
+          'eq is for the first paths, and the bounds are for the one after them',
+      )
+    this.#shape = IndexShape.of(index)
+    this.#query = query
+    this.#range = rangeOf(query, stringBytesMax)
+    this.isEmpty = this.#range.gte >= this.#range.lt
+    this.isInexact = [...eq, ...bounds].some((value) => isLong(value, stringBytesMax))
+    this.gte = bytesOf(this.#shape.entryPrefix + this.#range.gte)
+    this.lt = bytesOf(this.#shape.entryPrefix + this.#range.lt)
+  }
+
+  /** Whether the record gives the entry whose key it has been listed with, and the query wants it. */
+  matches({ key, value, tag }: Entry): boolean {
+    this.#whole ??= rangeOf(this.#query, Infinity)
+    const { gte, lt } = this.#whole
+    return this.#shape.wholeValues(bufferOf(value), tag, valuesOf(key)).some((values) => gte <= values && values < lt)
+  }
+
+  get #name(): string {
+    this.#whole ??= this.isInexact ? rangeOf(this.#query, Infinity) : this.#range
+    return `${this.#query.reverse === true} ${this.#whole.gte.length} ${this.#whole.gte}${this.#whole.lt}`
+  }
+
+  /** `last`: the key of an entry. A cursor stays valid when the index is built again. */
+  cursorAfter(last: Uint8Array): string {
+    return encodeCursor(this.#shape, this.#name, last.subarray(valuesAt))
+  }
+
+  keyOf(cursor: string): Uint8Array {
+    return Buffer.concat([bytesOf(this.#shape.entryPrefix), decodeCursor(this.#shape, this.#name, cursor)])
+  }
+}
+
+const checkBytes = 4
+
+/** base64url of a checksum and a place. The checksum also covers what the cursor is for. */
+export function encodeCursor({ name }: IndexShape, purpose: string, place: Uint8Array): string {
+  const bytes = Buffer.allocUnsafe(checkBytes + place.length)
+  bytes.writeUInt32LE(crc32(place, crc32(`${name} ${purpose}`)))
+  bytes.set(place, checkBytes)
+  return bytes.toString('base64url')
+}
+
+export function decodeCursor(shape: IndexShape, purpose: string, cursor: string): Uint8Array {
+  const place = Buffer.from(cursor, 'base64url').subarray(checkBytes)
+  if (encodeCursor(shape, purpose, place) === cursor) return place
+  throw new CaskadeError(
+    'CASKADE_BAD_CURSOR',
+    'this cursor is of another query: pass it with the index, the values and the direction of the page that has given it',
+  )
+}

@@ -1,0 +1,214 @@
+import { createHash } from 'node:crypto'
+import { compareBytes, prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
+import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
+import type { Catalog, CatalogIndex } from '../../catalog.js'
+import { databaseKeys } from '../../database-key-format.js'
+import type { BorrowedEntry, BorrowedRecord, KeyRange, Store } from '../../store.js'
+import { valueTag } from '../../value-tag.js'
+import {
+  bufferOf,
+  bytesOf,
+  indexedKeyBytesMax,
+  newIndexKey,
+  recordKeyOf,
+  skipNote,
+  valuesOf,
+  writeIndexKey,
+} from './index-key-format.js'
+import { IndexShape } from './index-shape.js'
+
+/** The records below a commit. Reads see its writes so far. */
+export type IndexTarget = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
+
+/** Only a store alone deletes ranges. */
+export interface RangeTarget {
+  borrowRange(range: KeyRange): Iterable<BorrowedEntry>
+  deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
+}
+
+const entryKey = newIndexKey()
+const none: readonly string[] = []
+/** Prefix, slot mark, and the header of a write. */
+const entryOverheadBytes = 40
+
+/** Writes the key of an entry to `entryKey`, and returns its length. */
+function setEntryKey(shape: IndexShape, values: string, key: Uint8Array): number {
+  const name = key.length > indexedKeyBytesMax ? createHash('sha256').update(key).digest() : key
+  return writeIndexKey(entryKey, shape.entryPrefix, values, key, name)
+}
+
+const entriesOf = (shape: IndexShape, key: Uint8Array, record: BorrowedRecord | undefined) =>
+  record === undefined
+    ? none
+    : shape.entriesOf(key.length, bufferOf(record.bytes, record.valueStart, record.valueEnd), record.tag)
+
+/** An entry has no value, and expires with its record. Returns the length of its key. */
+function putEntry(target: IndexTarget, shape: IndexShape, values: string, key: Uint8Array, expiresAt: number): number {
+  const length = setEntryKey(shape, values, key)
+  target.putFrom(entryKey, 0, length, noBytes, 0, 0, expiresAt, valueTag.derived, 0)
+  return length
+}
+
+/** Keeps the entries of all indexes in step with the records. Tell it each write just before that is made. */
+export class IndexWrites {
+  readonly #target: IndexTarget
+  #shapes: readonly IndexShape[] = []
+
+  constructor(target: IndexTarget) {
+    this.#target = target
+  }
+
+  set catalog(catalog: Catalog | undefined) {
+    this.#shapes = catalog?.indexes?.map(IndexShape.of) ?? []
+  }
+
+  /** Whether a write of this key reads the old record. What the writer has borrowed before is not valid then. */
+  covers(source: Uint8Array, start: number, end: number): boolean {
+    const shapes = this.#shapes
+    for (let i = 0; i < shapes.length; i++) if (shapes[i]!.covers(source, start, end)) return true
+    return false
+  }
+
+  /** `next`: the new record; absent for a deletion. It must not be borrowed from the target. */
+  write(key: Uint8Array, next: BorrowedRecord | undefined): void {
+    const target = this.#target
+    const shapes = this.#shapes.filter((shape) => shape.covers(key, 0, key.length))
+    const old = target.borrow(key, 0, key.length)
+    const keepsExpiry = old?.expiresAt === next?.expiresAt
+    if (isSameRecord(old, next)) return
+    const allBefore = shapes.map((shape) => entriesOf(shape, key, old))
+    for (const [i, shape] of shapes.entries()) {
+      const before = allBefore[i]!
+      const after = entriesOf(shape, key, next)
+      for (const values of without(before, after)) target.deleteFrom(entryKey, 0, setEntryKey(shape, values, key))
+      for (const values of keepsExpiry ? without(after, before) : after)
+        putEntry(target, shape, values, key, next!.expiresAt)
+    }
+  }
+
+  /** Whether `write` may add or delete entries. */
+  changes(key: Uint8Array, next: BorrowedRecord | undefined): boolean {
+    return this.covers(key, 0, key.length) && !isSameRecord(this.#target.borrow(key, 0, key.length), next)
+  }
+
+  /** About so many bytes the entries of a record take. */
+  bytesFor(key: Uint8Array, record: BorrowedRecord | undefined): number {
+    let bytes = 0
+    for (const shape of this.#shapes)
+      if (shape.covers(key, 0, key.length))
+        for (const values of entriesOf(shape, key, record)) bytes += entryOverheadBytes + values.length + key.length
+    return bytes
+  }
+
+  /** An index whose records all go is emptied with one write. Of others, the entries go one by one. */
+  deleteRange(ranges: RangeTarget, lower: Uint8Array, upper: Uint8Array | undefined): void {
+    for (const shape of this.#shapes) {
+      const { lt } = shape.keys
+      const gte = shape.keys.gte.length === 0 ? Uint8Array.of(0) : shape.keys.gte
+      const reachesEnd = upper === undefined || (lt !== undefined && compareBytes(lt, upper) <= 0)
+      const reachesStart = compareBytes(lower, gte) <= 0
+      const range = { gte: reachesStart ? gte : lower, lt: reachesEnd ? lt : upper }
+      if (range.lt !== undefined && compareBytes(range.gte, range.lt) >= 0) continue
+      if (
+        (reachesStart || !hasRecords(ranges, shape, gte, lower)) &&
+        (reachesEnd || !hasRecords(ranges, shape, upper, lt))
+      ) {
+        const entries = bytesOf(shape.entryPrefix)
+        ranges.deleteRange(entries, prefixSuccessor(entries))
+        continue
+      }
+      for (const record of ranges.borrowRange(range)) {
+        if (!shape.covers(record.keyBytes, record.keyStart, record.keyEnd)) continue
+        const key = ownedCopy(record.keyBytes, record.keyStart, record.keyEnd)
+        for (const values of entriesOf(shape, key, record))
+          this.#target.deleteFrom(entryKey, 0, setEntryKey(shape, values, key))
+      }
+    }
+  }
+}
+
+/** Whether the index is for any record from `gte` to `lt`. */
+function hasRecords(ranges: RangeTarget, shape: IndexShape, gte: Uint8Array, lt: Uint8Array | undefined): boolean {
+  if (lt !== undefined && compareBytes(gte, lt) >= 0) return false
+  for (const { keyBytes, keyStart, keyEnd } of ranges.borrowRange({ gte, lt })) {
+    if (shape.covers(keyBytes, keyStart, keyEnd)) return true
+    // Other databases and hidden records may be many.
+    if (compareBytes(keyBytes.subarray(keyStart, keyEnd), databaseKeys.lt) < 0)
+      return hasRecords(ranges, shape, databaseKeys.lt, lt)
+  }
+  return false
+}
+
+function isSameRecord(a: BorrowedRecord | undefined, b: BorrowedRecord | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  return (
+    a.tag === b.tag &&
+    a.expiresAt === b.expiresAt &&
+    sameSlices(a.bytes, a.valueStart, a.valueEnd, b.bytes, b.valueStart, b.valueEnd)
+  )
+}
+
+function without(all: readonly string[], others: readonly string[]): readonly string[] {
+  if (all.length <= 1 || others.length <= 8) return all.filter((each) => !others.includes(each))
+  const set = new Set(others)
+  return all.filter((each) => !set.has(each))
+}
+
+/**
+ * - `add`: writes the entries of these records.
+ * - `find-missing`: tells which of these records lack an entry.
+ * - `find-extra`: tells the records of those entries that should not exist.
+ * - `remove`: deletes these entries.
+ */
+export type IndexWork =
+  | {
+      readonly action: 'add' | 'find-missing' | 'find-extra'
+      readonly index: CatalogIndex
+      readonly keys: readonly Uint8Array[]
+    }
+  | { readonly action: 'remove'; readonly index?: undefined; readonly keys: readonly Uint8Array[] }
+
+export interface IndexWorkDone {
+  /** So many of the keys, at least one. */
+  readonly count: number
+  readonly found: Uint8Array[]
+}
+
+/** One step ends when it has read and written so many bytes. */
+const stepBytes = 256 << 10
+
+/** Does work of the background on the records as they are now. Nothing may come between its reads and its writes. */
+export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexWork): IndexWorkDone {
+  const shape = index && IndexShape.of(index)
+  const found: Uint8Array[] = []
+  let count = 0
+  for (let bytes = 0; count < keys.length && bytes < stepBytes; count++) {
+    const given = keys[count]!
+    bytes += given.length
+    if (shape === undefined) {
+      target.deleteFrom(given, 0, given.length)
+      continue
+    }
+    const key = action === 'find-extra' ? recordKeyOf(given) : given
+    const isCovered = key.length > 0 && shape.covers(key, 0, key.length)
+    const record = isCovered ? target.borrow(key, 0, key.length) : undefined
+    const expiresAt = record?.expiresAt ?? 0
+    bytes += record === undefined ? 0 : record.valueEnd - record.valueStart
+    const entries = entriesOf(shape, key, record)
+    const isStored = (values: string) =>
+      target.borrow(entryKey, 0, setEntryKey(shape, values, key))?.expiresAt === expiresAt
+    // The last look finds out whether the record has expired meanwhile.
+    const isMissing = () => !entries.every(isStored) && target.borrow(key, 0, key.length) !== undefined
+    if (action === 'add') for (const values of entries) bytes += putEntry(target, shape, values, key, expiresAt)
+    else if (action === 'find-missing' ? isMissing() : isExtra(target, given, entries)) found.push(key)
+  }
+  return { count, found }
+}
+
+/** The note of a long key does not tell its record. */
+function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
+  const values = valuesOf(entry)
+  return (
+    values !== skipNote.longKeys && !expected.includes(values) && target.borrow(entry, 0, entry.length) !== undefined
+  )
+}

@@ -1,0 +1,188 @@
+import { prefixSuccessor } from '../../bytes/bytes.js'
+import type { CatalogIndex } from '../../catalog.js'
+import { CaskadeError } from '../../errors.js'
+import type { Entry, Store } from '../../store.js'
+import type {
+  IndexCheck,
+  IndexDefinition,
+  IndexPage,
+  IndexQuery,
+  IndexStatus,
+  StoreIndexes,
+} from '../../store-indexes.js'
+import { bytesOf, recordKeyOf, skipNote } from './index-key-format.js'
+import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
+import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index-query.js'
+import { IndexShape } from './index-shape.js'
+import type { IndexSource } from './index-source.js'
+
+const pageRecordsMax = 1000
+/** A page is given as it is after so many listings, or with so many bytes. */
+const listingsMax = 16
+const pageBytes = 1 << 20
+const countedMax = 10_000
+
+/** The indexes of a database: the same code for a store alone and for a cluster. */
+export class Indexes implements StoreIndexes {
+  readonly #source: IndexSource
+  readonly #problem: () => IndexStatus['problem']
+
+  constructor(source: IndexSource, problem: () => IndexStatus['problem']) {
+    this.#problem = problem
+    this.#source = source
+  }
+
+  async create(name: string, definition: IndexDefinition): Promise<boolean> {
+    checkIndexDefinition(name, definition)
+    this.#source.admit()
+    if (hasIndex(this.#source.catalog, name, definition)) return false
+    await this.#source.change((catalog) => withIndex(catalog, name, definition, Math.random()))
+    return true
+  }
+
+  async drop(name: string): Promise<boolean> {
+    checkIndexName(name)
+    this.#source.admit()
+    if (indexNamed(this.#source.catalog, name) === undefined) return false
+    await this.#source.change((catalog) => withoutIndex(catalog, name))
+    return true
+  }
+
+  async list(): Promise<IndexStatus[]> {
+    const indexes = this.#source.catalog?.indexes ?? []
+    this.#source.admit()
+    const problem = this.#problem()
+    return Promise.all(
+      indexes.map(async (index) => {
+        const { name, prefix, paths, building } = index
+        const skipped = { longArrays: 0, twoArrays: 0, longKeys: 0 }
+        // Until then the counts would be incomplete, and callers that wait ask often.
+        if (building === undefined)
+          for (const [why, note] of Object.entries(skipNote))
+            skipped[why as keyof typeof skipNote] = await this.#count(IndexShape.of(index).entryPrefix + note)
+        return {
+          name,
+          prefix,
+          paths: [...paths],
+          isReady: !building,
+          ...(building && { scanned: building.scanned, ...(problem && { problem }) }),
+          skipped,
+        }
+      }),
+    )
+  }
+
+  async #count(prefix: string): Promise<number> {
+    const gte = bytesOf(prefix)
+    let count = 0
+    let after: Uint8Array | undefined
+    do {
+      const { entries, last } = await this.#source.list({ gte, lt: prefixSuccessor(gte), after })
+      count += entries.length
+      after = last
+    } while (after !== undefined && count < countedMax)
+    return Math.min(count, countedMax)
+  }
+
+  #ready(name: string): CatalogIndex {
+    this.#source.admit()
+    const { catalog } = this.#source
+    const index = indexNamed(catalog, name)
+    if (index === undefined) {
+      checkIndexName(name)
+      const names = catalog?.indexes?.map((each) => each.name).join(', ')
+      throw new CaskadeError(
+        'CASKADE_UNKNOWN_INDEX',
+        `there is no index ${name}: ${names ? `there are ${names}` : 'create it first'}`,
+      )
+    }
+    if (index.building === undefined) return index
+    throw new CaskadeError(
+      'CASKADE_INDEX_NOT_READY',
+      `the index ${name} is being built, and has ${index.building.scanned} records so far: try again later`,
+    )
+  }
+
+  /** If the index was dropped during a read, its entries may have been incomplete. */
+  #checkSame({ name, number }: CatalogIndex): void {
+    if (this.#ready(name).number !== number)
+      throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} was built again meanwhile: try again`)
+  }
+
+  async query(name: string, query: IndexQuery = {}): Promise<IndexPage> {
+    checkIndexQuery(query)
+    const index = this.#ready(name)
+    const range = new IndexRange(index, query)
+    const { gte, lt } = range
+    const { reverse, cursor } = query
+    const limit = Math.min(query.limit ?? pageRecordsMax, pageRecordsMax)
+    let after = cursor === undefined ? undefined : range.keyOf(cursor)
+    const entries: Entry[] = []
+    if (range.isEmpty || limit === 0) return { entries }
+    let bytes = 0
+    for (let listings = 0; listings < listingsMax && entries.length < limit && bytes < pageBytes; listings++) {
+      const page = await this.#source.list({
+        gte,
+        lt,
+        after,
+        reverse,
+        limit: limit - entries.length,
+        withRecords: true,
+      })
+      const isSure = page.isOfOneMoment === true && !range.isInexact
+      for (const entry of page.entries) {
+        bytes += entry.value.length
+        if (!isSure && !range.matches(entry)) continue
+        entry.key = recordKeyOf(entry.key)
+        entries.push(entry)
+      }
+      after = page.last
+      if (after === undefined) break
+    }
+    this.#checkSame(index)
+    return after === undefined ? { entries } : { entries, cursor: range.cursorAfter(after) }
+  }
+
+  /** First through the records, then through the entries. The place in a cursor is 0 or 1 for these, and the last key. */
+  async check(name: string, cursor?: string): Promise<IndexCheck> {
+    const index = this.#ready(name)
+    const shape = IndexShape.of(index)
+    const purpose = `check ${index.number}`
+    const place = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
+    const ofEntries = place[0] === 1
+    const gte = bytesOf(shape.entryPrefix)
+    const range = ofEntries ? { gte, lt: prefixSuccessor(gte) } : shape.keys
+    const { entries, last } = await this.#source.list({
+      ...range,
+      after: place.length > 1 ? place.subarray(1) : undefined,
+    })
+    const keys = entries.map(({ key }) => key).filter((key) => ofEntries || shape.covers(key, 0, key.length))
+    const found = await this.#source.work({ action: ofEntries ? 'find-extra' : 'find-missing', index, keys })
+    this.#checkSame(index)
+    const next = last === undefined ? Uint8Array.of(1) : Buffer.concat([place.subarray(0, 1), last])
+    return {
+      ...(ofEntries
+        ? { records: 0, entries: keys.length, missing: [], extra: found }
+        : { records: keys.length, entries: 0, missing: found, extra: [] }),
+      ...(!(ofEntries && last === undefined) && { cursor: encodeCursor(shape, purpose, next) }),
+    }
+  }
+}
+
+async function refuse(): Promise<never> {
+  throw new CaskadeError(
+    'CASKADE_WRONG_STORE',
+    'a bitcask store has no indexes, which need its keys in order: turn it into an lsm store with "caskade convert"',
+  )
+}
+
+const none: StoreIndexes = {
+  create: refuse,
+  drop: async () => false,
+  list: async () => [],
+  query: refuse,
+  check: refuse,
+}
+
+/** A Bitcask store has none, and refuses to make one. */
+export const indexesOf = (store: Pick<Store, 'catalog'>): StoreIndexes => store.catalog?.indexes ?? none
