@@ -19,6 +19,7 @@ import {
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
+import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { runMembersRead } from '../keyspace/collection-read.js'
 import { CommandArguments } from '../keyspace/command-arguments.js'
@@ -36,7 +37,6 @@ import { partitionError } from './partition-error.js'
 import { batchVersion } from './published-message-format.js'
 import { ReplyLanes } from './reply-lanes.js'
 import type { KeyObserver } from './route.js'
-import { type Runtime, realRuntime } from './runtime.js'
 
 export interface Answer {
   readonly reply: Uint8Array

@@ -3,7 +3,6 @@ import { encodeFence } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { partitionError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
-import { sleep } from './runtime.js'
 
 /** By the number of partitions, then by partition: the first hash tag that leads there. */
 const tags = new Map<number, Map<number, string>>()
@@ -51,7 +50,7 @@ export async function runOnce(
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {
         if (!hasCode(error, 'CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_DISK_FULL')) throw error
-        return sleep(runtime, 50)
+        return runtime.sleep(50)
       })
     if (answer === undefined) continue
     // No reply of Redis is as short as that of a fence.

@@ -5,6 +5,7 @@
 import type { Asker, Now, RunCommand, RunningNode } from '@caskade/cluster'
 import { Command as ClusterCommand, type CoordinatedNode, type ModelStrongStore } from '@caskade/cluster/testing'
 import type { Store } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
 import { keyName } from '../keyspace/keys.js'
 import { unobserved } from '../keyspace/operations.js'
 import { encodeRedisCommand } from '../keyspace/passed-command-format.js'
@@ -28,7 +29,6 @@ import { GarbageCollector } from '../routing/collections/garbage-collector.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
 import { KeyWaits } from '../routing/key-waits.js'
 import { Partitions } from '../routing/partitions.js'
-import type { Runtime } from '../routing/runtime.js'
 import { StrongRoute } from '../routing/strong-route.js'
 
 /** What the simulator gives a process. Its tasks wait while it is paused, and are dropped when it has ended. */
@@ -182,6 +182,10 @@ export class SimulatedServer {
           isCancelled = true
         }
       },
+      wallMs: () => host.now().wallMs,
+      sleep: (ms) => new Promise((resolve) => host.after(Math.max(ms, 1), resolve)),
+      nextTurn: () => new Promise((resolve) => host.after(0, resolve)),
+      random: this.#options.random,
       soon: (task) => host.after(0, task),
       uniqueName: () => String(this.#uniqueNumber()),
     }

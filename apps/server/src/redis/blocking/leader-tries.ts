@@ -2,7 +2,6 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../keyspace/passed-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { runOnce } from '../../routing/run-once.js'
-import { sleep } from '../../routing/runtime.js'
 import type { Command } from '../command.js'
 import { lockedKeys } from '../command-request.js'
 import { isNothing, type Waiter } from './waiter.js'
@@ -69,7 +68,7 @@ export class LeaderTries {
       return await runOnce(partitions, keys, bytes, () => session.closed)
     } catch (error) {
       if (!(error instanceof RequestError) || error.code !== 'CASKADE_UNAVAILABLE') throw error
-      await sleep(partitions.runtime, pauseMs)
+      await partitions.runtime.sleep(pauseMs)
       this.#waiter.wake()
       return undefined
     }

@@ -1,6 +1,6 @@
+import type { Runtime } from '@caskade/engine/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyName, storedKey } from '../../keyspace/keys.js'
-import type { Runtime } from '../../routing/runtime.js'
 import { type Command, keyIndexes } from '../command.js'
 import type { Session } from '../session.js'
 

@@ -6,7 +6,6 @@ import { keyName, withPauses } from '../../keyspace/keys.js'
 import { decodeVersions, entryAt } from '../../keyspace/passed-command-format.js'
 import type { EntryPage } from '../buckets/bucket-listing.js'
 import type { Router } from '../router.js'
-import { sleep } from '../runtime.js'
 
 type NodeParts = Pick<Router, 'store' | 'partitions' | 'route' | 'runtime'>
 
@@ -91,7 +90,7 @@ export class GarbageCollector {
         )
         found.push(...entries.filter((owner) => this.#looksLikeGarbage(owner)))
         after = last
-        if (after !== undefined) await sleep(runtime, this.#pause * Math.min(runtime.nowMs() - startMs, 2 * stepMsMax))
+        if (after !== undefined) await runtime.sleep(this.#pause * Math.min(runtime.nowMs() - startMs, 2 * stepMsMax))
         if (this.#onFailure === undefined) return
         if (after !== undefined && found.length < recordsPerStep) continue
         if (found.length > 0) this.#pause = wokenPause
@@ -154,7 +153,7 @@ export class GarbageCollector {
       const { entries, last }: EntryPage = await list(after)
       yield entries
       after = last
-      if (after !== undefined) await sleep(this.#router.runtime, 1)
+      if (after !== undefined) await this.#router.runtime.sleep(1)
     }
   }
 
@@ -193,7 +192,7 @@ async function listHere(
     if (runtime.nowMs() <= endMs && entries.length < recordsPerStep) continue
     if (Buffer.compare(entry.key, after) !== 0) return { entries, last: entry.key }
     // A new scan would also have to sort what is written meanwhile, and might never begin.
-    await sleep(runtime, pause() * stepMsMax)
+    await runtime.sleep(pause() * stepMsMax)
     endMs = runtime.nowMs() + stepMsMax
   }
   return { entries, last: undefined }
