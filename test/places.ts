@@ -1,6 +1,6 @@
+import { ServerProcess } from '@caskade/server/processes'
 import { createTestCluster } from '@caskade/server/testing'
 import { expect } from 'vitest'
-import { ServerProcess } from './server-process.js'
 import { TemporaryDirectory } from './temporary-directory.js'
 
 /** A node that clients of a test connect to. */

@@ -4,6 +4,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import type { TestCluster } from '@caskade/server/testing'
 import { type Database, open } from 'caskade'
 import { expect, test } from 'vitest'
+import { newestCursor } from '../change-stream.js'
 import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf } from './served.js'
 
@@ -18,11 +19,6 @@ async function whileStopped(cluster: TestCluster, work: (directory: string) => v
   for (const { number } of cluster.nodes) work(`${cluster.directory}/node-${number}`)
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
   await cluster.ready()
-}
-
-async function newestCursor(db: Database): Promise<string> {
-  const state = await db.history()
-  return state.isOn ? state.newest : expect.fail('history is off')
 }
 
 async function firstChange(db: Database, since: string) {
@@ -53,7 +49,7 @@ test.each([1, 3])(
     await db.put('kept', 1)
     const runner = new Runner(db, target, { pieceEveryMs: 100 })
     await runner.reach(1)
-    const shared = await newestCursor(db)
+    const shared = await newestCursor(cluster.node(1).server.http.port)
     await whileStopped(cluster, copy)
     await db.batch([
       { type: 'put', key: 'undone', value: 1 },
@@ -61,7 +57,7 @@ test.each([1, 3])(
     ])
     const abandoned = new Date(Date.now() + 1)
     await runner.reach(abandoned.getTime())
-    const lost = [(await firstChange(db, shared)).cursor, await newestCursor(db)]
+    const lost = [(await firstChange(db, shared)).cursor, await newestCursor(cluster.node(1).server.http.port)]
     expect([runner.count('gap'), runner.count('base')]).toEqual([0, 1])
 
     await whileStopped(cluster, putBack)

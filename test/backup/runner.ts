@@ -10,9 +10,9 @@ import {
   type RestoreOptions,
   restore,
 } from '@caskade/backup'
+import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, onTestFinished } from 'vitest'
-import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 export const { writeKey, restoreKey } = newKeys()

@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process'
+import { caskadePath } from '@caskade/server/processes'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { open, type RemoteDatabase } from 'caskade'
 import { onTestFinished } from 'vitest'
-import { caskadePath } from '../server-process.js'
 
 export const timeoutMs = 60_000
 

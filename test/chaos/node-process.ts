@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Address } from '@caskade/cluster'
 import { freePorts } from '@caskade/loadgen/testing'
+import { nodeFlags, type ServerOptions, ServerProcess } from '@caskade/server/processes'
 import { NodeClient, type TargetNode } from '@caskade/server/verify'
-import { nodeFlags, type ServerOptions, ServerProcess } from '../server-process.js'
 import type { Machines } from './machines.js'
 
 /** The end of a run may have to wait for a repair. */

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
+import { caskadePath } from '@caskade/server/processes'
 import { succeedsWithin } from '@caskade/server/verify'
-import { caskadePath } from '../server-process.js'
 import type { Machines } from './machines.js'
 import { NodeProcess } from './node-process.js'
 

@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 import { rounds } from '@caskade/engine/testing'
 import { loadgenMain } from '@caskade/loadgen'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test } from 'vitest'
-import { caskadePath, ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const run = promisify(execFile)

@@ -1,6 +1,6 @@
 import { freePorts } from '@caskade/loadgen/testing'
+import { ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 interface Found {

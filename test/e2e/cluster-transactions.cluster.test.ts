@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { freePorts } from '@caskade/loadgen/testing'
+import { ServerProcess } from '@caskade/server/processes'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const directory = new TemporaryDirectory()

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { caskadePath } from '../server-process.js'
+import { caskadePath } from '@caskade/server/processes'
 
 /** It needs root, ip and curl. */
 export const canRunContainers: boolean =

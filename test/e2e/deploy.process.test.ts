@@ -5,9 +5,9 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@caskade/loadgen/testing'
 import { startNode } from '@caskade/server'
+import { caskadePath } from '@caskade/server/processes'
 import { validate } from 'dockerfile-utils'
 import { expect, test } from 'vitest'
-import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 // The files for operators in deploy/.

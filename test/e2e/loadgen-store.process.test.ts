@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { loadgenMain } from '@caskade/loadgen'
+import { caskadePath } from '@caskade/server/processes'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { caskadePath } from '../server-process.js'
 
 const paint = { bold: String, dim: String, red: String, yellow: String }
 let before: string | undefined

@@ -4,9 +4,9 @@ import { Agent, get } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { freePorts } from '@caskade/loadgen/testing'
+import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test } from 'vitest'
 import { runtimes } from '../packed/runtimes.js'
-import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 test.for(runtimes.filter(({ name }) => name === 'Deno'))(

@@ -1,6 +1,6 @@
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
+import { ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 test('after kill -9, each script has all its writes or none, and answered ones have all', async () => {

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStore } from '@caskade/engine'
+import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 // Linux has all of 127.0.0.0/8. On an address of their own, the nodes can have a run of fixed ports.

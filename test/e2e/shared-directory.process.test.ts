@@ -1,8 +1,8 @@
 import { join } from 'node:path'
+import { ServerProcess } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { createClient } from 'redis'
 import { expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 test('a server reads what open() of the package caskade has written, and the other way round', async () => {

@@ -1,6 +1,6 @@
+import { ServerProcess } from '@caskade/server/processes'
 import { Redis } from 'ioredis'
 import { describe, expect, test } from 'vitest'
-import { ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 describe('the time of a write', () => {

@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type NodeConfig, startNode } from '@caskade/server'
+import { caskadePath } from '@caskade/server/processes'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Cluster, Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
-import { caskadePath } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const clusterSecret = { secrets: ['only the nodes know this'] }

@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { newEncryptionKey } from '@caskade/engine'
+import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, test } from 'vitest'
 import { scratch } from '../backup/runner.js'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
-import { caskadePath } from '../server-process.js'
 import { filesWith, fingerprintOf } from './files.js'
 
 function run(program: string, args: readonly string[]): Promise<{ code: unknown; text: string }> {

@@ -6,11 +6,11 @@ import { backup, restore } from '@caskade/backup'
 import { fileKeys, newEncryptionKey } from '@caskade/engine'
 import { RespClient } from '@caskade/loadgen/testing'
 import { startNode } from '@caskade/server'
+import { caskadePath } from '@caskade/server/processes'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
 import { restoreKey, scratch, writeKey } from '../backup/runner.js'
-import { caskadePath } from '../server-process.js'
 import { filesWith, fingerprintOf } from './files.js'
 
 const known = ['known-key', 'known-value', btoa('known-key')]

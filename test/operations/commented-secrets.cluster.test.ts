@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '@caskade/loadgen/testing'
+import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { builtRelease, whyNotBuildable } from '../released-program.js'
-import { caskadePath, ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { patience } from './machines.js'
 

@@ -3,8 +3,8 @@ import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, wr
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand, freePorts, RespClient } from '@caskade/loadgen/testing'
+import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { caskadePath, ServerProcess } from '../server-process.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { patience } from './machines.js'
 

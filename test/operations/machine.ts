@@ -1,11 +1,11 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { NodeConfig } from '@caskade/server'
+import { nodeFlags, Program } from '@caskade/server/processes'
 
 const entry = fileURLToPath(new URL('./machine-main.js', import.meta.url))
 
@@ -36,12 +36,10 @@ export class Machine {
   /** These two count from the next start on. */
   config: Partial<NodeConfig>
   clockOffsetMs = 0
-  /** Of the latest start, with the log. */
-  output = ''
   /** Resolves when the process has ended. */
   ended: Promise<unknown> = Promise.resolve()
   readonly #directory: string
-  #process: ChildProcess | undefined
+  #process: Program | undefined
 
   constructor(directory: string, ports: Ports, config: Partial<NodeConfig>) {
     this.#directory = directory
@@ -66,28 +64,27 @@ export class Machine {
     return `/proc/${this.#process!.pid}/cwd/disk`
   }
 
+  /** Of the latest start, with the log. */
+  get output(): string {
+    return this.#process?.output ?? ''
+  }
+
   get isRunning(): boolean {
-    return this.#process !== undefined
+    return this.#process !== undefined && this.#process.exit === undefined
   }
 
   /** Resolves when the node is ready. If it ends before, rejects with its output. */
   async start(): Promise<void> {
     const cwd = this.#directory
     while (execFileSync('losetup', ['--associated', 'image'], { cwd }).length > 0) await delay(20)
-    const node = [process.execPath, entry, JSON.stringify([this.config, this.clockOffsetMs])]
-    const child = spawn('unshare', ['--mount', 'sh', '-c', boot, 'sh', ...node], { cwd })
-    this.#process = child
-    this.output = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (this.output += chunk))
-    this.ended = once(child, 'close').then(() => (this.#process = undefined))
-    while (!this.output.includes('The node is ready.')) {
-      if (!this.isRunning) throw new Error(this.output)
-      await delay(20)
-    }
+    const node = [process.execPath, ...nodeFlags, entry, JSON.stringify([this.config, this.clockOffsetMs])]
+    this.#process = new Program(['unshare', '--mount', 'sh', '-c', boot, 'sh', ...node], { cwd })
+    this.ended = this.#process.ended
+    await this.#process.printed(/The node is ready/)
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.#process?.kill(signal)
+    this.#process?.child.kill(signal)
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {

@@ -1,7 +1,5 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { freePorts } from '@caskade/loadgen/testing'
-import { caskadePath } from '../server-process.js'
+import { caskadePath, Program } from '@caskade/server/processes'
 
 export interface Demo extends AsyncDisposable {
   /** Of the first node. */
@@ -13,16 +11,13 @@ export interface Demo extends AsyncDisposable {
 export async function startDemo(ports?: [resp: number, http: number, peer: number]): Promise<Demo> {
   const [resp, http, peer] = ports ?? (await freePorts(3))
   const flags = Object.entries({ resp, http, peer }).map(([name, port]) => `--${name}-port=${port}`)
-  const child = spawn(process.execPath, [caskadePath, 'demo', ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
-  const ended = once(child, 'close')
-  let output = ''
-  while (!output.includes('Ctrl-C')) output += (await once(child.stdout, 'data'))[0]
+  const demo = new Program([process.execPath, caskadePath, 'demo', ...flags])
+  const { output } = await demo.printed(/Ctrl-C/)
   return {
     url: /Open (\S+) in a browser/.exec(output)![1]!,
     respPort: Number(/redis-cli -p (\d+)/.exec(output)![1]),
     async [Symbol.asyncDispose]() {
-      child.kill()
-      await ended
+      await demo.signal('SIGTERM')
     },
   }
 }

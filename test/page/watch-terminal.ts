@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { caskadePath } from '@caskade/server/processes'
 import xterm, { type Terminal } from '@xterm/headless'
-import { caskadePath } from '../server-process.js'
 
 /** `script` of util-linux gives a command a terminal. */
 export const hasScript = spawnSync('script', ['--version']).status === 0

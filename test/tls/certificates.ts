@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { caskadePath } from '../server-process.js'
+import { caskadePath } from '@caskade/server/processes'
 
 /** Has `caskade cert` make an authority, and a certificate for 127.0.0.1 that clients can show too. */
 export function makeCertificates(directory: string) {

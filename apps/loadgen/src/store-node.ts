@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { listenOnce, replyToPing } from './ports.js'
 import type { StoreKind } from './settings.js'
 import type { Target } from './target-socket.js'
 
@@ -50,13 +50,14 @@ export class StoreNode implements AsyncDisposable {
 
   /** Resolves when the node answers. If it does not, the error contains what it printed. */
   static async start(store: StoreKind, triesLeft = 3): Promise<StoreNode> {
-    const node = new StoreNode(store, await freePort(), await freePort())
+    const node = new StoreNode(store, await listenOnce(0), await listenOnce(0))
     let end: string | undefined
     void node.#ended.then((reason) => {
       end = reason
     })
     const deadline = performance.now() + readyMs
-    while (!(await answers(node.resp))) {
+    // Any reply counts: a node with a password answers with an error.
+    while ((await replyToPing(node.resp.port)) === undefined) {
       if (end === undefined && performance.now() < deadline) {
         await delay(20)
         continue
@@ -78,27 +79,4 @@ export class StoreNode implements AsyncDisposable {
     await this.#ended
     rmSync(this.#directory, { recursive: true, force: true })
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, '127.0.0.1', resolve))
-  const address = server.address()
-  await new Promise((resolve) => server.close(resolve))
-  if (address === null || typeof address === 'string') throw new Error('no free port')
-  return address.port
-}
-
-/** Any answer to PING counts: a node with a password answers with an error. */
-function answers({ host, port }: Target): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, host, () => socket.write('PING\r\n'))
-    const done = (answer: boolean) => {
-      socket.destroy()
-      resolve(answer)
-    }
-    socket.once('data', () => done(true))
-    socket.once('error', () => done(false))
-    socket.once('close', () => done(false))
-  })
 }

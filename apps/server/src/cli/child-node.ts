@@ -1,6 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import type { SettingValue } from '../config/setting-type.js'
 import { type SettingName, variableOf } from '../config/settings.js'
@@ -89,12 +88,3 @@ export function childrenTable(children: readonly ChildNode[], { withData = false
 
 /** The default ports for Redis, HTTP and other nodes follow each other, so each node has those of the one before plus 3. */
 export const portOfChild = (first: number, index: number): number => (first === 0 ? 0 : first + 3 * index)
-
-/** Rejects if the port is taken. For 0, it returns a free one. */
-export async function listenOnce(port: number, host = '127.0.0.1'): Promise<number> {
-  const server = createServer((socket) => socket.destroy()).listen(port, host)
-  await once(server, 'listening')
-  const address = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return address.port
-}

@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { memoryLimitBytes } from '@caskade/engine'
+import { listenOnce } from '@caskade/loadgen/internal'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import { ChildNode, type ChildSettings, listenOnce, portOfChild } from './child-node.js'
+import { ChildNode, type ChildSettings, portOfChild } from './child-node.js'
 import { NodeClient } from './node-client.js'
 
 export interface DemoPorts {

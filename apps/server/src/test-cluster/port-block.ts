@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
-import { createServer, type Server } from 'node:net'
+import type { Server } from 'node:net'
+import { holdPort, listenOnce } from '@caskade/loadgen/internal'
 
 /** Linux, macOS and Windows hand out no port below 32768 by themselves. */
 const firstPort = 28_000
@@ -27,8 +28,8 @@ export class PortBlock {
       const ports = Array.from({ length: blockLength - 1 }, (_, i) => first + 1 + i)
       let mark: Server | undefined
       try {
-        mark = await listen(first, host)
-        for (const port of ports) await close(await listen(port, host))
+        mark = await holdPort(first, host)
+        for (const port of ports) await listenOnce(port, host)
         return new PortBlock(mark, ports)
       } catch (error) {
         if (mark !== undefined) await close(mark)
@@ -42,13 +43,6 @@ export class PortBlock {
   release(): Promise<void> {
     return close(this.#mark)
   }
-}
-
-function listen(port: number, host: string): Promise<Server> {
-  const server = createServer((socket) => socket.destroy()).unref()
-  return new Promise((resolve, reject) =>
-    server.once('error', reject).listen({ port, host, exclusive: true }, () => resolve(server)),
-  )
 }
 
 const close = (server: Server): Promise<void> => new Promise((resolve) => server.close(() => resolve()))

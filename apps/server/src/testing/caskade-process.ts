@@ -1,13 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { PassThrough, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { onTestFinished } from 'vitest'
 import { main, withCommand } from '../cli/main.js'
+import { caskadePath, Program } from './server-process.js'
 import { testNode } from './test-node.js'
 
-const bin = fileURLToPath(new URL('../bin/caskade.js', import.meta.url))
 // Without CASKADE_* variables of the user who runs the tests.
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_')))
 
@@ -22,17 +19,6 @@ interface RunOptions {
   input?: string | Buffer
   /** Only for commands that run in this process. */
   isTerminal?: boolean
-}
-
-function start(args: readonly string[], { env = {} }: RunOptions): { child: ChildProcess; ended: Promise<Run> } {
-  const child = spawn(process.execPath, [bin, ...args], { env: { ...environment, ...env } })
-  const out: Buffer[] = []
-  const err: Buffer[] = []
-  child.stdout!.on('data', (chunk: Buffer) => out.push(chunk))
-  child.stderr!.on('data', (chunk: Buffer) => err.push(chunk))
-  const text = (chunks: Buffer[]) => Buffer.concat(chunks).toString()
-  const ended = once(child, 'close').then(([code]) => ({ code: code as number | null, out: text(out), err: text(err) }))
-  return { child, ended }
 }
 
 /** Runs `caskade` with these arguments until it ends: a node in its own process, other commands in this one. */
@@ -51,13 +37,24 @@ export async function caskade(args: readonly string[], options: RunOptions = {})
 }
 
 /** Starts `caskade` with these arguments. */
-export function startCaskade(args: readonly string[], options: RunOptions = {}) {
-  const run = start(args, options)
-  onTestFinished(async () => {
-    if (run.child.exitCode === null && run.child.signalCode === null) run.child.kill('SIGKILL')
-    await run.ended
-  })
-  return run
+export function startCaskade(args: readonly string[], { env }: RunOptions = {}) {
+  const unset = Object.fromEntries(Object.keys(process.env).map((name) => [name, undefined]))
+  const program = new Program([process.execPath, caskadePath, ...args], { env: { ...unset, ...environment, ...env } })
+  onTestFinished(() => program[Symbol.asyncDispose]())
+  const { child } = program
+  const [out, err] = [textOf(child.stdout!), textOf(child.stderr!)]
+  return {
+    program,
+    child,
+    out,
+    ended: program.ended.then((): Run => ({ code: child.exitCode, out: out(), err: err() })),
+  }
+}
+
+function textOf(stream: Readable): () => string {
+  const chunks: Buffer[] = []
+  stream.on('data', (chunk: Buffer) => chunks.push(chunk))
+  return () => Buffer.concat(chunks).toString()
 }
 
 const commandsFor =
@@ -75,15 +72,8 @@ export async function nodeWithCommands(start = testNode) {
 export async function startServer(dataDir: string, ...args: string[]) {
   const ports = ['--resp-port', '0', '--http-port', '0', '--peer-port', '0']
   const run = startCaskade(['server', '--data-dir', dataDir, ...ports, ...args])
-  let seen = ''
-  const ready = new Promise<void>((resolve) => {
-    run.child.stdout!.on('data', (chunk: Buffer) => {
-      seen += chunk
-      if (seen.includes('Ctrl-C')) resolve()
-    })
-  })
-  const early = await Promise.race([ready, run.ended])
-  if (early !== undefined) throw new Error(`the node ended: ${early.err}`)
+  await run.program.printed(/Ctrl-C/)
+  const seen = run.out()
   const url = /HTTP +(http:\S+)/.exec(seen)![1]!
   const respPort = Number(/Redis +\S+:(\d+)/.exec(seen)![1])
   return { ...run, url, respPort, summary: seen, caskade: commandsFor(url) }

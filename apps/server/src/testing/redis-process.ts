@@ -1,9 +1,9 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '@caskade/loadgen/testing'
+import { Program } from './program.js'
 
 function majorOf(program: string): number {
   try {
@@ -25,13 +25,11 @@ export class RedisProcess {
   readonly port: number
   /** It has the files of the server. */
   readonly directory: string
-  readonly #process: ChildProcess
-  readonly #closed: Promise<unknown>
+  readonly #process: Program
 
-  private constructor(port: number, process: ChildProcess, directory: string) {
+  private constructor(port: number, process: Program, directory: string) {
     this.port = port
     this.#process = process
-    this.#closed = once(process, 'close')
     this.directory = directory
   }
 
@@ -40,27 +38,12 @@ export class RedisProcess {
     const port = await freePort()
     const options = { port, bind: '127.0.0.1', save: '', appendonly: 'no', dir: directory }
     const flags = Object.entries({ ...options, 'proto-max-bulk-len': 8 * 1024 * 1024, ...settings })
-    const child = spawn(
-      program,
-      flags.flatMap(([name, value]) => [`--${name}`, String(value)]),
-    )
-    const redis = new RedisProcess(port, child, directory)
-    let log = ''
-    const ready = new Promise<boolean>((resolve) => {
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk) => {
-          log = log.slice(-2000) + chunk
-          if (/Ready to accept/i.test(log)) resolve(true)
-        })
-    })
-    if ((await Promise.race([ready, redis.#closed])) === true) return redis
-    await redis.stop()
-    throw new Error(`${program} did not start:\n${log}`)
+    const child = new Program([program, ...flags.flatMap(([name, value]) => [`--${name}`, String(value)])])
+    return new RedisProcess(port, await child.printed(/Ready to accept/i), directory)
   }
 
   async stop(): Promise<void> {
-    this.#process.kill('SIGKILL')
-    await this.#closed
+    await this.#process.signal('SIGKILL')
     rmSync(this.directory, { recursive: true, force: true })
   }
 }

@@ -1,0 +1,2 @@
+/* `@caskade/loadgen/internal`: for the other packages of Caskade. It promises nothing. */
+export { holdPort, listenOnce, replyToPing } from './ports.js'

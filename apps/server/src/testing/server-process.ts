@@ -1,0 +1,69 @@
+/* `@caskade/server/processes`: starts nodes and other servers for the tests and benchmarks. Not published. */
+import { fileURLToPath } from 'node:url'
+import { replyToPing } from '@caskade/loadgen/internal'
+import { freePorts } from '@caskade/loadgen/testing'
+import { nodeFlags } from '../node-flags.js'
+import { Program } from './program.js'
+
+export { nodeFlags, Program }
+
+/** The compiled command `caskade`. */
+export const caskadePath: string = fileURLToPath(new URL('../bin/caskade.js', import.meta.url))
+
+export interface ServerOptions {
+  directory: string
+  /** Default: `caskadePath`. */
+  program?: string
+  args?: readonly string[]
+  /** Default: a free one. */
+  respPort?: number
+  httpPort?: number
+  /** Where it answers, if `args` make it listen elsewhere than on 127.0.0.1. */
+  host?: string
+  /** A command that runs Node in its own process, such as `nsenter`. */
+  wrapper?: readonly string[]
+  /** Default: `nodeFlags`, which saves the node a restart with them. */
+  nodeArgs?: readonly string[]
+  env?: Readonly<Record<string, string>>
+  readyTimeoutMs?: number
+}
+
+export const answersPing = async (port: number, host?: string): Promise<boolean> =>
+  (await replyToPing(port, host)) === '+PONG\r\n'
+
+/** `caskade server` in a process of its own, on free loopback ports. */
+export class ServerProcess extends Program {
+  readonly directory: string
+  readonly respPort: number
+  readonly httpPort: number
+  readonly #options: ServerOptions
+
+  private constructor(options: ServerOptions, respPort: number, httpPort: number) {
+    const { directory, program = caskadePath, args = [], wrapper = [], nodeArgs = nodeFlags, env } = options
+    const flags = ['--data-dir', directory, '--resp-port', String(respPort), '--http-port', String(httpPort), ...args]
+    super([...wrapper, process.execPath, ...nodeArgs, program, 'server', ...flags], { env })
+    this.#options = options
+    this.directory = directory
+    this.respPort = respPort
+    this.httpPort = httpPort
+  }
+
+  /** Starts the process without waiting for its first answer. */
+  static async spawn(options: ServerOptions): Promise<ServerProcess> {
+    const [respPort, httpPort] = await freePorts(2)
+    return new ServerProcess(options, options.respPort ?? respPort!, options.httpPort ?? httpPort!)
+  }
+
+  /** Starts the process, and waits until it is ready. */
+  static async start(options: ServerOptions): Promise<ServerProcess> {
+    const server = await ServerProcess.spawn(options)
+    await server.ready()
+    return server
+  }
+
+  /** Resolves when it answers PING. If it ends or does not answer, rejects with its output. */
+  async ready(): Promise<void> {
+    const { readyTimeoutMs = 60_000, host } = this.#options
+    await this.until(() => answersPing(this.respPort, host), { timeoutMs: readyTimeoutMs })
+  }
+}
