@@ -34,6 +34,9 @@ export interface KeydirScanOptions<T extends object> {
 /** A sort key is the fingerprint of an entry, times this, plus the entry's position: more than any slot has entries. */
 const positions = 2 ** 30
 const noOrder = new Float64Array(0)
+/** `prepareStep` passes so many records that have expired or are outside of the range. */
+const skippedPerStep = 1024
+const paused: unique symbol = Symbol('paused')
 
 /**
  * Yields the records of a read view by slot, then by fingerprint (the upper bits of the key's hash), then by key. The
@@ -56,6 +59,10 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   /** The key to continue after, until its slot has been entered. */
   #resume: Uint8Array | undefined
   #released = false
+  /** The result of the next step, if `prepareStep` has found it. */
+  #ahead: T | undefined | typeof paused = paused
+  #skipsLeft = skippedPerStep
+  #passedKey: Uint8Array | undefined
 
   constructor(keydir: Keydir, view: ReadView, options: KeydirScanOptions<T>) {
     this.#keydir = keydir
@@ -74,16 +81,28 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   }
 
   next(): IteratorResult<T, undefined> {
-    if (this.#released) return { done: true, value: undefined }
+    while (!this.prepareStep());
+    const entry = this.#ahead
+    this.#ahead = paused
+    if (this.#released || entry === undefined) return this.return()
+    this.#left--
+    return { done: false, value: entry as T }
+  }
+
+  /** See `Scan.prepareStep`. */
+  prepareStep(): boolean {
+    if (this.#released || this.#ahead !== paused) return true
     try {
-      const entry = this.#left > 0 ? this.#step() : undefined
-      if (entry === undefined) return this.return()
-      this.#left--
-      return { done: false, value: entry }
+      this.#ahead = this.#left > 0 ? this.#step() : undefined
+      return this.#ahead !== paused
     } catch (error) {
       this.return()
       throw error
     }
+  }
+
+  passedKey(): Uint8Array | undefined {
+    return this.#passedKey
   }
 
   return(): IteratorResult<T, undefined> {
@@ -94,12 +113,16 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     return { done: true, value: undefined }
   }
 
-  #step(): T | undefined {
+  #step(): T | undefined | typeof paused {
     for (;;) {
       while (this.#next < this.#order.length) {
         const i = this.#order[this.#next++]! % positions
         this.#load(i)
         if (this.#isVisible()) return this.#options.take(this.#record)
+        if (--this.#skipsLeft > 0) continue
+        this.#skipsLeft = skippedPerStep
+        this.#passedKey = this.#keyOf(i)
+        return paused
       }
       if (!this.#nextSlot()) return undefined
     }

@@ -1,25 +1,18 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
-import { hiddenPrefix, hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
+import { hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
 import { scanRange } from '../../scan-range.js'
+import { isOfCollection, kindOf, pageKeys } from '../../spaces.js'
 import type { BorrowedRecord, KeyRange, Store } from '../../store.js'
-import { valueTag } from '../../value-tag.js'
 import { Collection, type CollectionRecords, collectionTypeOf, defaultPageBytes } from './collection.js'
 import { damagedCollection, decodeHead, inSpace, pagesPrefix } from './collection-format.js'
 
 /* For those who read, copy or delete the records of a store without being commands over collections. */
 
-/** The pages and the owner records. */
-export const pageKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
-  gte: hiddenPrefix(hiddenSpace.page),
-  lt: hiddenPrefix(hiddenSpace.owner + 1),
-}
+export { isOfCollection, pageKeys }
 
 /** Whether it is in `pageKeys`. */
 export const isPageKey = (key: Uint8Array): boolean => hiddenSpaceOf(key, 0, key.length) >> 1 === hiddenSpace.page >> 1
-
-/** Whether a record with this tag is a head, a page or an owner record. */
-export const isOfCollection = (tag: number): boolean => tag >= valueTag.hash && tag <= valueTag.page
 
 const refuse = (): never => {
   throw new TypeError('this collection is only for reading')
@@ -71,7 +64,7 @@ export function rangesSparingPages(store: Store, range: KeyRange): KeyRange[] {
   const isAll = !lower?.length && upper === undefined
   const isApart = (lower && compareBytes(lower, lt) >= 0) || (upper && compareBytes(upper, gte) <= 0)
   if (isAll || isApart || store.isFormatRaised !== true) return [range]
-  if ([...store.scan({ gte, lt, limit: 1, keysOnly: true })][0]?.tag !== valueTag.page) return [range]
+  if (kindOf([...store.scan({ gte, lt, limit: 1, keysOnly: true })][0]?.tag ?? 0) !== 'page') return [range]
   const ranges: KeyRange[] = []
   if (!lower || compareBytes(lower, gte) < 0) ranges.push({ ...(lower && { gte: lower }), lt: gte })
   if (!upper || compareBytes(lt, upper) < 0) ranges.push({ gte: lt, ...(upper && { lt: upper }) })
