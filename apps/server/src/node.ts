@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import type { Store } from '@caskade/engine'
+import { inTurns } from '@caskade/engine/internal'
 import { ClockWatch } from './admin/clock-watch.js'
 import { ClusterView } from './admin/cluster-view.js'
 import { LiveView } from './admin/live/live-view.js'
@@ -24,6 +25,7 @@ import { bindRefusal, clientBufferBytes, type NodeConfig, resolveNodeConfig } fr
 import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
+import { estimatedKeys } from './keyspace/database-sizes.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
 import { openPorts } from './open-ports.js'
 import { defaultLimits } from './redis/resp-limits.js'
@@ -254,7 +256,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           userRisks: resp.users.risks,
           transit: unsafeInTransit(),
         }),
-        status: () => ({
+        status: async () => ({
           version,
           pid: process.pid,
           clockMs: config.clock(),
@@ -268,7 +270,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           http: { host: config.httpHost, port: ports?.http ?? config.httpPort },
           tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
           residentMemoryBytes: process.memoryUsage.rss(),
-          store: store.stats(),
+          store: { ...store.stats(), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
           backup: backups.target.reported,
           history: router.history.figures(config.clock()),
         }),

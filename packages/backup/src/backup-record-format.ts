@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { copyBytes, type Entry, valueTag, versionMin } from '@caskade/engine'
+import { copyBytes, type Entry, versionMin } from '@caskade/engine'
 
 /*
  * docs/operations/backup-formats.md#backup-record-format
@@ -28,9 +28,6 @@ export interface BackupRecord {
   /** Of a change: the hybrid time of its commit. Otherwise 0. */
   readonly time: number
 }
-
-/** The numbers that users see count a collection as one record, without its pages. */
-export const isCounted = ({ tag }: Pick<BackupRecord, 'tag'>): boolean => tag !== valueTag.page
 
 export const recordOf = (entry: Entry, kind: 'put' | 'sibling' = 'put'): BackupRecord => ({
   kind,

@@ -1,7 +1,8 @@
 import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
 import { wallMsOf } from '@caskade/engine'
-import { decodeRecords, isCounted } from './backup-record-format.js'
+import { recordIs } from '@caskade/engine/internal'
+import { decodeRecords } from './backup-record-format.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { definitionsIn } from './index-definitions.js'
@@ -108,7 +109,7 @@ export async function listBase(
         const page = await source.dump(after)
         let key: Uint8Array | undefined
         for (const record of decodeRecords(page.records)) {
-          if (isCounted(record)) records++
+          if (recordIs('counted', record)) records++
           if (record.kind === 'put') key = record.key
         }
         if (key !== undefined) lastKey = Buffer.from(key).toString('base64')

@@ -9,7 +9,8 @@ import {
   type Store,
   versionMin,
 } from '@caskade/engine'
-import { type BackupRecord, isCounted } from './backup-record-format.js'
+import { recordIs } from '@caskade/engine/internal'
+import type { BackupRecord } from './backup-record-format.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { BackupError } from './errors.js'
 import { buildIndexes } from './index-definitions.js'
@@ -70,7 +71,7 @@ export class DirectoryDestination implements Destination {
     function* ingested(): Generator<IngestRecord> {
       for (const { kind, key, value, tag, expiresAt, stamp } of records) {
         if (kind === 'sibling') continue
-        if (isCounted({ tag })) count++
+        if (recordIs('counted', { key, tag })) count++
         yield stamp < versionMin
           ? { key, value, tag, expiresAt, writtenAt: stamp }
           : { key, value, tag, expiresAt, version: stamp }

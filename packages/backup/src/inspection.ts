@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { damagedCollections, openStore, type Store, type TimeSpan } from '@caskade/engine'
-import { joinedSpans } from '@caskade/engine/internal'
+import { joinedSpans, recordIs } from '@caskade/engine/internal'
 import { checkAmount } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import {
@@ -138,7 +138,9 @@ async function readAll(repository: Repository, contents: Contents, options: Veri
     const isPiece = name.startsWith('changes/')
     const gap = isPiece ? gapBefore.get(Number(name.slice(8, 24))) : undefined
     if (gap !== undefined && content?.[0] === pieceStart.followsAnother) problems.push(`${gap} are missing`)
-    if (content !== undefined) for (const _ of decodeRecords(content.subarray(Number(isPiece)))) records++
+    if (content !== undefined)
+      for (const record of decodeRecords(content.subarray(Number(isPiece))))
+        if (record.kind !== 'settings' && recordIs('counted', record)) records++
     options.onProgress?.({ done: ++done, total: objects.size, records })
   }
   return { objects: objects.size + contents.bases.length, problems }

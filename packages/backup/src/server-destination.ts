@@ -2,7 +2,8 @@ import { Buffer } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { compareBytes, valueTag } from '@caskade/engine'
-import { type BackupRecord, bytesOfRecord, decodeRecords, isCounted } from './backup-record-format.js'
+import { recordIs } from '@caskade/engine/internal'
+import { type BackupRecord, bytesOfRecord, decodeRecords } from './backup-record-format.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { BackupError } from './errors.js'
 import { buildIndexes } from './index-definitions.js'
@@ -91,7 +92,7 @@ export class ServerDestination implements Destination {
         if (bytes > 0 && bytes + bytesOfRecord(record) > commandBytes && !isSameKey) await send()
         args.push(key, value, tag, expiresAt)
         bytes += bytesOfRecord(record)
-        if (!isSameKey && isCounted(record)) count++
+        if (!isSameKey && recordIs('counted', record)) count++
         before = key
       }
       if (bytes > 0) await send()

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
-import { historyOf, isDerivedKey, type Store, type StoreHistory, type StoreIndexes, valueTag } from '@caskade/engine'
+import { historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
+import { inTurns, realRuntime, recordIs, visiting } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import type { Settings } from './repository.js'
@@ -97,13 +98,17 @@ function storeSource(store: Store): Source {
     async dump(after) {
       const records: BackupRecord[] = []
       let bytes = 0
-      for await (const entry of store.scan(after.length === 0 ? {} : { after })) {
-        if (entry.tag === valueTag.hidden || isDerivedKey(entry.key)) continue
+      let last: Uint8Array | undefined
+      const steps = visiting(store, after.length === 0 ? {} : { after }, (entry) => {
+        if (!recordIs('copied', entry)) return true
         records.push(recordOf(entry))
         bytes += bytesOfRecord(records.at(-1)!)
-        if (bytes >= pageBytes) return { records: encodeRecords(records), last: entry.key }
-      }
-      return { records: encodeRecords(records), last: undefined }
+        if (bytes >= pageBytes) last = entry.key
+        return last === undefined
+      })
+      await realRuntime.nextTurn()
+      await inTurns(realRuntime, steps)
+      return { records: encodeRecords(records), last }
     },
     async report() {},
   }

@@ -1,4 +1,5 @@
-import { databaseOfKey, type Entry, type EventTurn, type Scan, type Store, scanSteps, valueTag } from '@caskade/engine'
+import { databaseOfKey, type Entry, type EventTurn, type Scan, type Store, scanSteps } from '@caskade/engine'
+import { inTurns, paging, realRuntime, recordIs } from '@caskade/engine/internal'
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
@@ -7,23 +8,20 @@ const passedPerTurn = 1000
 const pageBytes = 256 << 10
 
 /** The directory of a server has other records too. */
-const isListed = ({ key, tag }: Entry): boolean => tag !== valueTag.hidden && databaseOfKey(key) === 0
+const isListed = (entry: Entry): boolean => recordIs('listed', entry) && databaseOfKey(entry.key) === 0
 
 /** Each page is a scan of its own, so a reader that stalls keeps no file. */
 export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenerator<Entry[], undefined> {
-  for (let after: Uint8Array | undefined, hasMore = true; hasMore; ) {
-    const page: Entry[] = []
-    let bytes = 0
-    hasMore = false
-    for await (const entry of store.scan({ prefix, after })) {
-      after = entry.key
-      if (isListed(entry)) page.push(entry)
-      bytes += 100 + entry.key.length + entry.value.length
-      hasMore = bytes >= pageBytes
-      if (hasMore) break
-    }
-    yield page
-  }
+  let after: Uint8Array | undefined
+  do {
+    const page = await inTurns(
+      realRuntime,
+      paging(store, { prefix, after, database: 0, limit: 2000, bytesMax: pageBytes }),
+    )
+    yield page.entries.filter(isListed)
+    after = page.last
+    if (after !== undefined) await realRuntime.nextTurn()
+  } while (after !== undefined)
 }
 
 export class StoreResults<T> implements EmbeddedResults<T> {

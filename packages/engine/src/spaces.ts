@@ -1,4 +1,4 @@
-import { derivedKeys, hiddenPrefix, hiddenSpace, isHiddenKey } from './hidden-key-format.js'
+import { derivedKeys, hiddenPrefix, hiddenSpace, hiddenSpaceOf, isDerivedKey } from './hidden-key-format.js'
 import { valueTag } from './value-tag.js'
 
 /**
@@ -50,7 +50,11 @@ export const tagIs: Readonly<Record<Purpose, (tag: number) => boolean>> = {
 /** As `tagIs`, for a directory of any program. One that uses the engine itself may give its values the tags 13 and 14. */
 export function recordIs(purpose: Purpose, { key, tag }: { readonly key: Uint8Array; readonly tag: number }): boolean {
   const kind = kindOf(tag)
-  return recordKinds[kind === 'note' || isHiddenKey(key) ? kind : 'value'][purpose]
+  if (kind === 'note') return recordKinds.note[purpose]
+  // The key decides, so that it also works for a deletion, which has no tag.
+  return recordKinds[isPageKey(key) ? 'page' : isDerivedKey(key) ? 'derived' : kind === 'head' ? kind : 'value'][
+    purpose
+  ]
 }
 
 /** Whether a record with this tag is a head, a page or an owner record. */
@@ -63,6 +67,9 @@ export interface KeySpan {
 
 /** The pages and the owner records. */
 export const pageKeys: KeySpan = { gte: hiddenPrefix(hiddenSpace.page), lt: hiddenPrefix(hiddenSpace.owner + 1) }
+
+/** Whether it is in `pageKeys`. */
+export const isPageKey = (key: Uint8Array): boolean => hiddenSpaceOf(key, 0, key.length) >> 1 === hiddenSpace.page >> 1
 
 /** Keys among which no record serves the purpose, so that a listing can jump over them. */
 export function keysWithout(purpose: Purpose): KeySpan {

@@ -13,10 +13,10 @@ import {
   storeExists,
   textOf,
   Utf8Scratch,
-  valueTag,
   withMembers,
   withoutHead,
 } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import {
   type AbstractChainedBatch,
   type AbstractIterator,
@@ -349,7 +349,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     }
     let left = limit
     for (const { key, tag } of store.scan({ ...range, ...readView, reverse, keysOnly: true })) {
-      if (tag === valueTag.page) continue
+      if (kindOf(tag) === 'page') continue
       if (left-- === 0) break
       keys.push(key)
       if (keys.length === keysPerClear) await remove()

@@ -6,9 +6,9 @@ import {
   type Snapshot,
   type Store,
   textOf,
-  valueTag,
   withoutHead,
 } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { LevelError, toLevelError } from './level-error.js'
 import { type Encoded, encodedKey, type LevelRange, rangeFrom, storedRange } from './level-range.js'
 import type { LevelSnapshot } from './level-snapshot.js'
@@ -153,7 +153,7 @@ export class RangeReader<Item> {
     try {
       this.#scan ??= this.#scanOf(this.#range)
       let step = this.#scan.entries.next()
-      while (step.value?.tag === valueTag.page) step = this.#scan.entries.next()
+      while (step.value !== undefined && kindOf(step.value.tag) === 'page') step = this.#scan.entries.next()
       return step
     } catch (error) {
       throw toLevelError(error)

@@ -1,6 +1,6 @@
 import { encodeRecords, recordOf } from '@caskade/backup/node-side'
 import { WriteCursor } from '@caskade/cluster'
-import { isListed } from '../keyspace/keys.js'
+import { tagIs } from '@caskade/engine/internal'
 import { entryAt } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { BucketAnswer } from '../routing/buckets/bucket-schema.js'
@@ -19,12 +19,12 @@ export async function rawPage(
     ...(after.length > 0 && { after }),
     ...(prefix && { prefix }),
     keysOnly: false,
-    withPages: true,
+    purpose: 'copied' as const,
     limit: 5000,
     bytesMax: 1 << 20,
   }
   const { entries, last } = await (withMultiMaster ? router.list(range) : strongPage(router, range))
-  return { entries: entries.filter((entry) => isListed(undefined, entry, true)), last }
+  return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
 /** As a backup has them. */

@@ -1,4 +1,5 @@
-import { isOfCollection, isPageKey, valueTag } from '@caskade/engine'
+import { isOfCollection, isPageKey } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { admitCollections } from '../routing/collections/collection-gate.js'
 import type { SessionAsker } from '../routing/route.js'
@@ -27,7 +28,7 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   const operations: Operation[] = []
   let siblings: Operation[] = []
   for (const put of puts) {
-    if (put.tag === valueTag.page && !isPageKey(put.key)) throw new RangeError('this is not the key of a page')
+    if (kindOf(put.tag) === 'page' && !isPageKey(put.key)) throw new RangeError('this is not the key of a page')
     if (router.multiMasterOf(put.key) === undefined) operations.push(put)
     else if (isOfCollection(put.tag)) throw new RangeError('a multi-master bucket cannot have collections')
     else if (siblings[0]?.key.equals(put.key)) siblings.push(put)

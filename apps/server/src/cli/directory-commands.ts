@@ -15,9 +15,9 @@ import {
   storeExists,
   storeKind,
   type VerifyReport,
-  valueTag,
   versionMin,
 } from '@caskade/engine'
+import { recordIs } from '@caskade/engine/internal'
 import { bucketFileErrors } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText } from '../number-text.js'
@@ -156,12 +156,12 @@ async function copyRecords(source: Store, target: Store): Promise<number> {
   let bytes = 0
   const flush = async () => {
     await target.write(batch)
-    records += batch.length
     batch = []
     bytes = 0
   }
   for await (const { key, value, expiresAt, tag, writtenAt, version } of source.scan()) {
-    if (tag === valueTag.hidden || tag === valueTag.derived) continue
+    if (!recordIs('copied', { key, tag })) continue
+    if (recordIs('counted', { key, tag })) records++
     if (isOfCollection(tag) && target.isFormatRaised === false) await target.raiseFormat()
     const written = version < versionMin ? { writtenAt } : { version }
     batch.push({ type: 'put', key, value, expiresAt, tag, ...written })

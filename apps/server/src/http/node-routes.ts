@@ -13,7 +13,7 @@ export interface NodeProbes {
   refusal(): string | undefined
   needsLogin(): boolean
   metrics(): Promise<{ type: string; text: string }>
-  status(): object
+  status(): Promise<object>
   checkup(): Promise<object>
 }
 
@@ -64,7 +64,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
     app.get(
       '/api/v1/status',
       { schema: { summary: 'Version, addresses, readiness and store figures', response: status } },
-      async (_request, reply) => reply.type(jsonType).send(JSON.stringify(probes.status())),
+      async (_request, reply) => reply.type(jsonType).send(JSON.stringify(await probes.status())),
     )
 
     // Requests at the same time share one.

@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter, type CommandStore } from '@caskade/cluster'
-import { CaskadeError, isHeadOf, valueTag, versionOf } from '@caskade/engine'
+import { CaskadeError, isHeadOf, versionOf } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { commandKind, encodeFailure, encodeVersions } from './passed-command-format.js'
 
 /** One step of removing the hidden records of a collection that has no head any more. */
@@ -14,7 +15,7 @@ export interface GarbageStep {
 /** Returns the version of the owner record. 0: the collection is no garbage, and nothing was done. */
 export function runGarbageStep(store: CommandStore, { ownerKey, version, deleted }: GarbageStep): number {
   const owner = store.borrow(ownerKey, 0, ownerKey.length)
-  if (owner?.tag !== valueTag.page) return 0
+  if (owner === undefined || kindOf(owner.tag) !== 'page') return 0
   const found = versionOf(owner)
   if (version !== 0 && version !== found) return 0
   const key = Buffer.from(owner.bytes.subarray(owner.valueStart, owner.valueEnd))

@@ -1,7 +1,8 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
 import type { BorrowedRecord, Entry, RecordLoader, WriteOptions } from '@caskade/engine'
+import { tagIs } from '@caskade/engine/internal'
 import { type BucketTable, changingError } from './bucket-table.js'
-import { isHidden, keyName, storedKey } from './keys.js'
+import { keyName, storedKey } from './keys.js'
 
 export interface KeyUse {
   /** As stored, latin1. */
@@ -84,7 +85,7 @@ class KeyView implements PartitionStore {
     const keyEnd = key === source ? end : key.length
     const ttlMs = this.#checkBucket(key, keyStart, keyEnd)
     if (this.counter !== undefined) this.counter.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
-    if (this.notes !== undefined && !isHidden(tag)) {
+    if (this.notes !== undefined && tagIs.listed(tag)) {
       const isNew = this.notes.looksBeforePut && this.#isMissing(key, keyStart, keyEnd)
       this.#note(isNew ? 'create' : 'put', key, keyStart, keyEnd, expiresAt)
     }

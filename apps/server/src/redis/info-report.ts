@@ -1,4 +1,5 @@
-import { databaseSizes } from './databases/database-sizes.js'
+import type { Steps } from '@caskade/engine/internal'
+import { databaseSizes } from '../keyspace/database-sizes.js'
 import type { RespNode, Session } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
@@ -23,8 +24,8 @@ const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 let usedBytesMax = 0
 
 /** In the order of the report. */
-const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClient: boolean) => Fields> = {
-  server: (node, _isNamed, isClusterClient) => {
+const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes: readonly number[]) => Fields> = {
+  server: (node, isClusterClient) => {
     const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
     return {
       redis_version: redisVersion,
@@ -127,13 +128,8 @@ const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClien
   },
   errorstats: ({ errorCounts }) =>
     Object.fromEntries([...errorCounts].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])),
-  cluster: (_node, _isNamed, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
-  keyspace: (node, isNamed) => {
-    const { store, router } = node
-    // Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable.
-    const { keysEstimate } = store.stats()
-    const sizes = isNamed || node.mayHaveDatabases || keysEstimate < fewKeys ? databaseSizes(store) : [keysEstimate]
-    node.mayHaveDatabases = sizes.some((size, database) => database > 0 && size > 0)
+  cluster: (_node, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
+  keyspace: ({ router }, _isClusterClient, sizes) => {
     const part = router.route.partHere
     const fields: Fields = {}
     for (const [database, size] of sizes.entries())
@@ -146,8 +142,19 @@ const sections: Record<string, (node: RespNode, isNamed: boolean, isClusterClien
 const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
+/** Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable. */
+function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
+  const { keysEstimate, sequence } = node.store.stats()
+  if (!isNamed && !node.mayHaveDatabases && keysEstimate >= fewKeys) return [keysEstimate]
+  const sizes = yield* databaseSizes(node.store)
+  const hasDatabases = sizes.some((size, database) => database > 0 && size > 0)
+  // A client may have written to another database meanwhile.
+  if (hasDatabases || node.store.stats().sequence === sequence) node.mayHaveDatabases = hasDatabases
+  return sizes
+}
+
 /** `asked`: names of sections, in any case. Empty: the default sections. */
-export function infoReport({ node, isClusterClient }: Session, asked: readonly string[]): string {
+export function* infoReport({ node, isClusterClient }: Session, asked: readonly string[]): Steps<string> {
   const names = asked.map((name) => name.toLowerCase())
   const all = names.includes('all') || names.includes('everything')
   const usual = names.length === 0 || names.includes('default')
@@ -155,7 +162,8 @@ export function infoReport({ node, isClusterClient }: Session, asked: readonly s
   for (const [name, read] of Object.entries(sections)) {
     if (!(all || names.includes(name) || (usual && !onlyOnRequest.includes(name)))) continue
     const title = titles[name] ?? name[0]!.toUpperCase() + name.slice(1)
-    const lines = Object.entries(read(node, names.includes(name), isClusterClient)).map(([field, value]) =>
+    const sizes = name === 'keyspace' ? yield* keyspaceSizes(node, names.includes(name)) : []
+    const lines = Object.entries(read(node, isClusterClient, sizes)).map(([field, value]) =>
       `${field}:${value}`.replace(/[\r\n]/g, ' '),
     )
     parts.push([`# ${title}`, ...lines, ''].join('\r\n'))

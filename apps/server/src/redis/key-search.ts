@@ -1,6 +1,8 @@
 import type { Entry } from '@caskade/engine'
-import { plainKey } from '../keyspace/keys.js'
-import type { Reply } from './command.js'
+import { atOnce, inTurns, type Steps, visiting } from '@caskade/engine/internal'
+import type { CommandArguments } from '../keyspace/command-arguments.js'
+import { keysOf, plainKey } from '../keyspace/keys.js'
+import type { Reply, SessionCommandSpec } from './command.js'
 import { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
 
@@ -46,3 +48,25 @@ export async function findKeys(session: Session, search: KeySearch, limit = Numb
     out.raw(found.bytes.subarray(0, found.length))
   }
 }
+
+/** Inside MULTI or a script, where no other command may run in between. */
+export function findKeysNow({ node, database }: Session, matches: KeySearch['matches']): Uint8Array[] {
+  const keys: Uint8Array[] = []
+  const visit = (entry: Entry) => {
+    const key = plainKey(database, entry.key)
+    if (matches(key)) keys.push(key)
+  }
+  atOnce(visiting(node.store, keysOf(database), visit))
+  return keys
+}
+
+/** For a command that lists the store of this node: it takes turns with other clients, except inside MULTI or a script. */
+export const inSteps = (
+  steps: (session: Session, args: CommandArguments) => Steps<Reply>,
+): Pick<SessionCommandSpec, 'run' | 'runSliced'> => ({
+  run: (session, args, out) => atOnce(steps(session, args))(out),
+  runSliced(session, args, out) {
+    const reply = inTurns(session.node.router.runtime, steps(session, args))
+    return reply instanceof Promise ? reply : void reply(out)
+  },
+})

@@ -1,8 +1,10 @@
 import type { CommandStore } from '@caskade/cluster'
 import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engine'
+import { atOnce, inTurns, listing, Pause, preparingWork, type Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
+import { countIn } from '../keyspace/database-sizes.js'
 import { databaseOf, inDatabase } from '../keyspace/key-view.js'
-import { candidates, databaseRecords, isInDatabase, isPause, plainKey } from '../keyspace/keys.js'
+import { keysOf, plainKey } from '../keyspace/keys.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import { Call } from './collections/call.js'
 import type { CommandContext, CommandSpec, KeyCommandSpec, Reply } from './command.js'
@@ -10,7 +12,7 @@ import { helpReply, integerArgument, lookup, syntaxError } from './command-repli
 import { databaseArgument, namedDatabase } from './databases/database-argument.js'
 import { Glob } from './glob.js'
 import { readInteger } from './integer-text.js'
-import { countKeys, findKeys } from './key-search.js'
+import { countKeys, findKeys, findKeysNow, inSteps } from './key-search.js'
 import { limitReply } from './own-limits.js'
 import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
@@ -21,8 +23,10 @@ import { keysMatching, readsAllKeys, type Use } from './users/uses.js'
 const sameKey = 'ERR source and destination objects are the same'
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
 const scanMs = 5
-/** But it does so many steps of the store, however long they take: a few thousand writes never cause an empty answer. */
-const pausesMin = 4
+/** But it does so much work, however long that takes: a few thousand writes never cause an empty answer. */
+const scanWorkMin = 4 * preparingWork
+/** And no more than this, however fast the machine is. */
+const scanWorkMax = 32 * preparingWork
 /** Redis reports longer strings as `raw`, shorter ones as `embstr`. */
 const embeddedBytesMax = 44
 /** Those of large collections in Redis. */
@@ -100,14 +104,10 @@ function globArgument(args: CommandArguments, index: number, out: ReplyWriter): 
   return undefined
 }
 
-function keysNow({ node, database }: Session, args: CommandArguments, out: ReplyWriter): void {
+function keysNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return
-  const keys: Uint8Array[] = []
-  for (const entry of databaseRecords(node.store, database, { keysOnly: true })) {
-    const key = plainKey(database, entry.key)
-    if (glob.matches(key)) keys.push(key)
-  }
+  const keys = findKeysNow(session, (key) => glob.matches(key))
   out.array(keys.length)
   for (const key of keys) out.bulkBytes(key)
 }
@@ -213,21 +213,19 @@ function scan(session: Session, args: CommandArguments, out: ReplyWriter): void 
   const { store, monotonic } = node
   const { count, after } = start
   const entries: Entry[] = []
-  let seen = 0
-  let pauses = 0
+  let work = 0
   let last: Uint8Array | undefined
   const deadline = monotonic() + scanMs
-  for (const entry of candidates(store, database, { keysOnly: true, ...(after.length > 0 && { after }) })) {
-    if (isPause(entry)) last = entry.key
-    const looksAtClock = isPause(entry) ? ++pauses >= pausesMin : ++seen % 64 === 0
-    if (entries.length >= count || (looksAtClock && monotonic() > deadline)) {
-      scanReply(session, start, entries, last, out)
-      return
-    }
-    if (isInDatabase(database, entry)) entries.push(entry)
-    last = entry.key
+  for (const step of listing(store, { ...keysOf(database), ...(after.length > 0 && { after }) })) {
+    if (step instanceof Pause) {
+      work += step.work
+      const isLate = (work >= scanWorkMin || step.work < preparingWork) && monotonic() > deadline
+      if (entries.length >= count || isLate || work >= scanWorkMax) last = step.after ?? after
+    } else if (entries.length >= count) last = entries.at(-1)!.key
+    else entries.push(step)
+    if (last !== undefined) break
   }
-  scanReply(session, start, entries, undefined, out)
+  scanReply(session, start, entries, last, out)
 }
 
 /** The same for the cluster. */
@@ -248,9 +246,7 @@ async function scanPartitions(session: Session, start: ScanOptions & { after: Ui
 }
 
 function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {
-  let count = 0
-  for (const _ of databaseRecords(node.store, database, { keysOnly: true })) count++
-  out.integer(count)
+  out.integer(atOnce(countIn(node.store, { purpose: 'counted', database })))
 }
 
 /** A count is reused until the next write to the store. */
@@ -280,7 +276,7 @@ async function countAllKeys(node: RespNode, database: number): Promise<number> {
   const { sequence } = node.store.stats()
   let keys = 0
   let expiring = false
-  await node.router.visit({ database }, (entry) => {
+  await node.router.visit({ purpose: 'counted', database }, (entry) => {
     keys++
     if (entry.expiresAt !== 0) expiring = true
     return true
@@ -290,16 +286,15 @@ async function countAllKeys(node: RespNode, database: number): Promise<number> {
   return keys
 }
 
-function randomkey({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {
-  const key = randomKey(node.store, database, node.random)
-  if (key === undefined) out.none()
-  else out.bulkBytes(plainKey(database, key))
+function* randomkey({ node, database }: Session): Steps<Reply> {
+  const key = yield* randomKey(node.store, database, node.random)
+  return (out) => (key === undefined ? out.none() : out.bulkBytes(plainKey(database, key)))
 }
 
 /** One of the keys that follow a random one of this node, which may have only some of the partitions. */
 async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const { store, random, router } = node
-  const own = randomKey(store, database, random)
+  const own = await inTurns(router.runtime, randomKey(store, database, random))
   for (const start of own === undefined ? [new Uint8Array()] : [own, new Uint8Array()])
     for (let after: Uint8Array | undefined = start; after !== undefined; ) {
       const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
@@ -570,7 +565,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     summary: 'Get a random key',
     differs: 'numbered keys are about equally likely; a key with a rare prefix is returned more often',
     uses: readsAllKeys,
-    run: randomkey,
+    ...inSteps(randomkey),
     usesStore: true,
     runInCluster: randomkeyInCluster,
   },

@@ -1,3 +1,4 @@
+import type { Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { type Command, type CommandSpec, hasArity, keyIndexes, type Reply } from './command.js'
 import { writeCommandDocs, writeCommandInfo } from './command-description.js'
@@ -5,6 +6,7 @@ import { helpReply, syntaxError } from './command-replies.js'
 import { Glob } from './glob.js'
 import { infoReport } from './info-report.js'
 import { readInteger } from './integer-text.js'
+import { inSteps } from './key-search.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
 
@@ -15,10 +17,11 @@ function time({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
   out.bulkText(String(Math.floor((now % 1000) * 1000)))
 }
 
-function info(session: Session, args: CommandArguments, out: ReplyWriter): void {
+function* info(session: Session, args: CommandArguments): Steps<Reply> {
   const asked: string[] = []
   for (let i = 1; i < args.count; i++) asked.push(args.text(i))
-  out.verbatim(infoReport(session, asked))
+  const report = yield* infoReport(session, asked)
+  return (out) => out.verbatim(report)
 }
 
 /** `name`: `get` or `client|list`. */
@@ -540,7 +543,7 @@ export const serverCommands: readonly CommandSpec[] = [
     differs:
       '`keyspace` estimates numbers above 1,000, and has 0 for `expires` and `avg_ttl`. `persistence` counts ' +
       'the backups made in any way',
-    run: info,
+    ...inSteps(info),
   },
   {
     name: 'time',

@@ -1,16 +1,8 @@
 import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
-import {
-  databaseKeys,
-  databasePrefixes,
-  type Entry,
-  LimitError,
-  prepareScan,
-  type ScanOptions,
-  type Store,
-  valueTag,
-} from '@caskade/engine'
+import { databaseKeys, databasePrefixes, type Entry, LimitError, type Store, valueTag } from '@caskade/engine'
+import { firstIn, inTurns, type ListRange, paging, type Runtime, type Steps, visiting } from '@caskade/engine/internal'
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
-import { candidates, isListed, type KeyRange, withPauses } from '../keyspace/keys.js'
+import type { KeyRange } from '../keyspace/keys.js'
 import { type Outcome, type RecordOperation, readRecords, runEncoded, runOperations } from '../keyspace/operations.js'
 import { decodeOutcome, encodeOperations } from '../keyspace/passed-command-format.js'
 import { answerBytesMax, pageBytesMax } from './answer-limits.js'
@@ -18,7 +10,6 @@ import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
 import { OperationsRequest } from './request.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
-import { visitInSlices } from './sliced-visit.js'
 
 /** The store of this node has all records, and bodies run on it directly. */
 export class AloneRoute implements Route {
@@ -27,13 +18,15 @@ export class AloneRoute implements Route {
   readonly runMsMax = Number.POSITIVE_INFINITY
   readonly messageBytesMax = Number.POSITIVE_INFINITY
   readonly #store: Store
+  readonly #runtime: Runtime
   readonly #route: () => Route
   readonly #observer: () => KeyObserver
   readonly #tokenKey: (token: Uint8Array) => Uint8Array
 
   /** `partitionCount`: how many there would be in a cluster. `route`: for a request that has waited, because the node may no longer be alone. */
-  constructor(store: Store, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
+  constructor(store: Store, runtime: Runtime, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
     this.#route = route
+    this.#runtime = runtime
     this.#store = store
     this.#observer = observer
     this.#tokenKey = tokenKeys(partitionCount)
@@ -89,38 +82,32 @@ export class AloneRoute implements Route {
   }
 
   async list(range: ListedRange): Promise<EntryPage> {
-    const { database, limit, bytesMax = pageBytesMax } = range
-    const entries: Entry[] = []
-    let bytes = 0
-    for await (const entry of this.#store.scan(scanOptionsOf(range))) {
-      if (!isListed(database, entry, range.withPages)) continue
-      bytes += entry.key.length + entry.value.length
-      if (entries.push(entry) === limit || bytes >= bytesMax) return { entries, last: entry.key }
-    }
-    return { entries, last: undefined }
+    const { limit, bytesMax = pageBytesMax } = range
+    return inTurns(this.#runtime, paging(this.#store, { ...listRangeOf(range), limit, bytesMax }))
   }
 
   async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
-    const { database, limit } = range
-    if (limit !== undefined && !this.#store.prepareScan()) await prepareScan(this.#store)
-    const options = scanOptionsOf(range)
-    const entries =
-      database === undefined ? withPauses(this.#store, options) : candidates(this.#store, database, options)
-    // With a limit the caller wants one page, which has no write in the middle.
-    const sliceMs = limit === undefined ? undefined : Number.POSITIVE_INFINITY
-    return visitInSlices(entries, (entry) => !isListed(database, entry) || visit(entry), sliceMs)
+    return inTurns(this.#runtime, visiting(this.#store, listRangeOf(range), visit))
   }
 
-  async clear(database: number | undefined): Promise<undefined> {
+  async clear(database: number | undefined): Promise<Uint8Array | undefined> {
     const store = this.#store
+    const { ordered } = store.capabilities
+    let aloneAt = database === 0 && ordered ? inTurns(this.#runtime, onlyDatabaseZeroAt(store)) : undefined
+    if (aloneAt instanceof Promise) {
+      aloneAt = await aloneAt
+      if (this.#route() !== this) return this.#route().clear(database)
+    }
     this.#observer().flushed(database)
-    if (database === undefined) await store.clear()
-    else if (store.capabilities.ordered) await deleteRanges(store, database)
+    // `clear` also frees the disk space at once.
+    if (database === undefined || aloneAt === store.stats().sequence) await store.clear()
+    else if (ordered) deleteRanges(store, database)
     else
       await this.visit({ database }, ({ key }) => {
         store.deleteSync(key)
         return true
       })
+    return undefined
   }
 
   clearRanges(ranges: readonly KeyRange[]): boolean {
@@ -148,7 +135,18 @@ export class AloneRoute implements Route {
   }
 }
 
-const scanOptionsOf = ({ prefix, gte, lt, after, reverse, keysOnly = true }: ListedRange): ScanOptions => ({
+const listRangeOf = ({
+  purpose = 'listed',
+  database,
+  prefix,
+  gte,
+  lt,
+  after,
+  reverse,
+  keysOnly = true,
+}: ListedRange): ListRange => ({
+  purpose,
+  database,
   prefix,
   gte,
   lt,
@@ -157,10 +155,19 @@ const scanOptionsOf = ({ prefix, gte, lt, after, reverse, keysOnly = true }: Lis
   keysOnly,
 })
 
-async function deleteRanges(store: Store, database: number): Promise<void> {
+/** The sequence at which the store had no records outside of database 0. `undefined`: it has some. */
+function* onlyDatabaseZeroAt(store: Store): Steps<number | undefined> {
+  let sequence: number | undefined
+  // After a long first look, the second one sorts only what was written meanwhile.
+  for (let looks = 0; looks < 3 && sequence !== store.stats().sequence; looks++) {
+    sequence = store.stats().sequence
+    if ((yield* firstIn(store, databaseKeys)) !== undefined) return undefined
+  }
+  return sequence
+}
+
+function deleteRanges(store: Store, database: number): void {
   if (database !== 0) store.deleteRangeSync({ prefix: databasePrefixes[database]! })
-  // The other databases are empty. `clear` also frees the disk space at once.
-  else if ([...store.scan({ ...databaseKeys, limit: 1, keysOnly: true })].length === 0) await store.clear()
   else
     store.atomic(() => {
       store.deleteRangeSync({ lt: databaseKeys.gte })

@@ -19,7 +19,7 @@ import {
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
-import { type Runtime, realRuntime } from '@caskade/engine/internal'
+import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { runMembersRead } from '../keyspace/collection-read.js'
 import { CommandArguments } from '../keyspace/command-arguments.js'
@@ -27,7 +27,7 @@ import { Effects } from '../keyspace/effects.js'
 import { runEncodedGarbageStep } from '../keyspace/garbage-step.js'
 import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
-import { continuation, isListed } from '../keyspace/keys.js'
+import { continuation } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
 import { commandKind, decodeFence, entryAt, readRedisCommand } from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
@@ -47,8 +47,8 @@ export interface Answer {
 export interface ListedRange extends Partial<PageRange> {
   /** Absent: all databases. */
   readonly database?: number | undefined
-  /** For backups, without a database: also the pages and owner records of collections. */
-  readonly withPages?: boolean
+  /** Absent: `listed`. */
+  readonly purpose?: Purpose
 }
 
 /** What the Redis commands do for the requests of all ports and for other nodes. They are built above the router. */
@@ -309,7 +309,8 @@ export class Partitions {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
-    return { entries: entries.filter((entry) => isListed(range.database, entry, range.withPages)), last }
+    const wanted = { purpose: range.purpose ?? 'listed', database: range.database }
+    return { entries: entries.filter((entry) => isListedIn(wanted, entry)), last }
   }
 
   /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */

@@ -1,5 +1,5 @@
 import type { Transaction } from '@caskade/cluster'
-import { valueTag } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { isWrite, OperationList, type RecordOperation } from '../keyspace/operations.js'
@@ -48,7 +48,7 @@ export class OperationsRequest extends OperationList implements Request {
   }
 
   isPage(index: number): boolean {
-    return this.tagOf(index) === valueTag.page
+    return kindOf(this.tagOf(index)) === 'page'
   }
 
   bucketProblem(bucket: MultiMasterBucket): string | undefined {

@@ -67,7 +67,7 @@ export class Router {
     this.runtime = partitions?.runtime ?? realRuntime
     this.effects = partitions?.effects ?? new Effects()
     this.history = new NodeHistory(store, partitions)
-    this.#alone = new AloneRoute(store, partitionCount, observer, () => this.route)
+    this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(store, partitions, this.history)
     this.strong = partitions && new StrongRoute(partitions)
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer)

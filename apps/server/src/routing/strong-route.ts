@@ -7,10 +7,11 @@ import {
   type RecordView,
   WriteCursor,
 } from '@caskade/cluster'
-import { databaseOfKey, type Entry, isOfCollection, valueTag } from '@caskade/engine'
+import { databaseOfKey, type Entry, isOfCollection } from '@caskade/engine'
+import { tagIs } from '@caskade/engine/internal'
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import { loadKeys } from '../keyspace/key-loading.js'
-import { isHidden, type KeyList, keyName } from '../keyspace/keys.js'
+import { type KeyList, keyName } from '../keyspace/keys.js'
 import { type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import {
   decodeEntries,
@@ -268,7 +269,7 @@ export class StrongRoute implements Route {
   async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
     for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined; ) {
       const { entries, last }: EntryPage = await this.list({ ...range, after })
-      if (!entries.every((entry) => isHidden(entry.tag) || visit(entry))) return
+      if (!entries.every((entry) => visit(entry))) return
       after = last
     }
   }
@@ -288,7 +289,7 @@ export class StrongRoute implements Route {
       const heads: number[] = []
       for (const cursor = new WriteCursor().begin(records); cursor.next(); args.add(cursor.keyStart, cursor.keyEnd)) {
         const { tag, keyStart, keyEnd } = cursor
-        if (tag === valueTag.page || (database === 0 && databaseOfKey(records, keyStart, keyEnd) !== 0)) continue
+        if (!tagIs.listed(tag) || (database === 0 && databaseOfKey(records, keyStart, keyEnd) !== 0)) continue
         if (isOfCollection(tag)) heads.push(args.count)
         else indexes.push(args.count)
       }

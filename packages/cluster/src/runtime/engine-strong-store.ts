@@ -1,4 +1,5 @@
-import { type Store, slotOfKey, valueTag, wallMsOf } from '@caskade/engine'
+import { type Store, slotOfKey, wallMsOf } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
 import { BlockCursor } from '../strong/journal/block-format.js'
@@ -187,13 +188,14 @@ export class EngineStrongStore implements StrongStore {
     { bytes, isDelete, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp }: WriteCursor,
     time: number,
   ) {
-    if (tag === valueTag.hidden && expiresAt === 0) this.#mayHaveLocks[this.partitionOf(bytes, keyStart, keyEnd)] = true
+    const kind = kindOf(tag)
+    if (kind === 'note' && expiresAt === 0) this.#mayHaveLocks[this.partitionOf(bytes, keyStart, keyEnd)] = true
     this.sequence = isDelete
       ? this.records.deleteFrom(bytes, keyStart, keyEnd)
       : this.records.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp || time)
-    if (tag >= valueTag.hash && tag <= valueTag.stream && !isDelete) this.onCollection?.(bytes, keyStart, keyEnd)
-    if (tag === valueTag.derived) this.derivedBytes += valueEnd - keyStart
-    else if (this.onRecord !== undefined && (isDelete || tag !== valueTag.hidden))
+    if (kind === 'head' && !isDelete) this.onCollection?.(bytes, keyStart, keyEnd)
+    if (kind === 'derived') this.derivedBytes += valueEnd - keyStart
+    else if (this.onRecord !== undefined && (isDelete || kind !== 'note'))
       this.onRecord(bytes, keyStart, keyEnd, isDelete ? 0 : expiresAt, time && wallMsOf(time))
   }
 

@@ -1,4 +1,5 @@
-import { type Store, valueTag } from '@caskade/engine'
+import type { Store } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { keyText } from '../strong/journal/pending-writes.js'
 import { lockedKeys, readParts } from '../strong/journal/transaction-format.js'
@@ -17,7 +18,7 @@ export function endStoredTransactions(store: Store): void {
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
     // After the hash tag.
     const at = key.indexOf(0x7d) + 1
-    if (tag !== valueTag.hidden || key[at] === hiddenKind.token) continue
+    if (kindOf(tag) !== 'note' || key[at] === hiddenKind.token) continue
     hidden.push(key)
     const id = keyText(key, at + 1, key.length)
     if (key[at] === hiddenKind.lock) locked.set(id, [...(locked.get(id) ?? []), ...lockedKeys(value, 0, value.length)])

@@ -103,6 +103,10 @@ export class EngineReplicaStore implements ReplicaStore {
     return Array.from(this.#store.scan(range), ({ key, value }) => ({ key: key.subarray(prefixBytes), record: value }))
   }
 
+  prepareScan(): boolean {
+    return this.#store.prepareScan()
+  }
+
   discardDamaged(partition: number): number {
     this.#checkOpen()
     const prefix = this.#ownedKey(partition, nothing)

@@ -20,6 +20,8 @@ export interface ReplicaStore {
    * `prefix`, in bytewise order. `undefined`: from the first record.
    */
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
+  /** See `Store.prepareScan`. */
+  prepareScan?(): boolean
   /**
    * Removes the unreadable records of the partition, keeps all others, and returns the number of damaged ranges of keys.
    * Reads the whole partition. After an error or a crash, some ranges may be removed and others still damaged.

@@ -46,5 +46,5 @@ export const transactionBugs: Record<string, StrongBug> = {
     'if (false && this.mayLack',
   ),
   'a listing does not wait for transactions': pages('if (this.#mustWait(monotonicMs))', 'if (false)'),
-  'a listing has hidden records': pages('tag !== valueTag.hidden', 'true'),
+  'a listing has hidden records': pages("kindOf(tag) !== 'note'", 'true'),
 }

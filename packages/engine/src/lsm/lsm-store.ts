@@ -36,6 +36,7 @@ import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { keysWithin, scanRange } from '../scan-range.js'
+import { tagIs } from '../spaces.js'
 import type {
   AbortOptions,
   BorrowedEntry,
@@ -52,7 +53,6 @@ import type {
   StoreStats,
   VerifyReport,
 } from '../store.js'
-import { valueTag } from '../value-tag.js'
 import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
@@ -385,7 +385,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
     // A deletion must work on a disk that is nearly full, also with its history record.
-    if (tag === valueTag.derived && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
+    if (tag !== 0 && tagIs.derived(tag) && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
     else this.admitPut()
     if (expiresAt !== 0) this.clock.meet(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)

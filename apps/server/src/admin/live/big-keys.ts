@@ -1,5 +1,5 @@
 import { CaskadeError, type Store } from '@caskade/engine'
-import { isInDatabase } from '../../keyspace/keys.js'
+import { isListedIn } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
@@ -54,7 +54,12 @@ export class BigKeys {
 
   #note(key: Uint8Array, bytes: number, tag: number): void {
     const smallest = this.#found[rankedKeysMax - 1]?.amount ?? 0
-    if (bytes <= smallest || !isInDatabase(0, { key, tag }) || key.length > sampledKeyBytesMax) return
+    if (
+      bytes <= smallest ||
+      !isListedIn({ purpose: 'listed', database: 0 }, { key, tag }) ||
+      key.length > sampledKeyBytesMax
+    )
+      return
     const sizes = new Map(this.#found.map(({ key, amount }) => [key, amount]))
     this.#found = highest(sizes.set(percentEncode(key), bytes))
   }

@@ -5,18 +5,16 @@ import type { Store } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText, countText } from '../../number-text.js'
 import type { Partitions } from '../../routing/partitions.js'
+import { type SortingQuestion, whenSorted } from '../../routing/sorting-question.js'
 import { pairSentences } from '../cluster-summary.js'
 import type { Join, MemberChange, Moves, Plan } from './member-schema.js'
 import { Upgrade } from './upgrade.js'
 
-/** A plan waits so long for nodes that sort their new records in steps. Then they sort the rest at once. */
-const sortingMs = 2000
 const changeMs = 15_000
 const sampledRecords = 200
 
-interface SizeQuestion {
+interface SizeQuestion extends SortingQuestion {
   readonly about: 'size'
-  readonly canWait?: boolean
 }
 
 /** Changes which nodes the cluster has, and tells how far the partitions have followed. */
@@ -90,12 +88,12 @@ export class Members {
 
   async #bytesOfAllNodes(): Promise<number> {
     const partitions = this.#partitions
-    for (const untilMs = performance.now() + sortingMs; ; await sleep(1)) {
-      const question: SizeQuestion = { about: 'size', canWait: performance.now() < untilMs }
+    return whenSorted(partitions.runtime, async (canWait) => {
+      const question: SizeQuestion = { about: 'size', canWait }
       const others = await partitions.askOthers<number | null>(question)
       const all = [estimatedBytes(partitions.node.records, question), ...others]
-      if (all.every((bytes) => bytes !== null)) return sum(all)
-    }
+      return all.every((bytes) => bytes !== null) ? sum(all) : null
+    })
   }
 
   async moves(): Promise<Moves> {

@@ -1,10 +1,9 @@
 import { partitionOfSlot } from '@caskade/cluster'
 import { slotCount, slotOfKey } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { databaseRecords, plainKey } from '../../keyspace/keys.js'
 import type { CommandSpec, RunSliced, SessionCommandSpec } from '../command.js'
 import { helpReply, integerArgument } from '../command-replies.js'
-import { countKeys, findKeys, type KeySearch } from '../key-search.js'
+import { countKeys, findKeys, findKeysNow, type KeySearch } from '../key-search.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
 import { readsAllKeys } from '../users/uses.js'
@@ -37,16 +36,10 @@ const searchSliced: RunSliced = (session, args, out) => {
 function searchNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const search = searchOf(session, args, out)
   if (search === undefined) return
-  const { node, database } = session
-  const keys: Uint8Array[] = []
-  let count = 0
-  for (const entry of databaseRecords(node.store, database, { keysOnly: true })) {
-    const key = plainKey(database, entry.key)
-    if (search.matches(key) && count++ < (search.limit ?? 0)) keys.push(key)
-  }
-  if (search.limit === undefined) out.integer(count)
-  else out.array(keys.length)
-  for (const key of keys) out.bulkBytes(key)
+  const keys = findKeysNow(session, search.matches)
+  if (search.limit === undefined) out.integer(keys.length)
+  else out.array(Math.min(keys.length, search.limit))
+  for (const key of keys.slice(0, search.limit ?? 0)) out.bulkBytes(key)
 }
 
 const tips = 'nondeterministic_output'

@@ -1,5 +1,6 @@
+import { atOnce, paging } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { databaseRecords } from '../../keyspace/keys.js'
+import { keysOf } from '../../keyspace/keys.js'
 import type { CommandSpec, Reply } from '../command.js'
 import { syntaxError } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -18,9 +19,8 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
 /** Inside MULTI. */
 function flushNow({ store, notifications }: RespNode, database: Flushed): void {
   notifications.flushed(database)
-  const options = { keysOnly: true }
-  const records = database === undefined ? store.scan(options) : databaseRecords(store, database, options)
-  for (const { key } of [...records]) store.deleteSync(key)
+  const range = database === undefined ? { keysOnly: true } : keysOf(database)
+  for (const { key } of atOnce(paging(store, range)).entries) store.deleteSync(key)
 }
 
 async function flush(session: Session, database: Flushed): Promise<Reply> {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { defaultSettings, type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
+import { firstIn, inTurns } from '@caskade/engine/internal'
 import {
   changingError,
   isMultiMaster,
@@ -210,7 +211,8 @@ export class BucketChanges {
         'a new multi-master bucket would hide it: choose another prefix, or export and delete such keys first',
       )
     if (!partitions.areShared) {
-      for (const { key } of partitions.node.records.scan(range)) throw refuse(key)
+      const found = await inTurns(partitions.runtime, firstIn(partitions.node.records, range))
+      if (found !== undefined) throw refuse(found.key)
       return
     }
     for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {

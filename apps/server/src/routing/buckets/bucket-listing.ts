@@ -4,6 +4,7 @@ import { CaskadeError } from '@caskade/engine'
 import { comparePrefix, type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
+import { type SortingQuestion, whenSorted } from '../sorting-question.js'
 import { type BucketEntry, entryOf, valueBytesOf } from './multi-master.js'
 
 export interface EntryPage {
@@ -13,7 +14,7 @@ export interface EntryPage {
 }
 
 /** Keys are in base64. */
-interface Question {
+interface Question extends SortingQuestion {
   readonly about: 'bucket-keys'
   /** Only a node with the same topology answers: it has the partitions that the asker expects. */
   readonly epoch: number
@@ -134,8 +135,13 @@ export class BucketListing {
       const records = this.recordsHere(bucket)
       const question: Question = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
       const others = partitions.livingOthers
-      const asked = others.map((other) => partitions.askNode<Answer>(other, question))
-      const answers = await Promise.all([...asked, this.#answer(question)])
+      const asked = others.map((other) =>
+        whenSorted(partitions.runtime, (canWait) =>
+          partitions.askNode<Answer | null>(other, { ...question, canWait } as Question),
+        ),
+      )
+      const own = whenSorted(partitions.runtime, (canWait) => this.#answer({ ...question, canWait }))
+      const answers = await Promise.all([...asked, own])
       const answered = [...others, node.strong?.self].filter((_, i) => answers[i] !== undefined)
       const isEnough = node.topology!.claim.every((_, partition) => {
         const readers = records.readers(partition)
@@ -146,11 +152,12 @@ export class BucketListing {
     throw new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${nameOf(bucket)}: try again`)
   }
 
-  #answer({ epoch, prefix, after, limit }: Question): Answer | undefined {
+  #answer({ epoch, prefix, after, limit, canWait }: Question): Answer | null | undefined {
     const bucket = this.#partitions.buckets?.multiMasterOf(keyOf(prefix))
     if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
     if (this.#partitions.node.repairState?.isRefetching) return undefined
     try {
+      if (canWait && this.#partitions.node.replicaStore!.prepareScan?.() === false) return null
       const from = after === undefined ? undefined : keyOf(after)
       const { keys, last } = this.recordsHere(bucket).page(
         keyOf(prefix),

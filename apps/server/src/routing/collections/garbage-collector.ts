@@ -1,8 +1,9 @@
 import { restoreKey } from '@caskade/backup/node-side'
 import { WriteCursor } from '@caskade/cluster'
-import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf, valueTag } from '@caskade/engine'
+import { type Entry, hiddenPrefix, hiddenSpace, inSpace, isHeadOf } from '@caskade/engine'
+import { inTurns, kindOf, paging } from '@caskade/engine/internal'
 import { encodeGarbageStep, type GarbageStep, runGarbageStep } from '../../keyspace/garbage-step.js'
-import { keyName, withPauses } from '../../keyspace/keys.js'
+import { keyName } from '../../keyspace/keys.js'
 import { decodeVersions, entryAt } from '../../keyspace/passed-command-format.js'
 import type { EntryPage } from '../buckets/bucket-listing.js'
 import type { Router } from '../router.js'
@@ -165,7 +166,7 @@ export class GarbageCollector {
     const { records, last } = await partitions.list({ prefix, after, limit: recordsPerStep, ...only })
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); )
-      if (cursor.tag === valueTag.page) entries.push(entryAt(cursor))
+      if (kindOf(cursor.tag) === 'page') entries.push(entryAt(cursor))
     return { entries, last }
   }
 
@@ -185,15 +186,8 @@ async function listHere(
   after: Uint8Array,
   pause: () => number,
 ): Promise<EntryPage> {
-  const entries: Entry[] = []
-  let endMs = runtime.nowMs() + stepMsMax
-  for (const entry of withPauses(store, { ...options, ...(after.length > 0 && { after }) })) {
-    if (entry.tag === valueTag.page) entries.push(entry)
-    if (runtime.nowMs() <= endMs && entries.length < recordsPerStep) continue
-    if (Buffer.compare(entry.key, after) !== 0) return { entries, last: entry.key }
-    // A new scan would also have to sort what is written meanwhile, and might never begin.
-    await runtime.sleep(pause() * stepMsMax)
-    endMs = runtime.nowMs() + stepMsMax
-  }
-  return { entries, last: undefined }
+  const turns = { nowMs: () => runtime.nowMs(), nextTurn: () => runtime.sleep(pause() * stepMsMax) }
+  const range = { ...options, ...(after.length > 0 && { after }), limit: recordsPerStep, workMax: 4096 }
+  const { entries, last } = await inTurns(turns, paging(store, range))
+  return { entries: entries.filter(({ tag }) => kindOf(tag) === 'page'), last }
 }

@@ -10,6 +10,7 @@ import {
   timeOfHistoryKey,
   valueTag,
 } from '@caskade/engine'
+import { tagIs } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { TopologyCatalog } from '../../port/topology.js'
@@ -164,7 +165,7 @@ export class HistoryReader {
       const { time } = entry
       for (cursor.beginEntry(entry); time <= closed && cursor.next(); ) {
         const { bytes, keyStart, keyEnd, valueEnd: end } = cursor
-        if (cursor.tag !== valueTag.derived || hiddenSpaceOf(bytes, keyStart, keyEnd) !== hiddenSpace.history) continue
+        if (!tagIs.derived(cursor.tag) || hiddenSpaceOf(bytes, keyStart, keyEnd) !== hiddenSpace.history) continue
         if (time === afterTime && compareBytes(bytes.subarray(keyStart, keyEnd), after) <= 0) continue
         found.push({ time, mark: markOfHistoryKey(bytes, keyStart), bytes, keyStart, keyEnd, end })
       }

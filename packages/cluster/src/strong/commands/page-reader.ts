@@ -9,9 +9,9 @@ import {
   recordKeyOf,
   type Scan,
   scanRange,
-  valueTag,
   wallMsOf,
 } from '@caskade/engine'
+import { kindOf, tagIs } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
@@ -183,7 +183,7 @@ export class PageReader {
       const { done, value: record } = scan.next()
       if (done) return this.#finish(undefined, seen)
       const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
-      if (tag === valueTag.derived && isDerivedKey(keyBytes, keyStart, keyEnd) && !isWithinDerived(scanRange(range))) {
+      if (tagIs.derived(tag) && isDerivedKey(keyBytes, keyStart, keyEnd) && !isWithinDerived(scanRange(range))) {
         // One seek passes the history and the indexes.
         open.after = range.reverse ? derivedKeys.gte : lastDerivedKey
         scan.return?.()
@@ -193,8 +193,8 @@ export class PageReader {
       const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
       // The store knows only the time of this node. That of an earlier leader may have been later.
       const hasExpired = expiresAt !== 0 && expiresAt <= wallMsOf(this.#strong.timeOf(partition))
-      const isWanted = tag !== valueTag.hidden && !hasExpired && hasPartition(open.wanted, partition)
-      const isJoined = isWanted && tag === valueTag.derived && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
+      const isWanted = kindOf(tag) !== 'note' && !hasExpired && hasPartition(open.wanted, partition)
+      const isJoined = isWanted && tagIs.derived(tag) && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
       const entryKey = isJoined ? ownedCopy(keyBytes, keyStart, keyEnd) : undefined
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)

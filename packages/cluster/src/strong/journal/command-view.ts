@@ -20,6 +20,7 @@ import {
   wallMsOf,
   writtenAtOf,
 } from '@caskade/engine'
+import { kindOf, tagIs } from '@caskade/engine/internal'
 import type { NumberedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
@@ -409,14 +410,14 @@ export class CommandView implements PartitionStore {
     if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd)
     if (expiresAt !== 0) this.#owner!.removesAtMs = Math.min(this.#owner!.removesAtMs, expiresAt)
     this.#marks.notePut(keySource, keyStart, keyEnd)
-    if (tag !== valueTag.hidden) this.addsValues = true
+    if (kindOf(tag) !== 'note') this.addsValues = true
     // An index reads the old record, and the value may be borrowed.
     if (this.#derived?.indexes.covers(keySource, keyStart, keyEnd) === true) {
       valueSource = ownedCopy(valueSource, valueStart, valueEnd)
       valueStart = 0
       valueEnd = valueSource.length
     }
-    if (this.#derived !== undefined && tag !== valueTag.hidden && !this.isTooLong)
+    if (this.#derived !== undefined && tagIs.inHistory(tag) && !this.isTooLong)
       this.#derived.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
     this.#writes.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
   }

@@ -1,4 +1,4 @@
-import { valueTag } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import type { Entry } from './entry.js'
 import type { Owner } from './owner.js'
 import { keyText } from './pending-writes.js'
@@ -85,7 +85,7 @@ export class Locks {
     const cursor = this.#cursor.beginEntry(entry)
     while (cursor.next()) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
-      if (isDelete ? !this.#isHidden(bytes, keyStart) : tag !== valueTag.hidden) continue
+      if (isDelete ? !this.#isHidden(bytes, keyStart) : kindOf(tag) !== 'note') continue
       const name = keyText(bytes, keyStart, keyEnd)
       if (isDelete) this.#remove(name, number)
       else this.add(name, bytes, valueStart, valueEnd, expiresAt, nowMs, false)
@@ -149,7 +149,7 @@ export function locksOf(owner: Owner, { store, now }: Pick<StrongParts, 'store' 
   const locks = new Locks(prefix)
   for (const record of store.mayHaveLocks(owner.partition) ? store.records.borrowRange({ prefix }) : []) {
     const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag } = record
-    if (tag !== valueTag.hidden) continue
+    if (kindOf(tag) !== 'note') continue
     const name = keyText(keyBytes, keyStart, keyEnd)
     locks.add(name, bytes, valueStart, valueEnd, expiresAt, now.monotonicMs, true)
   }

@@ -1,4 +1,5 @@
 import { hiddenSpace } from '../../hidden-key-format.js'
+import { kindOf } from '../../spaces.js'
 import type { BorrowedRecord, Store } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
 import {
@@ -131,7 +132,7 @@ export class Collection implements Pages {
     this.#place.onPage?.()
     const key = this.#keyRoom
     const record = this.#place.hidden.borrow(key, 0, writePageNumber(key, page))
-    if (record?.tag !== valueTag.page) throw damagedCollection(`page ${page} is missing`)
+    if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${page} is missing`)
     return record
   }
 

@@ -1,18 +1,13 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
-import { hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
+import { hiddenSpace } from '../../hidden-key-format.js'
 import { scanRange } from '../../scan-range.js'
-import { isOfCollection, kindOf, pageKeys } from '../../spaces.js'
+import { kindOf, pageKeys } from '../../spaces.js'
 import type { BorrowedRecord, KeyRange, Store } from '../../store.js'
 import { Collection, type CollectionRecords, collectionTypeOf, defaultPageBytes } from './collection.js'
 import { damagedCollection, decodeHead, inSpace, pagesPrefix } from './collection-format.js'
 
 /* For those who read, copy or delete the records of a store without being commands over collections. */
-
-export { isOfCollection, pageKeys }
-
-/** Whether it is in `pageKeys`. */
-export const isPageKey = (key: Uint8Array): boolean => hiddenSpaceOf(key, 0, key.length) >> 1 === hiddenSpace.page >> 1
 
 const refuse = (): never => {
   throw new TypeError('this collection is only for reading')

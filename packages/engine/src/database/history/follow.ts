@@ -1,6 +1,6 @@
 import { sleep } from '../../real-timers.js'
+import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
-import { isOfCollection } from '../collections/stored-collections.js'
 import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
 
 /** A record of a listing. */

@@ -1,8 +1,8 @@
 import { compareSlices, prefixSuccessor } from '../../bytes/bytes.js'
 import { noBytes } from '../../bytes/copy-bytes.js'
 import { databaseKeys, databaseOfKey } from '../../database-key-format.js'
+import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
-import { isOfCollection } from '../collections/stored-collections.js'
 import { positionBefore } from './cursor-format.js'
 
 export const pageBytes: number = 256 << 10

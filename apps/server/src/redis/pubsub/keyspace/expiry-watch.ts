@@ -1,7 +1,6 @@
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { databaseOfKey } from '@caskade/engine'
-import { isHidden, withPauses } from '../../../keyspace/keys.js'
-import { visitInSlices } from '../../../routing/sliced-visit.js'
+import { inTurns, visiting } from '@caskade/engine/internal'
 import type { RespNode } from '../../session.js'
 import { latin1 } from '../channels.js'
 import { ExpirySchedule, groupMs } from './expiry-schedule.js'
@@ -70,14 +69,17 @@ export class ExpiryWatch {
     if (last !== undefined && clock() - last < Math.max(pauseMsMin, (completeUntil - last) / 2)) return
     schedule.completeUntil = Number.POSITIVE_INFINITY
     try {
-      await visitInSlices(withPauses(store, { keysOnly: true }), ({ key, expiresAt, tag }) => {
-        if (expiresAt !== 0 && expiresAt <= schedule.completeUntil && !isHidden(tag)) {
-          // It may have been written since the scan began.
-          const record = store.borrow(key, 0, key.length)
-          if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
-        }
-        return !this.#isStopped
-      })
+      await inTurns(
+        this.#node.router.runtime,
+        visiting(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
+          if (expiresAt !== 0 && expiresAt <= schedule.completeUntil) {
+            // It may have been written since the scan began.
+            const record = store.borrow(key, 0, key.length)
+            if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
+          }
+          return !this.#isStopped
+        }),
+      )
     } finally {
       this.#scannedAt = clock()
     }

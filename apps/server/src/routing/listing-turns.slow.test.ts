@@ -1,0 +1,109 @@
+import type { Scan, Store } from '@caskade/engine'
+import { preparingWork } from '@caskade/engine/internal'
+import { rounds } from '@caskade/engine/testing'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { redisClient } from '../testing/redis-client.js'
+import { testNode } from '../testing/test-node.js'
+
+const workMax = 30_000
+const [expiredKeys, liveKeys] = [130_000, 32_000]
+
+/** Counts the records and the preparing steps of all scans, also those steps that a caller leaves to `next`. */
+function countWork(store: Store): { all: number; mostInTurn: number } {
+  const work = { all: 0, mostInTurn: 0 }
+  let before = 0
+  const add = (amount: number) => {
+    work.all += amount
+    work.mostInTurn = Math.max(work.mostInTurn, work.all - before)
+  }
+  let timer = setImmediate(function turn() {
+    before = work.all
+    timer = setImmediate(turn)
+  })
+  onTestFinished(() => clearImmediate(timer))
+  const counted = <T extends Iterable<unknown>>(scan: T): T => {
+    const steps = scan[Symbol.iterator]() as Iterator<unknown> & Required<Pick<Scan, 'prepareStep'>>
+    const [next, prepareStep] = [steps.next.bind(steps), steps.prepareStep.bind(steps)]
+    steps.prepareStep = () => {
+      const isReady = prepareStep()
+      if (!isReady) add(preparingWork)
+      return isReady
+    }
+    steps.next = () => {
+      while (!steps.prepareStep());
+      add(1)
+      return next()
+    }
+    return scan
+  }
+  const [scan, borrowRange] = [store.scan.bind(store), store.borrowRange.bind(store)]
+  store.scan = (options) => counted(scan(options))
+  store.borrowRange = (options) => counted(borrowRange(options))
+  return work
+}
+
+/** Nothing is sorted yet, and many expired records come before the first live one. */
+async function filledNode(place: string) {
+  const { node, url } = await testNode({
+    requestTimeoutMs: 60_000,
+    ...(place === 'bitcask' ? { store: 'bitcask' } : { peerPort: 0, partitions: 2, memtableBytes: 64 << 20 }),
+  })
+  if (place === 'leader') await node.partitions!.node.beginCluster()
+  const redis = await redisClient(node)
+  await redis.all('SELECT 1', 'HSET one field value', 'SELECT 0')
+  const value = Buffer.from('v')
+  for (let i = 0; i < expiredKeys; i++) node.store.putSync(Buffer.from(`a${i}`), value, { expiresAt: 1 })
+  for (let i = 0; i < liveKeys; i++) node.store.putSync(Buffer.from(`k${i}`), value)
+  const work = countWork(node.store)
+  const ask = async (request: string): Promise<string> => {
+    const [method, path, body] = request.split(' ')
+    if (!path?.startsWith('/')) return redis.last(...request.split('; '))
+    return (
+      await fetch(`${url}/api/v1${path}`, { method, body, headers: { 'content-type': 'application/json' } })
+    ).text()
+  }
+  return { work, ask }
+}
+
+const requests: [request: string, answer: RegExp, places?: string[]][] = [
+  ['INFO', /db1:keys=1,/, ['alone', 'leader']],
+  ['RANDOMKEY', /^k\d+$/, ['alone', 'leader']],
+  ['DBSIZE', /^:32000$/],
+  ['KEYS k31999*', /^\*1 k31999$/],
+  ['SCAN 0 COUNT 1000000', /^\*2 [1-9]/],
+  ['FLUSHDB', /OK/],
+  ['CLUSTER COUNTKEYSINSLOT 12706', /^:[1-9]/, ['alone', 'leader']],
+  ['CLUSTER GETKEYSINSLOT 12706 1', /^\*1 k1$/, ['alone', 'leader']],
+  ['CASKADE.SCAN a z  1 forward keys', /k0/, ['alone', 'leader']],
+  ['CASKADE.DUMP ', /k1/],
+  ['GET /kv?prefix=a', /"items":\[\]/],
+  ['GET /status', /keysEstimate/],
+  ['PUT /buckets/k {"kind":"multi-master"}', /would hide it/, ['alone', 'leader']],
+]
+
+describe.each(['alone', 'leader', 'bitcask'])('%s', (place) => {
+  const here = requests.filter(([, , places]) => places?.includes(place) ?? true)
+  test.each(place === 'alone' ? here : here.slice(0, rounds(here.length, 3)))(
+    '%s does little work in each turn',
+    async (request, answer) => {
+      const { work, ask } = await filledNode(place)
+      expect(await ask(request)).toMatch(answer)
+      expect(work.all).toBeGreaterThan(0)
+      expect(work.mostInTurn).toBeLessThan(workMax)
+    },
+  )
+})
+
+test('inside MULTI, a listing does all its work in one turn', async () => {
+  const { work, ask } = await filledNode('alone')
+  expect(await ask('MULTI; DBSIZE; EXEC')).toBe(`*1 :${liveKeys}`)
+  expect(work.mostInTurn).toBeGreaterThan(5 * workMax)
+})
+
+test.each(['lsm', 'bitcask'] as const)('the status of %s counts a collection as one key', async (store) => {
+  const { node, url } = await testNode({ store })
+  const members = Array.from({ length: 5000 }, (_, i) => `member-${i}`)
+  await (await redisClient(node)).all('SET a 1', `RPUSH list ${members.join(' ')}`)
+  expect(node.store.stats().keysEstimate).toBeGreaterThan(10)
+  expect(await (await fetch(`${url}/api/v1/status`)).json()).toMatchObject({ store: { keysEstimate: 2 } })
+})

@@ -1,0 +1,23 @@
+import type { Runtime } from '@caskade/engine/internal'
+
+/*
+ * A node answers a question of another one in a single turn. If its store has much to sort first, it sorts a part with
+ * `Store.prepareScan`, answers `null`, and is asked again.
+ */
+
+export interface SortingQuestion {
+  readonly canWait?: boolean
+}
+
+/** After this time the node sorts the rest at once: writes may come faster than questions. */
+const sortingMs = 2000
+
+export async function whenSorted<T>(
+  runtime: Runtime,
+  ask: (canWait: boolean) => T | null | Promise<T | null>,
+): Promise<T> {
+  for (const untilMs = runtime.nowMs() + sortingMs; ; await runtime.sleep(1)) {
+    const answer = await ask(runtime.nowMs() < untilMs)
+    if (answer !== null) return answer
+  }
+}

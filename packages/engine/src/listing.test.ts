@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest'
+import { databasePrefixes } from './database-key-format.js'
+import { hiddenPrefix, hiddenSpace } from './hidden-key-format.js'
+import { atOnce, inTurns, type ListPage, type ListRange, paging } from './listing.js'
+import type { Store } from './store.js'
+import { openInline } from './testing/inline-store.js'
+import { PowerCutStorage } from './testing/power-cut-storage.js'
+import { valueTag } from './value-tag.js'
+
+const bytes = (text: string) => Buffer.from(text, 'latin1')
+const names = ({ entries }: ListPage) => entries.map(({ value }) => Buffer.from(value).toString())
+
+async function filled(expired = 0): Promise<Store> {
+  const store = await openInline(new PowerCutStorage({ mapped: false }), { memtableBytes: 4 << 20 })
+  const put = (prefix: Uint8Array, name: string, tag = 0) =>
+    store.putSync(Buffer.concat([prefix, bytes(name)]), bytes(name), { tag })
+  put(bytes('\0a'), 'first')
+  put(databasePrefixes[3]!, 'other')
+  put(hiddenPrefix(hiddenSpace.page), 'page', valueTag.page)
+  put(hiddenPrefix(hiddenSpace.index), 'entry', valueTag.derived)
+  put(bytes('\0caskade\0{'), 'lock', valueTag.hidden)
+  put(bytes('z'), 'head', valueTag.hash)
+  for (let i = 0; i < expired; i++) store.putSync(bytes(`e${i}`), bytes('gone'), { expiresAt: 1 })
+  return store
+}
+
+test.each<[ListRange, string[]]>([
+  [{}, ['first', 'other', 'page', 'entry', 'lock', 'head']],
+  [{ purpose: 'copied' }, ['first', 'other', 'page', 'head']],
+  [{ purpose: 'derived' }, ['entry']],
+  [{ purpose: 'counted' }, ['first', 'other', 'head']],
+  [{ purpose: 'listed', database: 0, limit: 2 }, ['first', 'head']],
+  [{ purpose: 'listed', database: 3 }, ['other']],
+  [{ purpose: 'listed', database: 3, prefix: bytes('z') }, []],
+])('%j lists %j, in both directions', async (range, expected) => {
+  await using store = await filled()
+  expect(names(atOnce(paging(store, range)))).toEqual(expected)
+  expect(names(atOnce(paging(store, { ...range, reverse: true })))).toEqual(expected.toReversed())
+})
+
+test('a listing takes turns while the clock stands still, and shows one moment', async () => {
+  await using store = await filled(20_000)
+  let turns = 0
+  const nextTurn = async () => void store.putSync(bytes(`y${turns++}`), bytes('later'))
+  const page = await inTurns({ nowMs: () => 0, nextTurn }, paging(store, { purpose: 'listed', database: 0 }))
+  expect(names(page)).toEqual(['first', 'head'])
+  expect(turns).toBeGreaterThan(1)
+})
+
+test('pages that end among expired records lose nothing', async () => {
+  await using store = await filled(10_000)
+  const pages: ListPage[] = []
+  do pages.push(atOnce(paging(store, { purpose: 'listed', workMax: 1, after: pages.at(-1)?.last })))
+  while (pages.at(-1)!.last !== undefined)
+  expect(pages.flatMap(names)).toEqual(['first', 'other', 'head'])
+  expect(pages.length).toBeGreaterThan(3)
+})

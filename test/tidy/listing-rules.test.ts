@@ -1,0 +1,61 @@
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import { codeOnly, isTest, readSourceTree } from './source-tree.js'
+
+const product = readSourceTree(fileURLToPath(new URL('../../..', import.meta.url)))
+  .filter(({ path }) => /^(apps|packages)\/\w+\/src\//.test(path) && !isTest(path))
+  .map(({ path, text }) => ({ path: path.replace(/^\w+\/(\w+)\/src(.*)\.ts$/, '$1$2'), code: codeOnly(text) }))
+const ofNode = product.filter(({ path }) => /^(server\/(?!cli\/)|cluster\/|engine\/database\/)/.test(path))
+
+/** The first argument of a scan of a `ReplicaStore` or of a collection tells it from that of a store. */
+const scansAlone = /\.(scan|borrowRange)\((?!partition,|Number\()|import \{[^}]*\batOnce\b/
+const comparesHiddenTag =
+  /(?:[=!]==|[<>]=| [<>]|case) valueTag\.(page|derived|hidden)|valueTag\.(page|derived|hidden) [=!<>]/
+
+/** The files of a node that read a range without `inTurns` of listing.ts, by the reason. */
+const scanning: Record<string, readonly string[]> = {
+  'inside MULTI or a script, no other command may run in between': [
+    'server/redis/databases/flush-commands',
+    'server/redis/key-search',
+    'server/redis/keyspace-commands',
+    'server/redis/leader-listing',
+  ],
+  'the deletion of a range is one atomic write; `check` runs without a node': [
+    'engine/database/collections/stored-collections',
+    'engine/database/indexes/index-writes',
+  ],
+  'a step machine has no promises: it reads a limited number of records in a tick, and sorts in steps before': [
+    'cluster/strong/commands/history-reader',
+    'cluster/strong/commands/page-reader',
+    'cluster/strong/journal/store-pass',
+  ],
+  'another node gets its answer in one turn: a limited number of records, after sorting in steps': [
+    'cluster/scrub/record-marks',
+    'cluster/store/engine-replica-store',
+    'server/admin/members/members',
+  ],
+  'only the notes of transactions, before a partition serves': [
+    'cluster/runtime/engine-strong-store',
+    'cluster/runtime/stored-transactions',
+    'cluster/strong/journal/locks',
+  ],
+  'a limited part of the history': ['engine/database/history/kept-catalog', 'engine/database/history/stored-times'],
+  'background work that makes its own pauses': [
+    'cluster/runtime/long-records',
+    'engine/database/indexes/store-index-source',
+    'server/admin/live/big-keys',
+  ],
+}
+const comparing = ['engine/spaces', 'cluster/runtime/long-records', 'engine/database/history/kept-catalog']
+
+const matching = (files: typeof product, pattern: RegExp) =>
+  files.flatMap(({ path, code }) => (pattern.test(code) ? [path] : [])).sort()
+
+test('a node reads ranges through the listing, except in the files that have a reason', () => {
+  expect(matching(ofNode, scansAlone)).toEqual(Object.values(scanning).flat().sort())
+})
+
+test('only spaces.ts and the formats tell hidden records by their tags', () => {
+  const found = matching(product, comparesHiddenTag).filter((path) => !path.endsWith('-format'))
+  expect(found).toEqual(comparing.toSorted())
+})
