@@ -1,5 +1,5 @@
 // Holds the pages against each other, and against the code. e2e/page-run.ts runs their examples.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '@caskade/server'
@@ -53,6 +53,24 @@ test('the index of the docs, or that of the runbooks, lists every page', () => {
   expect(pages.map(({ path }) => path).filter((path) => path.startsWith('docs/') && !targets.includes(path))).toEqual(
     [],
   )
+})
+
+/** Words about what a figure should have been, or how a run went. Code, and the addresses of links, do not count. */
+const diaryWordsOf = (text: string): string[] =>
+  allOf(
+    /\b(goals?|budgets?|nois[ey]|(?<!\b(?:has|have|be|a)\s)missed|busy\smachine|(?:machine|host)\s(?:is|was)\sbusy|(?:past|previous|earlier)\s(?:runs|measurements?)|release\s[\da-f]{7,})\b/gi,
+    text.replace(/```.*?```|`[^`]*`|\]\([^)]*\)/gs, ''),
+  )
+
+test('the manual and the changesets keep no diary', () => {
+  expect(diaryWordsOf('**Missed** (goal: 5) on a busy machine')).toEqual(['Missed', 'busy machine', 'goal'])
+  expect(diaryWordsOf('A node gets what it has missed: see `missed` and [this](mapping-budget.ts)')).toEqual([])
+  const paths = [
+    ...pages.map(({ path }) => path),
+    ...readdirSync(join(root, '.changeset')).map((name) => `.changeset/${name}`),
+  ]
+  const manual = paths.filter((path) => path !== 'CONTRIBUTING.md')
+  expect(manual.flatMap((path) => diaryWordsOf(read(path)).map((word) => `${path}: ${word}`))).toEqual([])
 })
 
 test('errors.md has the codes of the source, and their HTTP statuses', () => {

@@ -1,10 +1,11 @@
 import { fileURLToPath } from 'node:url'
 import { freePort } from '@caskade/loadgen/testing'
-import { MeasuredServer, nodeFlags } from '../redis/measured-server.js'
+import { nodeFlags, Program } from '@caskade/server/processes'
+import { MeasuredServer } from '../redis/measured-server.js'
 import { HttpClient } from './cluster-load.js'
 import { allKeys, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
-const entry = fileURLToPath(new URL('./bare-http-main.js', import.meta.url))
+const entry = fileURLToPath(new URL('./bare-http-process-main.js', import.meta.url))
 
 const answers = (port: number): Promise<boolean> =>
   fetch(`http://127.0.0.1:${port}`).then(
@@ -15,12 +16,14 @@ const answers = (port: number): Promise<boolean> =>
 /** One process with `node:http` and the flags of a node, which stores nothing. */
 export async function startBareHttp(keys: number): Promise<MeasuredCluster> {
   const port = await freePort()
-  const server = await MeasuredServer.start(port, process.execPath, [...nodeFlags, entry, `${port}`], answers)
+  const server = await new MeasuredServer(port, new Program([process.execPath, ...nodeFlags, entry, `${port}`])).ready(
+    answers,
+  )
   return {
     leaders: [{ port, keys: allKeys(keys) }],
     anywhere: [],
     connect: (to, load) => new HttpClient(to, load),
     usage: () => usageOf([server]),
-    [Symbol.asyncDispose]: () => server.stop('SIGKILL'),
+    [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   }
 }

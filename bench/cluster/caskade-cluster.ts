@@ -1,35 +1,33 @@
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { caskadePath, nodeFlags } from '../redis/measured-server.js'
+import type { NodeConfig } from '@caskade/server'
+import { caskadePath, nodeFlags, Program } from '@caskade/server/processes'
+import { sum, temporaryDirectory } from '../runner/index.js'
 import { HttpClient, RespClient } from './cluster-load.js'
-import { allKeys, fill, leadersAt, type MeasuredCluster, sum } from './measured-cluster.js'
+import { allKeys, fill, leadersAt, type MeasuredCluster } from './measured-cluster.js'
 import type { NodeFacts, Order } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
 const ownProgram = dirname(dirname(caskadePath))
 
 export class NodeProcess {
-  readonly directory: string
+  readonly directory: string = temporaryDirectory().path
   ports = { resp: 0, clusterClient: 0, http: 0, peers: 0 }
   readonly #args: readonly string[]
-  #child!: ChildProcess
+  #program!: Program
 
-  constructor(directory: string, members: string, name: string, program: string) {
-    this.directory = directory
-    this.#args = [program, directory, members, name]
+  constructor(program: string, options: Partial<NodeConfig>) {
+    this.#args = [program, JSON.stringify({ ...options, dataDir: this.directory })]
   }
 
   /** Also after `stop`. */
   async start(): Promise<this> {
-    this.#child = fork(entry, [...this.#args, `${this.ports.peers}`], { execArgv: nodeFlags })
-    const [ports] = await Promise.race([once(this.#child, 'message'), once(this.#child, 'exit')])
-    if (typeof ports !== 'object') throw new Error('a node has ended')
-    this.ports = ports
+    const command = [process.execPath, ...nodeFlags, entry, ...this.#args, `${this.ports.peers}`]
+    this.#program = new Program(command, { hasChannel: true })
+    this.ports = await this.#program.message()
     return this
   }
 
@@ -38,14 +36,20 @@ export class NodeProcess {
     return this.order({ profile })
   }
 
-  async order(order: Order): Promise<NodeFacts> {
-    this.#child.send(order)
-    const [facts] = await once(this.#child, 'message')
-    return facts
+  order(order: Order): Promise<NodeFacts> {
+    this.#program.child.send(order)
+    return this.#program.message()
+  }
+
+  /** Sends JSON to a path below /api/v1. */
+  async put(path: string, body: object): Promise<void> {
+    const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
+    const response = await fetch(`http://127.0.0.1:${this.ports.http}/api/v1/${path}`, request)
+    if (!response.ok) throw new Error(`PUT ${path} has failed: ${await response.text()}`)
   }
 
   async stop(): Promise<void> {
-    if (this.#child.kill('SIGKILL')) await once(this.#child, 'exit')
+    await this.#program.signal('SIGKILL')
   }
 }
 
@@ -69,26 +73,15 @@ export async function settled(ask: CaskadeCluster['facts']): Promise<NodeFacts[]
 
 export type BucketKind = 'strong' | 'multi-master'
 
-/** For all keys of the load. */
-async function createBucket(port: number, kind: BucketKind): Promise<void> {
-  const response = await fetch(`http://127.0.0.1:${port}/api/v1/buckets/key:`, {
-    method: 'PUT',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ kind, n: 3, r: 2, w: 2, rule: 'lww' }),
-  })
-  if (!response.ok) throw new Error(`the bucket was not created: ${await response.text()}`)
-}
-
 /** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */
 export async function startCaskadeCluster(
-  directory: string,
   nodes: number,
   keys: number,
-  kind: BucketKind = 'strong',
-  checkout?: string,
+  { kind = 'strong', checkout, ...options }: { kind?: BucketKind; checkout?: string } & Partial<NodeConfig> = {},
 ): Promise<CaskadeCluster> {
   const program = checkout === undefined ? ownProgram : join(checkout, 'apps/server/dist')
-  const start = (i: number, members = '') => new NodeProcess(join(directory, `${i}`), members, `n${i}`, program).start()
+  const start = (i: number, ...join: string[]) =>
+    new NodeProcess(program, { ...options, join, machine: `n${i}` }).start()
   const first = await start(1)
   const members = `127.0.0.1:${first.ports.peers}`
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))
@@ -102,7 +95,7 @@ export async function startCaskadeCluster(
     processes.find(({ ports }) => ports.resp === port || ports.clusterClient === port)!.ports.http
   const connect: MeasuredCluster['connect'] = (port, load) =>
     load.isHttp ? new HttpClient(httpPortBeside(port), load) : new RespClient(port, load)
-  if (kind !== 'strong') await createBucket(first.ports.http, kind)
+  if (kind !== 'strong') await first.put('buckets/key:', { kind, n: 3, r: 2, w: 2, rule: 'lww' })
   await fill({ leaders, connect })
   return {
     leaders,

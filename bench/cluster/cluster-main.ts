@@ -1,154 +1,60 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
-import { saveResults } from '../results-writer.js'
-import { textTable } from '../text-table.js'
+import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
 import { startBareHttp } from './bare-http.js'
 import { type BucketKind, type CaskadeCluster, startCaskadeCluster } from './caskade-cluster.js'
-import { type Distribution, valueBytes } from './cluster-load.js'
+import { valueBytes } from './cluster-load.js'
 import { cpuSplit } from './cpu-split.js'
 import { startEtcdCluster } from './etcd-cluster.js'
-import { type MeasuredCluster, sum } from './measured-cluster.js'
+import type { MeasuredCluster } from './measured-cluster.js'
 import { startRedisCluster } from './redis-cluster.js'
 import {
   cpuUsOfRound,
   forSeconds,
-  inTurns,
   load,
-  medianBy,
-  medianRatio,
   type Round,
   runRound,
+  runTrials,
   type Subject,
   type Trial,
   type Way,
 } from './rounds.js'
 
-const usage = `npm run -s bench:cluster -- [options]
-
-Measures a cluster on this machine (Linux): 70 % GET and 30 % SET of 100-byte values, three copies of each record. Processor
-time is that of all nodes together, with all their threads, for each operation of a client. With three nodes, Redis Cluster and
-etcd take turns with it, if their programs are there. A row is the median round, and a ratio the median of the pairs of rounds.
-
-  --rows LIST           default all of these:
-                          leaders       clients at the leaders of their keys
-                          any           clients at any node, compared with leaders
-                          open          leaders, at 70 % of the highest rate
-                          transaction   two keys in one MSET, compared with two SETs
-                          fixed-rate    latency at --rate, while each server compacts once
-                          cluster-http  GET and PUT over HTTP, compared with a bare node:http server
-                          http          the same with a node alone
-  --nodes N             default 3
-  --keys N              default 1,000,000, with more than three nodes 200,000
-  --seconds N           how long each round takes, default 2
-  --rounds N            default 5
-  --warm-up N           seconds of load before the first round, and before each new kind of load, default 10
-  --compactions N       first writes until each node has compacted so often, default 2. All rows then include the time
-                        of the other threads for a write in that run. With 0 they have only what falls into their rounds
-  --pipelines LIST      default 1,16,64
-  --connections N       for each node, default 16
-  --distributions LIST  which keys the operations are for, default uniform,zipfian (most are for few keys)
-  --kinds LIST          of buckets, default strong,multi-master (R=W=2, the latest write wins)
-  --rate N              operations a second of fixed-rate, default 10,000
-  --rate-seconds N      how long it takes, default 60
-  --peers LIST          default redis-cluster,etcd,node-http
-  --alone               without peers
-  --against DIRECTORY   a built checkout of another release, which takes turns too
-  --etcd PATH           default etcd
-  --split               also measures what the nodes use their processor time for
-  --profiles PATH       with --split, writes PATH-BENCH-n1.cpuprofile and so on
-  --json                one JSON object per line instead of the tables
-  --save                writes bench/results/cluster.json; another number of nodes, or a single kind, is added to the name
-
-In a comparison, ratio (of rates) and cpuRatio are above 1 if Caskade is ahead. cpuTimes is its processor time divided by the other's.
-`
-
-const allRows = ['leaders', 'any', 'open', 'transaction', 'fixed-rate', 'cluster-http', 'http']
-const allPeers = ['redis-cluster', 'etcd', 'node-http']
-const { values } = parseArgs({
-  options: {
-    rows: { type: 'string', default: allRows.join() },
-    nodes: { type: 'string', default: '3' },
-    keys: { type: 'string' },
-    seconds: { type: 'string', default: '2' },
-    rounds: { type: 'string', default: '5' },
-    'warm-up': { type: 'string', default: '10' },
-    compactions: { type: 'string', default: '2' },
-    pipelines: { type: 'string', default: '1,16,64' },
-    connections: { type: 'string', default: '16' },
-    distributions: { type: 'string', default: 'uniform,zipfian' },
-    kinds: { type: 'string', default: 'strong,multi-master' },
-    rate: { type: 'string', default: '10000' },
-    'rate-seconds': { type: 'string', default: '60' },
-    peers: { type: 'string', default: allPeers.join() },
-    alone: { type: 'boolean', default: false },
-    against: { type: 'string' },
-    etcd: { type: 'string', default: 'etcd' },
-    split: { type: 'boolean', default: false },
-    profiles: { type: 'string', default: '' },
-    json: { type: 'boolean', default: false },
-    save: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
+const { options, report, progress, save } = startBench('cluster', {
+  rows: option.someOf(['leaders', 'any', 'open', 'transaction', 'fixed-rate', 'cluster-http', 'http'], 'see above'),
+  nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
+  keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
+  seconds: option.amount(2, 'of a round'),
+  rounds: option.count(5, 'of which the median counts'),
+  warmUp: option.amountOrZero(10, 'seconds of load before the first round, and before each new kind of load'),
+  compactions: option.count(2, 'of each node before the rounds; with 0, rows have only those in their rounds', 0),
+  pipelines: option.counts([1, 16, 64], 'operations that a client sends at once'),
+  connections: option.count(16, 'for each node'),
+  distributions: option.someOf(['uniform', 'zipfian'], 'of the keys; with zipfian, most operations are for few'),
+  kinds: option.someOf(['strong', 'multi-master'], 'of buckets; multi-master has R=W=2, and the latest write wins'),
+  rate: option.amount(10_000, 'operations a second of fixed-rate'),
+  rateSeconds: option.amount(60, 'of fixed-rate'),
+  peers: option.someOf<string>(['redis-cluster', 'etcd', 'node-http'], 'to compare with'),
+  alone: option.flag('without peers'),
+  against: option.checkout('which takes turns too'),
+  etcd: option.text('etcd', 'its program'),
+  split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
+  profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const rows = values.rows.split(',')
-const nodes = Number(values.nodes)
-const keys = Number(values.keys ?? (nodes > 3 ? 200_000 : 1_000_000))
-const seconds = Number(values.seconds)
-const rounds = Number(values.rounds)
-const warmUpSeconds = Number(values['warm-up'])
-const compactions = Number(values.compactions)
-const connections = Number(values.connections) * nodes
-const pipelines = values.pipelines.split(',').map(Number)
-const distributions = values.distributions.split(',') as Distribution[]
-const kinds = values.kinds.split(',')
-const rate = Number(values.rate)
-const rateSeconds = Number(values['rate-seconds'])
-const peers = values.alone ? [] : values.peers.split(',')
-const against = values.against === undefined ? undefined : resolve(process.env.INIT_CWD ?? '', values.against)
-const isValid =
-  rows.every((each) => allRows.includes(each)) &&
-  peers.every((each) => allPeers.includes(each)) &&
-  kinds.every((each) => each === 'strong' || each === 'multi-master') &&
-  nodes >= 3 &&
-  keys >= 1000 &&
-  [seconds, rounds, rate, rateSeconds].every((each) => each > 0) &&
-  warmUpSeconds >= 0 &&
-  compactions >= 0 &&
-  connections >= nodes &&
-  pipelines.every((pipeline) => pipeline >= 1) &&
-  distributions.every((each) => each === 'uniform' || each === 'zipfian')
-if (values.help || !isValid) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
-if (against !== undefined && !existsSync(join(against, 'apps/server/dist/index.js'))) {
-  console.error(`${against} is no built checkout of Caskade: run \`npm run build\` there`)
-  process.exit(2)
-}
-
-type Line = Record<string, string | number>
-const lines: Line[] = []
+const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, rate, rateSeconds, against } =
+  options
+const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
+const connections = options.connections * nodes
+const peers = options.alone ? [] : options.peers
 const settings: Record<string, string> = {
   caskade: `${nodes} nodes, defaults (durability os)`,
   load: `${connections} clients, ${valueBytes}-byte values of which half compresses, ${keys} keys, 70 % reads`,
 }
-const directory = mkdtempSync(join(tmpdir(), 'caskade-cluster-'))
-process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
 
-const wants = (...some: string[]) => some.some((row) => rows.includes(row))
-const rounded = (figure: number, digits = 2) => Number(figure.toFixed(digits))
+const wants = (...some: typeof rows) => some.some((row) => rows.includes(row))
 const isOwn = ({ name }: Subject) => name === 'caskade'
 const isRelease = (subject: Subject) => isOwn(subject) || subject.name === 'against'
-
-function report(line: Line): void {
-  lines.push(line)
-  if (values.json) console.log(JSON.stringify(line))
-}
 
 function reportRound({ bench, subject }: Trial, round: Round): void {
   const [p50Us, p99Us, p999Us] = round.percentilesUs
@@ -169,25 +75,16 @@ function reportRound({ bench, subject }: Trial, round: Round): void {
 }
 
 function reportRatio(bench: string, bestPeer: string, ours: readonly Round[], others: readonly Round[]): void {
-  const ratio = rounded(
-    medianRatio(ours, others, ({ opsPerSec }) => opsPerSec),
-    3,
-  )
-  const cpuTimes = medianRatio(ours, others, cpuUsOfRound)
-  report({
-    bench,
-    subject: 'caskade',
-    bestPeer,
-    ratio,
-    cpuRatio: rounded(1 / cpuTimes, 3),
-    cpuTimes: rounded(cpuTimes),
-  })
+  const ratio = medianRatio(ours, others, ({ opsPerSec }) => opsPerSec)
+  const times = medianRatio(ours, others, cpuUsOfRound)
+  const ofCpu = { cpuRatio: rounded(1 / times, 3), cpuTimes: rounded(times) }
+  report({ bench, subject: 'caskade', bestPeer, ratio: rounded(ratio, 3), ...ofCpu })
 }
 
 /** The processor time of a trial, by what it was used for. It runs again, so that profiles do not change its figures. */
 async function reportSplit({ bench, subject, way }: Trial, { mainUs, threadsUs }: Round): Promise<void> {
   const cluster = subject.cluster as CaskadeCluster
-  const path = values.profiles === '' ? join(directory, bench) : `${values.profiles}-${bench}`
+  const path = options.profiles === '' ? join(temporaryDirectory().path, bench) : `${options.profiles}-${bench}`
   const profiles = await cluster.profile(path, () => load(cluster, way, forSeconds(seconds)))
   const parts = Object.entries(cpuSplit(profiles)).map(([part, share]) => [`${part}Us`, rounded(share * mainUs)])
   report({ bench, subject: 'caskade', ...Object.fromEntries(parts), threadsUs: rounded(threadsUs) })
@@ -198,7 +95,8 @@ async function reportSplit({ bench, subject, way }: Trial, { mainUs, threadsUs }
  * median round of that.
  */
 async function compare(trials: readonly Trial[]): Promise<Round> {
-  const found = await inTurns(trials, rounds, seconds)
+  progress(trials[0]!.bench)
+  const found = await runTrials(trials, rounds, seconds)
   const medianOf = (trial: Trial) => medianBy(found.get(trial)!, cpuUsOfRound)
   for (const trial of trials) reportRound(trial, medianOf(trial))
   const own = trials.filter(({ subject }) => isOwn(subject))
@@ -211,7 +109,7 @@ async function compare(trials: readonly Trial[]): Promise<Round> {
           found.get(ours)!,
           found.get(other)!,
         )
-    if (values.split) await reportSplit(ours, medianOf(ours))
+    if (options.split) await reportSplit(ours, medianOf(ours))
   }
   return medianOf(own[0]!)
 }
@@ -219,7 +117,7 @@ async function compare(trials: readonly Trial[]): Promise<Round> {
 async function warmUp(subjects: readonly Subject[], way: Way): Promise<void> {
   // Only JavaScript becomes faster.
   for (const { cluster, name } of subjects)
-    if (name !== 'redis-cluster' && name !== 'etcd') await load(cluster, way, forSeconds(warmUpSeconds))
+    if (name !== 'redis-cluster' && name !== 'etcd') await load(cluster, way, forSeconds(options.warmUp))
 }
 
 /**
@@ -255,7 +153,7 @@ async function measureStrong(subjects: readonly Subject[]): Promise<void> {
       if (!wants('open') || distribution !== 'uniform') continue
       const way = { pipeline, connections, perSecond: 0.7 * opsPerSec }
       const open = { bench: `cluster-open-p${pipeline}`, subject: subjects[0]!, way }
-      reportRound(open, await runRound(open, forSeconds(seconds * rounds)))
+      reportRound(open, await runRound(open.subject.cluster, way, forSeconds(seconds * rounds)))
     }
 }
 
@@ -283,7 +181,7 @@ async function measureFixedRate(subjects: readonly Subject[]): Promise<void> {
         delay(rateSeconds * 1000),
         ...compactors.map((compact, i) => delay((i + 0.5) * gapMs).then(compact)),
       ])
-    reportRound(trial, await runRound(trial, compactAll))
+    reportRound(trial, await runRound(cluster, trial.way, compactAll))
   }
 }
 
@@ -318,10 +216,10 @@ class Subjects implements AsyncDisposable {
   }
 
   /** This release, and the one of `--against`. */
-  async addReleases(name: string, count: number, kind: BucketKind): Promise<void> {
-    await this.add('caskade', startCaskadeCluster(join(directory, name), count, keys, kind))
+  async addReleases(count: number, kind: BucketKind): Promise<void> {
+    await this.add('caskade', startCaskadeCluster(count, keys, { kind }))
     if (against === undefined) return
-    await this.add('against', startCaskadeCluster(join(directory, `${name}-against`), count, keys, kind, against))
+    await this.add('against', startCaskadeCluster(count, keys, { kind, checkout: against }))
     const head = spawnSync('git', ['rev-parse', '--short=12', 'HEAD'], { cwd: against, encoding: 'utf8' })
     settings.against = `Caskade ${head.stdout?.trim() || 'of an unknown commit'}`
   }
@@ -342,13 +240,13 @@ if (
 
 if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   await using subjects = new Subjects()
-  await subjects.addReleases('strong', nodes, 'strong')
+  await subjects.addReleases(nodes, 'strong')
   const releases = [...subjects.all]
   const redisSetup = '3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes'
   if (nodes === 3 && (hasRespRows || wants('fixed-rate')) && hasPeer('redis-cluster', 'redis-server', redisSetup))
-    await subjects.add('redis-cluster', startRedisCluster(join(directory, 'redis'), keys))
-  if (nodes === 3 && hasRespRows && hasPeer('etcd', values.etcd, '3 nodes'))
-    await subjects.add('etcd', startEtcdCluster(values.etcd, join(directory, 'etcd'), keys))
+    await subjects.add('redis-cluster', startRedisCluster(keys))
+  if (nodes === 3 && hasRespRows && hasPeer('etcd', options.etcd, '3 nodes'))
+    await subjects.add('etcd', startEtcdCluster(options.etcd, keys))
   await measureLongRun('cluster-long-run', subjects.all)
   await warmUp(releases, { pipeline: 16, connections })
   if (hasRespRows) await measureStrong(subjects.all)
@@ -359,7 +257,7 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
 
 if (kinds.includes('multi-master') && wants('leaders')) {
   await using subjects = new Subjects()
-  await subjects.addReleases('multi-master', nodes, 'multi-master')
+  await subjects.addReleases(nodes, 'multi-master')
   await measureLongRun('cluster-multi-master-long-run', subjects.all)
   await warmUp(subjects.all, { pipeline: 16, connections })
   for (const pipeline of pipelines)
@@ -374,26 +272,10 @@ if (kinds.includes('multi-master') && wants('leaders')) {
 
 if (kinds.includes('strong') && wants('http')) {
   await using subjects = new Subjects()
-  await subjects.addReleases('alone', 1, 'strong')
+  await subjects.addReleases(1, 'strong')
   await measureLongRun('alone-long-run', subjects.all)
   await measureHttp('http', subjects.all, bare.all)
 }
 
-if (!values.json)
-  for (const field of ['threadsUsPerWrite', 'n', 'ratio', 'threadsUs']) {
-    const chosen = lines.filter((line) => field in line)
-    const columns = [...new Set(chosen.flatMap((line) => Object.keys(line)))]
-    const cells = chosen.map((line) => columns.map((column) => String(line[column] ?? '-')))
-    if (chosen.length > 0) console.log(`${textTable([columns, ...cells])}\n`)
-  }
-if (values.save) {
-  const path = saveResults(
-    ['cluster', ...(nodes === 3 ? [] : [nodes]), ...(values.kinds.includes(',') ? [] : [values.kinds])].join('-'),
-    {
-      command: `npm run -s bench:cluster -- ${process.argv.slice(2).join(' ')}`,
-      settings,
-      lines,
-    },
-  )
-  console.error(`saved ${path}`)
-}
+const isHttp = rows.every((row) => row.endsWith('http'))
+save(settings, nodes > 3 ? `${nodes}` : isHttp ? 'http' : !kinds.includes('strong') && 'multi-master')

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
-import { join } from 'node:path'
 import { freePort } from '@caskade/loadgen/testing'
+import { Program } from '@caskade/server/processes'
 import { MeasuredServer } from '../redis/measured-server.js'
+import { temporaryDirectory } from '../runner/index.js'
 import { keyOf, type Load, LoadClient, valueBytes } from './cluster-load.js'
 import { allKeys, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
@@ -76,7 +77,7 @@ async function fill(port: number, keys: number): Promise<void> {
 }
 
 /** Three nodes. Clients that know the leader all go there. */
-export async function startEtcdCluster(command: string, directory: string, keys: number): Promise<MeasuredCluster> {
+export async function startEtcdCluster(command: string, keys: number): Promise<MeasuredCluster> {
   const nodes: { name: string; port: number; peers: string }[] = []
   for (const name of ['n1', 'n2', 'n3'])
     nodes.push({ name, port: await freePort(), peers: `http://127.0.0.1:${await freePort()}` })
@@ -91,7 +92,7 @@ export async function startEtcdCluster(command: string, directory: string, keys:
       const clients = `http://127.0.0.1:${port}`
       const options = {
         name,
-        'data-dir': join(directory, name),
+        'data-dir': temporaryDirectory().path,
         'listen-client-urls': clients,
         'advertise-client-urls': clients,
         'listen-peer-urls': peers,
@@ -101,7 +102,7 @@ export async function startEtcdCluster(command: string, directory: string, keys:
         'log-level': 'error',
       }
       const args = Object.entries(options).map(([option, setting]) => `--${option}=${setting}`)
-      return MeasuredServer.start(port, command, args, isHealthy)
+      return new MeasuredServer(port, new Program([command, ...args])).ready(isHealthy)
     }),
   )
   const all = allKeys(keys)
@@ -115,6 +116,6 @@ export async function startEtcdCluster(command: string, directory: string, keys:
     connect: (port, load) => new EtcdClient(port, load),
     // Go has no main thread, and etcd nothing to add for the long run.
     usage: () => usageOf(servers).then((usage) => ({ ...usage, mainUs: usage.cpuUs })),
-    [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server.stop('SIGKILL')))),
+    [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server[Symbol.asyncDispose]()))),
   }
 }

@@ -1,6 +1,7 @@
 import { slotCount, slotOfKey } from '@caskade/engine'
 import { RespClient } from '@caskade/loadgen/testing'
 import type { MeasuredServer } from '../redis/measured-server.js'
+import { sum } from '../runner/index.js'
 import { closedLoop, keyOf, type Load, type LoadClient } from './cluster-load.js'
 
 /** A port for clients, and the numbers of the keys that they use there. */
@@ -33,8 +34,6 @@ export interface MeasuredCluster extends AsyncDisposable {
   /** For each server, what makes it begin to rewrite its files. */
   readonly compactors?: readonly (() => Promise<unknown>)[]
 }
-
-export const sum = (numbers: readonly number[]) => numbers.reduce((total, each) => total + each, 0)
 
 export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage> => ({
   cpuUs: sum(servers.map((server) => server.cpuUs() + server.childrenCpuUs())),

@@ -3,29 +3,15 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { pathToFileURL } from 'node:url'
 
-type Arguments = [program: string, dataDir: string, join: string, name: string, peerPort: string]
 // `program`: the directory of the compiled server, which may be that of another release.
-const [program, dataDir, join, name, peerPort] = process.argv.slice(2) as Arguments
+const [program, options, peerPort] = process.argv.slice(2)
 const load = (...paths: string[]) =>
   import(pathToFileURL(paths.map((path) => `${program}/${path}`).find(existsSync)!).href)
 const { startNode }: typeof import('@caskade/server') = await load('index.js')
 const { adaptHeapGrowth } = await load('cli/heap-growth.js', 'heap-growth.js')
-const scrubInterval = process.env.BENCH_SCRUB_INTERVAL_SECONDS
-const encryptionKey = process.env.BENCH_ENCRYPTION_KEY
-const secret = process.env.BENCH_CLUSTER_SECRET
 // What `caskade server` does with its defaults, but on free ports.
 adaptHeapGrowth()
-const node = await startNode({
-  ...(scrubInterval !== undefined && { scrubIntervalSeconds: Number(scrubInterval) }),
-  ...(encryptionKey !== undefined && { encryption: { keys: [encryptionKey] } }),
-  ...(secret !== undefined && { clusterSecret: { secrets: [secret] } }),
-  dataDir,
-  respPort: 0,
-  httpPort: 0,
-  peerPort: Number(peerPort),
-  join: join === '' ? [] : [join],
-  machine: name,
-})
+const node = await startNode({ ...JSON.parse(options!), respPort: 0, httpPort: 0, peerPort: Number(peerPort) })
 
 export interface NodeFacts {
   /** Time of all threads. */

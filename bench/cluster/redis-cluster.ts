@@ -1,27 +1,18 @@
 import { execFile } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { freePort } from '@caskade/loadgen/testing'
-import { MeasuredServer } from '../redis/measured-server.js'
+import { type MeasuredServer, startRedis } from '../redis/measured-server.js'
 import { RespClient } from './cluster-load.js'
 import { fill, leadersAt, type MeasuredCluster, usageOf } from './measured-cluster.js'
 
 const run = promisify(execFile)
 
 /** Three masters, each with a replica. After writes, clients wait until the replica has them. */
-export async function startRedisCluster(directory: string, keys: number): Promise<MeasuredCluster> {
+export async function startRedisCluster(keys: number): Promise<MeasuredCluster> {
   const servers: MeasuredServer[] = []
-  for (let i = 1; i <= 6; i++) {
-    const [port, busPort] = [await freePort(), await freePort()]
-    const own = join(directory, `${i}`)
-    mkdirSync(own, { recursive: true })
-    const cluster = ['--cluster-enabled', 'yes', '--cluster-port', String(busPort)]
-    const durability = ['--appendonly', 'yes', '--appendfsync', 'everysec', '--save', '']
-    const args = ['--port', String(port), '--dir', own, ...cluster, ...durability]
-    servers.push(await MeasuredServer.start(port, 'redis-server', args))
-  }
+  for (let i = 1; i <= 6; i++)
+    servers.push(await startRedis(['--cluster-enabled', 'yes', '--cluster-port', `${await freePort()}`]))
   const addresses = servers.map(({ port }) => `127.0.0.1:${port}`)
   await run('redis-cli', ['--cluster', 'create', ...addresses, '--cluster-replicas', '1', '--cluster-yes'])
 
@@ -38,6 +29,6 @@ export async function startRedisCluster(directory: string, keys: number): Promis
     connect,
     usage: () => usageOf(servers),
     compactors: servers.map((server) => () => ask(server.port, 'BGREWRITEAOF')),
-    [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server.stop('SIGKILL')))),
+    [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server[Symbol.asyncDispose]()))),
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { cpuUsOfRound, medianRatio, withThreadsSpread } from './rounds.js'
+import { medianRatio } from '../runner/index.js'
+import { cpuUsOfRound, withThreadsSpread } from './rounds.js'
 
 const round = (mainUs: number, threadsUs = 0) => ({ n: 100, writes: 30, mainUs, threadsUs }) as never
 

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { inTurns, sum } from '../runner/index.js'
 import { chooseFrom, closedLoop, type Distribution, type LoadClient, openLoop } from './cluster-load.js'
-import { type MeasuredCluster, sum } from './measured-cluster.js'
+import type { MeasuredCluster } from './measured-cluster.js'
 
 export interface Subject {
   readonly name: string
@@ -62,7 +63,7 @@ export interface Round {
   readonly frames: number
 }
 
-export async function runRound({ subject: { cluster }, way }: Trial, during: () => Promise<unknown>): Promise<Round> {
+export async function runRound(cluster: MeasuredCluster, way: Way, during: () => Promise<unknown>): Promise<Round> {
   const before = await cluster.usage()
   const startMs = performance.now()
   const clients = await load(cluster, way, during)
@@ -96,23 +97,17 @@ export function withThreadsSpread(rounds: readonly Round[], threadsUsPerWrite: n
   }))
 }
 
-/** The trials take turns, because the speed of the machine changes. A first, shorter turn does not count. */
-export async function inTurns(trials: readonly Trial[], count: number, seconds: number): Promise<Map<Trial, Round[]>> {
+/** A first, shorter turn does not count. */
+export async function runTrials(
+  trials: readonly Trial[],
+  rounds: number,
+  seconds: number,
+): Promise<Map<Trial, Round[]>> {
   for (const { subject, way } of trials) await load(subject.cluster, way, forSeconds(seconds / 3))
-  const found = trials.map((): Round[] => [])
-  for (let round = 0; round < count; round++)
-    for (const [i, trial] of trials.entries()) found[i]!.push(await runRound(trial, forSeconds(seconds)))
+  const found = await inTurns(trials, { rounds }, ({ subject, way }) =>
+    runRound(subject.cluster, way, forSeconds(seconds)),
+  )
   return new Map(trials.map((trial, i) => [trial, withThreadsSpread(found[i]!, trial.subject.threadsUsPerWrite)]))
 }
 
 export const cpuUsOfRound = ({ mainUs, threadsUs }: Round): number => mainUs + threadsUs
-
-export const medianBy = <T>(items: readonly T[], figure: (item: T) => number): T =>
-  items.toSorted((a, b) => figure(a) - figure(b))[items.length >> 1]!
-
-/** The median of the ratios within each turn. */
-export const medianRatio = (rounds: readonly Round[], others: readonly Round[], figure: (round: Round) => number) =>
-  medianBy(
-    rounds.map((round, i) => figure(round) / figure(others[i]!)),
-    (ratio) => ratio,
-  )

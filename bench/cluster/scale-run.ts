@@ -2,17 +2,15 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { partitionOfSlot } from '@caskade/cluster'
 import { hybridTimeOf } from '@caskade/engine'
-import { diskBytes } from '../disk-bytes.js'
+import { diskBytes, rounded, sum } from '../runner/index.js'
 import { type CaskadeCluster, type NodeProcess, settled } from './caskade-cluster.js'
 import { closedLoop, keyOf } from './cluster-load.js'
-import { sum } from './measured-cluster.js'
 import type { NodeFacts } from './node-process-main.js'
 import { slotOfNumber } from './scale-records.js'
 
 export const connectionsPerNode = 8
 export const pipeline = 16
 
-const rounded = (value: number) => Number(value.toFixed(2))
 const below = (count: number) => Math.floor(Math.random() * count)
 const secondsSince = (startMs: number) => rounded((performance.now() - startMs) / 1000)
 const growth = (before: readonly NodeFacts[], after: readonly NodeFacts[], field: 'cpuUs' | 'sequence') =>

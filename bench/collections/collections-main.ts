@@ -1,8 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import {
   Collection,
   type CollectionPlace,
@@ -12,37 +8,14 @@ import {
   openStore,
   SortedMembers,
 } from '@caskade/engine'
+import { option, rounded, startBench, temporaryDirectory, timed } from '../runner/index.js'
 
-const usage = `npm run -s bench:collections -- [options]
-
-Measures operations on one collection in an LSM store, without a server: the processor time of all threads, and the bytes of the
-keys and values that each writes. Members have about 12 bytes, and values 30. "aged queue" is "queue" after as many operations
-again as there are members.
-
-  --members LIST      default 10000,1000000
-  --page-bytes LIST   default 1024
-  --operations N      default 30,000
-  --json              one JSON object per line instead of a table
-`
-
-const { values } = parseArgs({
-  options: {
-    members: { type: 'string', default: '10000,1000000' },
-    'page-bytes': { type: 'string', default: '1024' },
-    operations: { type: 'string', default: '30000' },
-    json: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
+const { options, report, save } = startBench('collections', {
+  members: option.counts([10_000, 1_000_000], 'of a collection'),
+  pageBytes: option.counts([1024], 'a node has the default'),
+  operations: option.count(30_000, 'of each measurement'),
 })
-const [sizes, pageSizes] = [values.members, values['page-bytes']].map((list) => list.split(',').map(Number)) as [
-  number[],
-  number[],
-]
-const operations = Number(values.operations)
-if (values.help || ![...sizes, ...pageSizes, operations].every((number) => number >= 1)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
+const { operations } = options
 
 type Work = (collection: Collection, member: number) => unknown
 
@@ -78,11 +51,10 @@ const workloads: [CollectionType, Work, Record<string, Work>][] = [
 ]
 const reads = new Set(['hget', 'zrange of 10'])
 
-const lines: object[] = []
-for (const pageBytes of pageSizes)
-  for (const members of sizes) {
-    const directory = mkdtempSync(join(tmpdir(), 'caskade-collections-'))
-    const store = await openStore(directory)
+for (const pageBytes of options.pageBytes)
+  for (const members of options.members) {
+    using directory = temporaryDirectory()
+    await using store = await openStore(directory.path)
     let bytes = 0
     const records: CollectionPlace['heads'] = {
       borrow: (key, start, end) => store.borrow(key, start, end),
@@ -120,15 +92,9 @@ for (const pageBytes of pageSizes)
       for (const [bench, work] of Object.entries(measured)) {
         await repeat(work, !reads.has(bench), bench === 'aged queue' ? members : operations / 3)
         bytes = 0
-        const start = process.cpuUsage()
-        await repeat(work, !reads.has(bench), operations)
-        const { user, system } = process.cpuUsage(start)
-        const cpuUs = Number(((user + system) / operations).toFixed(1))
-        lines.push({ bench, pageBytes, members, cpuUs, bytes: Math.round(bytes / operations) })
-        if (values.json) console.log(JSON.stringify(lines.at(-1)))
+        const cpuUs = rounded((await timed(() => repeat(work, !reads.has(bench), operations))).cpuUs / operations, 1)
+        report({ bench, pageBytes, members, cpuUs, bytes: Math.round(bytes / operations) })
       }
     }
-    await store.close()
-    rmSync(directory, { recursive: true })
   }
-if (!values.json) console.table(lines)
+save({ operations })

@@ -1,55 +1,20 @@
 import { createHash } from 'node:crypto'
-import { parseArgs } from 'node:util'
 import { claimPartitions } from '@caskade/cluster'
 import { Random } from '@caskade/loadgen/random'
-import { saveResults } from '../results-writer.js'
-import { textTable } from '../text-table.js'
+import { option, startBench } from '../runner/index.js'
 import { lossesPerYear, type Placement, setsOf, simulatedBurst, simulatedLossesPerYear } from './loss-model.js'
 
-const usage = `npm run -s bench:durability -- [options]
-
-Computes and simulates how often a cluster loses records, for three placements. See docs/operations/durability.md.
-
-  --machines N        from 4 to 1000, default 10
-  --keys N            default 1,000,000,000
-  --failures N        share of the machines that lose their data in a year, default 0.04
-  --reaction-hours N  until somebody removes or replaces a lost machine, default 1
-  --copy-rate N       records a second, for each machine that takes part in copying, default 50,000
-  --read-rate N       records a second that a machine reads of its own for that, default 100,000
-  --burst N           machines that are lost at the same moment, default 3
-  --json              one JSON object per line instead of the table
-  --save              writes bench/results/durability.json
-`
-
-const { values } = parseArgs({
-  options: {
-    machines: { type: 'string', default: '10' },
-    keys: { type: 'string', default: '1000000000' },
-    failures: { type: 'string', default: '0.04' },
-    'reaction-hours': { type: 'string', default: '1' },
-    'copy-rate': { type: 'string', default: '50000' },
-    'read-rate': { type: 'string', default: '100000' },
-    burst: { type: 'string', default: '3' },
-    json: { type: 'boolean', default: false },
-    save: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
+const { options, report, save, refuse } = startBench('durability', {
+  machines: option.count(10, 'of the cluster', 4, 1000),
+  keys: option.count(1e9, 'of the cluster'),
+  failures: option.amount(0.04, 'share of the machines that lose their data in a year'),
+  reactionHours: option.amountOrZero(1, 'until somebody removes or replaces a lost machine'),
+  copyRate: option.amount(50_000, 'records a second, for each machine that takes part in copying'),
+  readRate: option.amount(100_000, 'records a second that a machine reads of its own for that'),
+  burst: option.count(3, 'machines that are lost at the same moment', 0),
 })
-const settings = {
-  machines: Number(values.machines),
-  keys: Number(values.keys),
-  perYear: Number(values.failures),
-  reactionHours: Number(values['reaction-hours']),
-  copyRate: Number(values['copy-rate']),
-  readRate: Number(values['read-rate']),
-  burst: Number(values.burst),
-}
-const { machines, keys, perYear, reactionHours, copyRate, readRate, burst } = settings
-const isValid = Number.isInteger(machines) && machines >= 4 && machines <= 1000 && burst <= machines
-if (values.help || !(isValid && Math.min(keys, perYear, copyRate, readRate) > 0 && reactionHours >= 0)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
+const { machines, keys, failures: perYear, reactionHours, copyRate, readRate, burst } = options
+if (burst > machines) refuse(`--burst takes at most the ${machines} machines, not ${burst}`)
 
 const partitions = 1024
 const random = new Random(1)
@@ -104,18 +69,5 @@ const lines = Object.entries(placements).map(([subject, placement]) => {
   }
 })
 
-if (values.json) for (const line of lines) console.log(JSON.stringify(line))
-else
-  console.log(
-    textTable(
-      Object.keys(lines[0]!)
-        .map((name, i) => [name, ...lines.map((line) => `${Object.values(line)[i]}`)])
-        .slice(1),
-    ),
-  )
-if (values.save)
-  saveResults('durability', {
-    command: `npm run -s bench:durability -- ${process.argv.slice(2).join(' ')}`,
-    settings,
-    lines,
-  })
+report(...lines)
+save({ machines, keys, perYear, reactionHours, copyRate, readRate, burst })

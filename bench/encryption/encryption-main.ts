@@ -1,73 +1,28 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import { openStore } from '@caskade/engine'
 import { type EmbeddedDatabase, newEncryptionKey, type OpenOptions, open } from 'caskade'
 import { type CaskadeCluster, startCaskadeCluster } from '../cluster/caskade-cluster.js'
 import { keyOf } from '../cluster/cluster-load.js'
-import { sum } from '../cluster/measured-cluster.js'
 import { forSeconds, load } from '../cluster/rounds.js'
-import { cpuInTurns, type Round } from '../cpu-turns.js'
-import { saveResults } from '../results-writer.js'
+import { type CpuRound, cpuInTurns, option, startBench, sum, temporaryDirectory, timed } from '../runner/index.js'
 
-const usage = `npm run -s bench:encryption -- [options]
-
-Measures what encrypted files cost (Linux), as processor time of all threads for an operation. The subjects take turns.
-cpuTimes is the time of the subject, divided by that of the peer; ratio is its inverse.
-
-  put       the package in a program: puts of 100-byte values, with close()
-  get       gets from tables: from the cache against mapped files; and without a cache, against pread
-  scan      a scan of all records in tables
-  cluster   three nodes: 70 % GET and 30 % SET in pipelines of 16
-
-  --rows LIST    default put,get,scan,cluster
-  --rounds N     default 5
-  --seconds N    of a round of the cluster, default 2
-  --json         one JSON object per line instead of a table
-  --save         writes bench/results/encryption.json
-`
-
-const flag = { type: 'boolean' } as const
-const { values } = parseArgs({
-  options: {
-    rows: { type: 'string', default: 'put,get,scan,cluster' },
-    rounds: { type: 'string', default: '5' },
-    seconds: { type: 'string', default: '2' },
-    json: flag,
-    save: flag,
-    help: flag,
-  },
+const { options, report, save } = startBench('encryption', {
+  rows: option.someOf(['put', 'get', 'scan', 'cluster'], 'what is measured'),
+  rounds: option.count(5, 'after one to warm up'),
+  seconds: option.amount(2, 'of a round of the cluster'),
 })
-const rows = values.rows.split(',')
-const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
-if (values.help || !(rounds >= 1 && seconds > 0) || rows.some((row) => !/^(put|get|scan|cluster)$/.test(row))) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
+const { rows, rounds, seconds } = options
 
 const keys = 200_000
 const way = { pipeline: 16, connections: 48 }
-const key = newEncryptionKey()
-const encryption = { keys: [key] }
-const directory = mkdtempSync(join(tmpdir(), 'caskade-encryption-'))
-process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-const lines: object[] = []
+const encryption = { keys: [newEncryptionKey()] }
 const pool = randomBytes(1 << 20)
 
-async function compare(row: string, plain: Round, encrypted: Round): Promise<void> {
-  lines.push(...(await cpuInTurns(`encryption-${row}`, { off: [plain], on: [encrypted, 'off'] }, rounds)))
+async function compare(row: string, plain: CpuRound, encrypted: CpuRound): Promise<void> {
+  report(...(await cpuInTurns(`encryption-${row}`, rounds, { off: [plain], on: [encrypted, 'off'] })))
 }
 
-async function timed(n: number, run: () => Promise<void>): ReturnType<Round> {
-  const before = process.cpuUsage()
-  await run()
-  const { user, system } = process.cpuUsage(before)
-  return { cpuUs: user + system, n }
-}
-
+const counted = async (n: number, run: () => unknown): ReturnType<CpuRound> => ({ n, ...(await timed(run)) })
 const keyAt = (i: number): string => keyOf((i * 7919) % keys)
 
 /** Values that do not compress: those that do make encryption look cheaper. */
@@ -76,31 +31,29 @@ async function fill(db: EmbeddedDatabase, n: number): Promise<void> {
 }
 
 const puts =
-  (options: OpenOptions): Round =>
+  (options: OpenOptions): CpuRound =>
   async () => {
-    const path = join(directory, 'put')
-    const db = await open(path, options)
-    const result = await timed(2 * keys, () => fill(db, 2 * keys).then(() => db.close()))
-    rmSync(path, { recursive: true })
-    return result
+    using directory = temporaryDirectory()
+    const db = await open(directory.path, options)
+    return await counted(2 * keys, () => fill(db, 2 * keys).then(() => db.close()))
   }
 
 const gets =
-  (db: EmbeddedDatabase): Round =>
+  (db: EmbeddedDatabase): CpuRound =>
   () =>
-    timed(keys, async () => {
+    counted(keys, async () => {
       for (let i = 0; i < keys; i++) if (db.getSync(keyAt(i)) === undefined) throw new Error('a record is missing')
     })
 
 const scans =
-  (db: EmbeddedDatabase): Round =>
+  (db: EmbeddedDatabase): CpuRound =>
   () =>
-    timed(keys, async () => {
+    counted(keys, async () => {
       for await (const _ of db.scan());
     })
 
 const requests =
-  (cluster: CaskadeCluster): Round =>
+  (cluster: CaskadeCluster): CpuRound =>
   async () => {
     const before = await cluster.usage()
     const clients = await load(cluster, way, forSeconds(seconds))
@@ -111,7 +64,7 @@ const requests =
 if (rows.includes('put')) await compare('put', puts({}), puts({ encryption }))
 
 if (rows.includes('get') || rows.includes('scan')) {
-  const [plainPath, encryptedPath] = [join(directory, 'plain'), join(directory, 'encrypted')]
+  const [plainPath, encryptedPath] = [temporaryDirectory().path, temporaryDirectory().path]
   for (const [path, options] of [
     [plainPath, {}],
     [encryptedPath, { encryption }],
@@ -132,17 +85,9 @@ if (rows.includes('get') || rows.includes('scan')) {
 }
 
 if (rows.includes('cluster')) {
-  await using plain = await startCaskadeCluster(join(directory, 'off'), 3, keys)
-  process.env.BENCH_ENCRYPTION_KEY = key
-  await using encrypted = await startCaskadeCluster(join(directory, 'on'), 3, keys)
+  await using plain = await startCaskadeCluster(3, keys)
+  await using encrypted = await startCaskadeCluster(3, keys, { encryption })
   await compare('cluster', requests(plain), requests(encrypted))
 }
 
-if (values.json) for (const line of lines) console.log(JSON.stringify(line))
-else console.table(lines)
-if (values.save)
-  saveResults('encryption', {
-    command: 'npm run -s bench:encryption',
-    settings: { rounds, seconds, keys, ...way },
-    lines,
-  })
+save({ rounds, seconds, keys, ...way })

@@ -1,37 +1,11 @@
 import { randomFillSync } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { hybridTimeOf, memtableBytesMaxFor, openStore, type Store } from '@caskade/engine'
-import { saveResults } from '../results-writer.js'
-import { textTable } from '../text-table.js'
-import { threadTimes } from './thread-time.js'
+import { option, rounded, startBench, temporaryDirectory, threadTimes } from '../runner/index.js'
 
-const usage = `npm run -s bench:compaction -- [options]
-
-Overwrites random keys of a store with the options of a node that has 8 GiB, from one compaction of level 0 to the next. Keys
-have 20 bytes, values 100, of which half compress. All times are processor time, so other programs disturb them little. Needs Linux.
-
-  --keys N,N    sizes of the stores, default 1000000,10000000. The last is compared with the first
-  --json        one JSON object for each line instead of a table
-  --save        writes bench/results/compaction.json
-`
-
-const { values } = parseArgs({
-  options: {
-    keys: { type: 'string', default: '1000000,10000000' },
-    json: { type: 'boolean' },
-    save: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
+const { options, report, save } = startBench('compaction', {
+  keys: option.counts([1_000_000, 10_000_000], 'of the stores; the last is compared with the first', 1, 1e10 - 1),
 })
-const sizes = values.keys.split(',').map(Number)
-if (values.help || !sizes.every((keys) => keys >= 1 && keys < 1e10)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
 
 const memoryBytes = 8 * 2 ** 30
 const writesPerTurn = 1000
@@ -55,7 +29,6 @@ function put(store: Store, number: number): void {
 
 const endTurn = (store: Store): Promise<unknown> => store.backpressure() ?? nextTurn()
 const count = (store: Store, name: string): number => store.stats().details[`lsm.${name}`]!
-const rounded = (number: number): number => Number(number.toFixed(2))
 
 async function settle(store: Store): Promise<void> {
   while (count(store, 'memtables') > 1 || count(store, 'debtBytes') > 0) await sleep(50)
@@ -86,8 +59,9 @@ async function overwrite(store: Store, keys: number) {
   return spent
 }
 
-async function measure(directory: string, keys: number) {
-  await using store = await openStore(directory, {
+async function measure(keys: number) {
+  using directory = temporaryDirectory()
+  await using store = await openStore(directory.path, {
     memtableBytesMax: memtableBytesMaxFor(memoryBytes),
     mappedBytes: memoryBytes / 2,
     blocksWriters: false,
@@ -124,33 +98,9 @@ async function measure(directory: string, keys: number) {
   }
 }
 
-const columns = {
-  keys: 'keys',
-  rewritesPerWrite: 'rewrites of a write',
-  backgroundUsPerRecord: 'background, µs a record',
-  readUs: 'read, µs',
-  writeUs: 'write, µs',
-  operationUs: '70:30 with background, µs',
-  longestTurnMs: 'longest turn, ms',
-} as const
-
 const results: Awaited<ReturnType<typeof measure>>[] = []
-for (const keys of sizes) {
-  const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
-  try {
-    results.push(await measure(directory, keys))
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
-  }
-}
+for (const keys of options.keys) results.push(await measure(keys))
 const [first, last] = [results[0]!, results.at(-1)!]
 const ratio = rounded(last.operationUs / first.operationUs)
-const lines = [...results, { bench: 'compaction', subject: `${last.keys} keys`, bestPeer: `${first.keys} keys`, ratio }]
-if (values.json) for (const line of lines) console.log(JSON.stringify(line))
-else {
-  const names = Object.keys(columns) as (keyof typeof columns)[]
-  console.log(textTable([Object.values(columns), ...results.map((result) => names.map((name) => `${result[name]}`))]))
-  console.log(`An operation costs ${ratio} times as much with ${last.keys} keys as with ${first.keys}.`)
-}
-const command = `npm run -s bench:compaction -- --keys ${values.keys}`
-if (values.save) saveResults('compaction', { command, settings: { memoryBytes }, lines })
+report(...results, { bench: 'compaction', subject: `${last.keys} keys`, bestPeer: `${first.keys} keys`, ratio })
+save({ memoryBytes })

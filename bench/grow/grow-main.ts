@@ -1,51 +1,27 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { WriteListBuilder } from '@caskade/cluster'
 import { hybridTimeOf, openStore } from '@caskade/engine'
-import { freePort } from '@caskade/loadgen/testing'
-import { caskadePath, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
-import { saveResults } from '../results-writer.js'
+import { caskadePath } from '@caskade/server/processes'
+import { startCaskade } from '../redis/measured-server.js'
+import { option, startBench, temporaryDirectory } from '../runner/index.js'
 import { SteadyLoad } from './steady-load.js'
 
-const usage = `npm run -s bench:grow -- [options]
-
-Fills a directory through the library, starts a node on it, and changes the number of nodes with "caskade node" while
-clients read and write (70:30). Prints a line of JSON for each step: the bytes moved against the least possible, and the
-latency before and meanwhile. If at most 3 nodes are left, each has all keys, and must have the same digest as the first one had.
-
-  --keys N       with values of 100 bytes, default 1000000
-  --sizes N,…    numbers of nodes, default 3,5,10,3
-  --rate N       operations per second, default 1000. 0: 32 clients, each of which waits for its reply
-  --move RATE    move-bytes-per-second of the nodes
-  --save         writes bench/results/grow-KEYS.json
-`
-
-const { values } = parseArgs({
-  options: {
-    keys: { type: 'string', default: '1000000' },
-    sizes: { type: 'string', default: '3,5,10,3' },
-    rate: { type: 'string', default: '1000' },
-    move: { type: 'string' },
-    save: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
+const { options, report, save } = startBench('grow', {
+  keys: option.count(1_000_000, 'with values of 100 bytes'),
+  sizes: option.counts([3, 5, 10, 3], 'numbers of nodes'),
+  rate: option.amountOrZero(1000, 'operations a second; 0: 32 clients, each of which waits for its reply'),
+  move: option.text('', 'move-bytes-per-second of the nodes'),
+  json: option.flag('one JSON object per line', true),
 })
-const [keys, rate, sizes] = [Number(values.keys), Number(values.rate), values.sizes.split(',').map(Number)]
-if (values.help || ![keys, rate + 1, ...sizes].every((each) => each >= 1)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
+const { keys, sizes, rate, move } = options
 
 const quietMs = 10_000
 const beforeMs = 30_000
-const root = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
-process.once('exit', () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
+const root = temporaryDirectory().path
 const directoryOf = (node: number) => join(root, String(node))
 const keyOf = (i: number) => `key:${String(i).padStart(10, '0')}`
 const textOf = (i: number) => Math.sin(i).toString(36).repeat(100).slice(0, 100)
@@ -79,17 +55,10 @@ function leastBytes(from: number, to: number): number {
 
 let started = 0
 async function startNode() {
-  const [number, resp, http] = [++started, await freePort(), await freePort()]
-  const flags = [
-    `--data-dir=${directoryOf(number)}`,
-    `--machine=m${number}`,
-    `--resp-port=${resp}`,
-    `--http-port=${http}`,
-    '--peer-port=0',
-  ]
-  if (values.move !== undefined) flags.push(`--move-bytes-per-second=${values.move}`)
-  const server = await MeasuredServer.start(resp, process.execPath, [...nodeFlags, caskadePath, 'server', ...flags])
-  return { number, server, url: `http://127.0.0.1:${http}` }
+  const number = ++started
+  const flags = [`--machine=m${number}`, ...(move === '' ? [] : [`--move-bytes-per-second=${move}`])]
+  const server = await startCaskade(flags, { directory: directoryOf(number) })
+  return { number, server, url: server.url }
 }
 
 async function change(command: string, ...names: (string | number)[]): Promise<void> {
@@ -129,23 +98,18 @@ async function resize(size: number, load: SteadyLoad) {
   return { bench: `grow-${from}-to-${size}`, seconds, movedBytes, timesLeast, before, during }
 }
 
-const lines: object[] = []
-const print = (line: object) => lines.push(line) && console.log(JSON.stringify(line))
-
 await fill()
 const digest = await digestOf(1)
 const nodes = [await startNode()]
 {
   using load = await SteadyLoad.start(nodes[0]!.server.port, rate, nextCommand)
-  for (const size of sizes) print(await resize(size, load))
+  for (const size of sizes) report(await resize(size, load))
 }
-await Promise.all(nodes.map(({ server }) => server.stop('SIGKILL')))
+await Promise.all(nodes.map(({ server }) => server[Symbol.asyncDispose]()))
 const differing: number[] = []
 if (nodes.length <= 3) {
   for (const { number } of nodes) if ((await digestOf(number)) !== digest) differing.push(number)
-  print({ bench: 'grow-digest', keys, digest, nodes: nodes.length, differing })
+  report({ bench: 'grow-digest', keys, digest, nodes: nodes.length, differing })
 }
-const command = `npm run -s bench:grow -- ${process.argv.slice(2).join(' ')}`
-if (values.save)
-  saveResults(`grow-${keys}${rate === 0 ? '-full-load' : ''}`, { command, settings: { keys, rate, sizes }, lines })
+save({ keys, rate, sizes })
 process.exit(differing.length === 0 ? 0 : 1)

@@ -1,71 +1,32 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
-import { freePort, RespClient } from '@caskade/loadgen/testing'
-import { caskadePath, MeasuredServer, nodeFlags } from '../redis/measured-server.js'
-import { saveResults } from '../results-writer.js'
+import { RespClient } from '@caskade/loadgen/testing'
+import { startCaskade } from '../redis/measured-server.js'
+import { endWithBench, mean, option, rounded, startBench } from '../runner/index.js'
 
-const usage = `npm run -s bench:page -- [options]
-
-Measures how much throughput a node under full load loses to an open admin page, whose events this command reads.
-
-Two runs of a benchmark differ by more than that. So two nodes run at the same time on one core, where both meet the same
-noise, and the page is open at each in turn. Their commands per second of the main thread are compared. Since each has half
-of the core, the work that a page causes each second counts twice: the result is an upper limit.
-Needs two cores, taskset and redis-benchmark (GET of 100,000 keys, 50 clients, pipeline 16).
-
-  --rounds N    how often the page is open at each node, default 4
-  --seconds N   of each measurement, default 10
-  --json        one JSON object instead of text
-  --save        writes bench/results/page.json
-`
-
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '4' },
-    seconds: { type: 'string', default: '10' },
-    json: { type: 'boolean' },
-    save: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
+const { options, report, save } = startBench('page', {
+  rounds: option.count(4, 'how often the page is open at each node'),
+  seconds: option.amount(10, 'of each measurement'),
 })
-const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
-if (values.help || !(rounds >= 1) || !(seconds > 0)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
+const { rounds, seconds } = options
 
 /** Until a node has noticed that nobody watches any more. */
 const settleMs = 4200
 
 async function startLoadedNode() {
-  const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
-  const [resp, http] = [await freePort(), await freePort()]
-  const flags = [`--data-dir=${directory}`, `--resp-port=${resp}`, `--http-port=${http}`, '--peer-port=0']
-  const server = await MeasuredServer.start(resp, 'taskset', [
-    '-c',
-    '0',
-    process.execPath,
-    ...nodeFlags,
-    caskadePath,
-    'server',
-    ...flags,
-  ])
-  const benchmark = (more: string) =>
-    spawn('taskset', `-c 1 redis-benchmark -p ${resp} -r 100000 -d 100 -P 16 ${more}`.split(' '), { stdio: 'ignore' })
+  const server = await startCaskade([], { wrapper: ['taskset', '-c', '0'] })
+  const words = `-c 1 redis-benchmark -p ${server.port} -r 100000 -d 100 -P 16`
+  const benchmark = (more: string) => endWithBench(spawn('taskset', `${words} ${more}`.split(' '), { stdio: 'ignore' }))
   const [code] = await once(benchmark('-t set -n 300000'), 'exit')
   if (code !== 0) throw new Error('redis-benchmark has failed')
   const load = benchmark('-t get -n 2000000000')
-  const client = await RespClient.connect(resp)
+  const client = await RespClient.connect(server.port)
   const commands = async () => Number(/total_commands_processed:(\d+)/.exec(await client.call('INFO', 'stats'))![1])
   return {
     async openPage(): Promise<Disposable> {
       const close = new AbortController()
-      const { ok, body } = await fetch(`http://127.0.0.1:${http}/page/events`, { signal: close.signal })
+      const { ok, body } = await fetch(`${server.url}/page/events`, { signal: close.signal })
       if (!ok) throw new Error('the node sends no events')
       body!.pipeTo(new WritableStream()).catch(() => {})
       return { [Symbol.dispose]: () => close.abort() }
@@ -78,8 +39,7 @@ async function startLoadedNode() {
     async [Symbol.asyncDispose]() {
       load.kill()
       client.close()
-      await server.stop('SIGKILL')
-      rmSync(directory, { recursive: true })
+      await server[Symbol.asyncDispose]()
     },
   }
 }
@@ -107,22 +67,6 @@ const losses: number[] = []
 for (let i = 0; i < rounds; i++)
   losses.push(1 - Math.sqrt((await ratioWithPageAt(a, b)) * (await ratioWithPageAt(b, a))))
 
-const mean = (numbers: number[]) => numbers.reduce((sum, each) => sum + each) / numbers.length
-const percent = (part: number) => Number((100 * part).toFixed(2))
-const line = {
-  bench: 'page',
-  opsPerSec: Math.round(mean(speeds)),
-  lossPercent: percent(mean(losses)),
-  byRound: losses.map(percent),
-}
-console.log(
-  values.json
-    ? JSON.stringify(line)
-    : `An open page costs ${line.lossPercent} % of ${line.opsPerSec} commands per second. By round: ${line.byRound.join(', ')}.`,
-)
-if (values.save)
-  saveResults('page', {
-    command: `npm run -s bench:page -- ${process.argv.slice(2).join(' ')}`,
-    settings: { rounds, seconds },
-    lines: [line],
-  })
+const byRound = losses.map((loss) => rounded(100 * loss))
+report({ bench: 'page', opsPerSec: Math.round(mean(speeds)), lossPercent: rounded(100 * mean(losses)), byRound })
+save({ rounds, seconds })

@@ -1,17 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { connect } from 'node:net'
-import { dirname, join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-
-/** The compiled command `caskade`. */
-export const caskadePath = join(
-  dirname(createRequire(import.meta.url).resolve('@caskade/server/package.json')),
-  'dist/bin/caskade.js',
-)
-
-export { nodeFlags } from '@caskade/server/node-flags'
+import { freePort } from '@caskade/loadgen/testing'
+import { answersPing, Program, type ServerOptions, ServerProcess } from '@caskade/server/processes'
+import { temporaryDirectory } from '../runner/index.js'
 
 /** Unit of the CPU times in /proc: 100 a second on every Linux that Node runs on. */
 const ticksPerSecond = 100
@@ -25,77 +15,40 @@ export function cpuUsOf(directory: string, ofChildren = false): number {
   return ((Number(fields[user]) + Number(fields[user + 1])) * 1e6) / ticksPerSecond
 }
 
-function answersPing(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1', () => socket.write('PING\r\n'))
-    socket.once('error', () => resolve(false))
-    socket.once('close', () => resolve(false))
-    socket.once('data', (bytes) => {
-      resolve(bytes.toString().startsWith('+PONG'))
-      socket.destroy()
-    })
-  })
-}
-
-/** They end with this process, also if it fails. */
-const running = new Set<ChildProcess>()
-process.once('exit', () => {
-  for (const child of running) child.kill('SIGKILL')
-})
-
 /** A server in a process of its own. Its CPU time and memory can be read. */
-export class MeasuredServer {
+export class MeasuredServer implements AsyncDisposable {
   readonly port: number
+  readonly program: Program
   /** From the start of the process until it was ready. */
   readyAfterUs = 0
-  readonly #child: ChildProcess
-  readonly #closed: Promise<unknown>
-  #output = ''
+  readonly #directory: Disposable | undefined
 
-  private constructor(port: number, command: string, args: readonly string[]) {
+  /** `directory` is removed with the server. */
+  constructor(port: number, program: Program, directory?: Disposable) {
     this.port = port
-    this.#child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
-    for (const stream of [this.#child.stdout!, this.#child.stderr!])
-      stream.on('data', (chunk) => {
-        this.#output = (this.#output + chunk).slice(-4000)
-      })
-    this.#closed = new Promise((resolve, reject) => this.#child.once('close', resolve).once('error', reject))
-    this.#closed.catch(() => {})
-    running.add(this.#child)
-    this.#child.once('close', () => running.delete(this.#child))
+    this.program = program
+    this.#directory = directory
   }
 
-  /** Starts a command that listens on the port. Resolves when it is ready: without `isReady`, when it answers PING. */
-  static async start(
-    port: number,
-    command: string,
-    args: readonly string[],
-    isReady = answersPing,
-  ): Promise<MeasuredServer> {
-    const startedAt = performance.now()
-    const server = new MeasuredServer(port, command, args)
-    const ended = server.#closed.then(() => {
-      throw new Error(`${command} ended before it answered:\n${server.#output}`)
-    })
-    ended.catch(() => {})
-    while (!(await Promise.race([isReady(port), ended]))) await delay(1)
-    server.readyAfterUs = Math.round((performance.now() - startedAt) * 1000)
-    return server
+  async ready(isReady: (port: number) => Promise<boolean> = answersPing): Promise<this> {
+    await this.program.until(() => isReady(this.port), { everyMs: 1 })
+    this.readyAfterUs = Math.round((performance.now() - this.program.startedAtMs) * 1000)
+    return this
   }
 
   /** User and system time of all its threads. */
   cpuUs(): number {
-    return cpuUsOf(`/proc/${this.#child.pid}`)
+    return cpuUsOf(`/proc/${this.program.pid}`)
   }
 
   /** Redis rewrites its log in a child process. */
   childrenCpuUs(): number {
-    return cpuUsOf(`/proc/${this.#child.pid}`, true)
+    return cpuUsOf(`/proc/${this.program.pid}`, true)
   }
 
   /** As `cpuUs` to the microsecond, but without threads that have ended. */
   exactCpuUs(): number {
-    const threads = `/proc/${this.#child.pid}/task`
+    const threads = `/proc/${this.program.pid}/task`
     let ns = 0
     for (const id of readdirSync(threads)) ns += Number.parseInt(readFileSync(`${threads}/${id}/schedstat`, 'utf8'), 10)
     return Math.round(ns / 1000)
@@ -103,20 +56,35 @@ export class MeasuredServer {
 
   /** Of the main thread alone. */
   mainCpuUs(): number {
-    return Number.parseInt(readFileSync(`/proc/${this.#child.pid}/schedstat`, 'utf8'), 10) / 1000
+    return Number.parseInt(readFileSync(`/proc/${this.program.pid}/schedstat`, 'utf8'), 10) / 1000
   }
 
   rssBytes(): number {
-    const match = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.#child.pid}/status`, 'utf8'))
+    const match = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.program.pid}/status`, 'utf8'))
     return Number(match?.[1]) * 1024
   }
 
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal)
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.program.signal('SIGKILL')
+    this.#directory?.[Symbol.dispose]()
   }
+}
 
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    this.#child.kill(signal)
-    await this.#closed
-  }
+/** With a log that is synced each second, in a new directory, unless the flags say otherwise. */
+export async function startRedis(flags: string[] = []): Promise<MeasuredServer> {
+  const [port, directory] = [await freePort(), temporaryDirectory()]
+  const command = `redis-server --bind 127.0.0.1 --port ${port} --appendonly yes --appendfsync everysec`.split(' ')
+  const program = new Program([...command, '--save', '', '--dir', directory.path, ...flags])
+  return new MeasuredServer(port, program, directory).ready()
+}
+
+/** `url`: of its HTTP port. */
+export async function startCaskade(
+  flags: string[] = [],
+  options: Partial<ServerOptions> = {},
+): Promise<MeasuredServer & { url: string }> {
+  const directory = temporaryDirectory()
+  const node = await ServerProcess.spawn({ directory: directory.path, args: ['--peer-port=0', ...flags], ...options })
+  const server = await new MeasuredServer(node.respPort, node, directory).ready()
+  return Object.assign(server, { url: `http://127.0.0.1:${node.httpPort}` })
 }

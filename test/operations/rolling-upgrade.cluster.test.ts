@@ -34,8 +34,8 @@ const cluster: RunbookCluster = {
   httpPortOf: (machine) => at(machine).ports.http,
   async remote(machine, command) {
     const node = at(machine)
-    if (command === 'npm install --global @caskade/server@latest') node.installed = present
-    else if (command === 'npm install --global @caskade/server@OLD-VERSION') node.installed = old
+    if (command === 'npm install --global git+file:///path/to/caskade#NEW') node.installed = present
+    else if (command === 'npm install --global git+file:///path/to/caskade#OLD') node.installed = old
     else if (command === 'systemctl restart caskade') await node.stop().then(() => node.start())
     else throw new Error(`unknown command: ${command}`)
   },

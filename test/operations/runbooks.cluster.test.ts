@@ -14,7 +14,7 @@ const largeFile = 'old-export.ndjson'
 /** What the commands after `ssh` do. */
 const remoteCommands: Record<string, (machine: Machine) => unknown> = {
   // Another release is the subject of rolling-upgrade.cluster.test.ts.
-  'npm install --global @caskade/server@latest': () => {},
+  'npm install --global git+file:///path/to/caskade#NEW': () => {},
   'systemctl stop caskade': (machine) => machine.stop(),
   'systemctl start caskade': (machine) => machine.start().catch(String),
   'systemctl restart caskade': (machine) => machine.stop().then(() => machine.start()),

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises'
-import { diskBytes } from '@caskade/bench/disk-bytes'
+import { diskBytes, rounded } from '@caskade/bench'
 import { type OpenOptions, openStore, type Store } from '@caskade/engine'
 import { Keydir } from '@caskade/engine/testing'
 import { keyBytes, writeKey } from './key-bytes.js'
@@ -36,6 +36,10 @@ const snapshotKeysMin = 1_000_000
 const putsPerTurn = 256
 const diskSampleMs = 250
 const values = Array.from({ length: 1 << 10 }, (_, i) => halfCompressible(i))
+
+export async function* phase(request: BitcaskRequest): AsyncGenerator<BitcaskFigures> {
+  yield runBitcaskPhase(request)
+}
 
 export async function runBitcaskPhase({ phase, directory, keys, rounds }: BitcaskRequest): Promise<BitcaskFigures> {
   switch (phase) {
@@ -76,8 +80,6 @@ function mix(number: number): number {
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
   return (mixed ^ (mixed >>> 16)) >>> 0
 }
-
-const rounded = (number: number) => Number(number.toFixed(2))
 
 /** Puts `count` records, with the pauses of `backpressure()`. The timer also counts the time of other events. */
 async function put(store: Store, count: number, number: (i: number) => number, timer?: OperationTimer): Promise<void> {

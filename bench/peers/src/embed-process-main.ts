@@ -1,3 +1,4 @@
+import type { Elapsed } from '@caskade/bench'
 import { scattered } from './key-numbers.js'
 import { objectStores } from './stores/object-stores.js'
 import { FlightWindow } from './write-workloads.js'
@@ -9,12 +10,6 @@ export interface EmbedRequest {
   objects: number
   /** URL of our packed module. */
   caskade: string
-}
-
-export interface Elapsed {
-  us: number
-  /** Processor time of all threads. */
-  cpuUs: number
 }
 
 export type EmbedFigures = Record<'import' | 'open' | 'put' | 'get' | 'close', Elapsed>

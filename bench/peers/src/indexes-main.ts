@@ -1,36 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
-import { saveResults } from '@caskade/bench/results-writer'
-import { textTable } from '@caskade/bench/text-table'
+import { option, startBench, temporaryDirectory, timed } from '@caskade/bench'
 import { open } from 'caskade'
 import { buildSqlite, openSqlite } from './stores/sqlite.js'
 
-const usage = `npm run -s bench:indexes -- [options]
-
-Compares an index of the package caskade with SQLite's index on json_extract, by the processor time of all threads. Puts records
-of about 150 bytes in random order, of which it measures the last 50,000. Then it asks for 10 records of one customer,
-and again with 10 overwrites before each query.
-
-  --records N,N   default 100000,1000000
-  --json          one JSON object per line instead of the table
-  --save          writes bench/results/indexes.json
-`
-
-const { values } = parseArgs({
-  options: {
-    records: { type: 'string', default: '100000,1000000' },
-    json: { type: 'boolean' },
-    save: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
+const { options, report, save } = startBench('indexes', {
+  records: option.counts([100_000, 1_000_000], 'of each store', 1000),
 })
-const counts = values.records.split(',').map(Number)
-if (values.help || !counts.every((count) => Number.isInteger(count) && count >= 1000)) {
-  process.stdout.write(usage)
-  process.exit(values.help ? 0 : 2)
-}
 
 const recordsOfCustomer = 20
 /** SQLite gets those before them in one transaction: otherwise it takes minutes. */
@@ -56,10 +31,10 @@ interface Subject {
 }
 
 async function cpuUs(times: number, run: (i: number) => unknown): Promise<number> {
-  const start = process.cpuUsage()
-  for (let i = 0; i < times; i++) await run(i)
-  const { user, system } = process.cpuUsage(start)
-  return (user + system) / times
+  const elapsed = await timed(async () => {
+    for (let i = 0; i < times; i++) await run(i)
+  })
+  return elapsed.cpuUs / times
 }
 
 async function measure({ load, put, query }: Subject, count: number) {
@@ -119,15 +94,8 @@ async function compare(directory: string, count: number) {
 }
 
 await buildSqlite()
-const lines = []
-for (const count of counts) {
-  const directory = mkdtempSync(join(tmpdir(), 'caskade-bench-'))
-  lines.push(...(await compare(directory, count).finally(() => rmSync(directory, { recursive: true, force: true }))))
+for (const count of options.records) {
+  using directory = temporaryDirectory()
+  report(...(await compare(directory.path, count)))
 }
-if (values.json) for (const line of lines) console.log(JSON.stringify(line))
-else {
-  const rows = lines.map(({ bench: _, ...line }) => Object.values(line).map(String))
-  console.log(textTable([['records', '', 'Caskade, µs', 'SQLite, µs', 'ratio'], ...rows]))
-}
-if (values.save)
-  saveResults('indexes', { command: `npm run -s bench:indexes -- --records ${counts}`, settings: {}, lines })
+save({})

@@ -22,6 +22,7 @@ process.once('exit', () => {
 
 /** A node or another server that a test or benchmark runs. It is killed when it is disposed of, or this process exits. */
 export class Program implements AsyncDisposable {
+  readonly startedAtMs: number = performance.now()
   readonly child: ChildProcess
   /** Rejects if it could not be started. */
   readonly ended: Promise<Exit>

@@ -1,0 +1,37 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { methodOf, pagePaths, withFigures } from './pages.js'
+import { type Row, readResults, root } from './results.js'
+import { tables } from './tables.js'
+
+const results = readResults()
+const [page, readme] = pagePaths.map((path) => readFileSync(path, 'utf8')) as [string, string]
+
+test('the docs have the figures of the results: `npm run -s bench -- docs` writes them', () => {
+  for (const text of [page, readme]) expect(text).toBe(withFigures(text, results))
+  for (const word of ['strings', 'sorted sets', 'BullMQ', 'Redis Cluster']) expect(readme).toMatch(RegExp(`×.*${word}`))
+})
+
+test.each(Object.keys(results))('the page shows the result %s', (name) => {
+  expect(withFigures(page, { ...results, [name]: { ...results[name]!, lines: [] } })).not.toBe(page)
+})
+
+test('each benchmark has a method and tables', () => {
+  const folders = readdirSync(join(root, 'bench')).filter((name) => !name.includes('.'))
+  const files = [...folders, 'peers/src'].flatMap((folder) => readdirSync(join(root, 'bench', folder)))
+  const names = files.flatMap((file) => /([\w-]+)(?<!-process|docs)-main\.ts$/.exec(file)?.[1] ?? [])
+  const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!).sort()
+  expect(marked).toEqual([...names, 'redis-collections'].sort())
+  expect(marked).toEqual(Object.keys(tables).sort())
+  for (const name of marked) expect(methodOf(name), name).toMatch(/^[^<]{40,}$/)
+})
+
+test('ratios of costs are inverted, and headlines follow their rows', () => {
+  const shown = (text: string, name: string, ...lines: Row[]) =>
+    withFigures(text, { [name]: { ...results.redis!, lines } })
+  const tls = { subject: 'port', pipeline: 1, plainUs: 500, tlsUs: 2000, ratio: 4 }
+  expect(shown(page, 'tls', tls)).toContain('| port | 1 | 500 µs | 2 ms | **0.25** |')
+  const rows = Object.entries({ set: 7.04, get: 3, eval: 9 }).map(([op, ratio]) => ({ bench: `redis-${op}-p1`, ratio }))
+  expect(shown(readme, 'redis', ...rows)).toContain('| **3.0 to 7.0 ×** | one server')
+})

@@ -1,0 +1,101 @@
+// The figures in the docs. Each stands between `<!-- result NAME -->` and `<!-- end -->`, and comes from bench/results.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describeRun, type Results, type Row, readResults, root } from './results.js'
+import { rates, type Table, tables } from './tables.js'
+
+export const pagePaths: string[] = ['docs/operations/benchmarks.md', 'README.md'].map((path) => join(root, path))
+
+const digits = (figure: number): string => figure.toLocaleString('en-US', { maximumSignificantDigits: 3 })
+const ratioText = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(2) : ratio.toFixed(0))
+
+/** The name of a field tells its unit. */
+function cellOf(field: string, value: unknown): string {
+  if (typeof value !== 'number') return String(value).replace(/-p(\d+)(.*)/, '$2, pipeline $1')
+  if (/ratio$|^1\//i.test(field)) return `**${ratioText(value)}**`
+  if (field.includes('Us')) return value < 1000 ? `${digits(value)} µs` : `${digits(value / 1000)} ms`
+  if (field.includes('Bytes')) return value < 1e5 ? `${Math.round(value)} bytes` : `${digits(value / 2 ** 20)} MiB`
+  return digits(value) + (field.includes('Ms') ? ' ms' : field.includes('Seconds') ? ' s' : '')
+}
+
+function fieldOf(row: Row, field: string): unknown {
+  const [outer, inner] = field.replace('1/', '').split('.')
+  const value = inner === undefined ? row[outer!] : (row[outer!] as Row | undefined)?.[inner]
+  return field.startsWith('1/') && typeof value === 'number' ? 1 / value : value
+}
+
+const markdownOf = ([head, ...rows]: string[][]): string =>
+  [head!, head!.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+
+function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string): string[] {
+  const fields = Object.keys(columns)
+  const find = (bench: unknown, subject: unknown) => lines.find((row) => row.bench === bench && row.subject === subject)
+  const short = (bench: unknown) => String(bench).replace(new RegExp(`^${name.split('-')[0]}-`), '')
+  const rows = lines
+    .filter(({ bench, subject }) => only.test(`${bench} ${subject}`))
+    .map((row) => ({
+      ...row,
+      bench: short(row.bench),
+      own: find(row.bench, row.subject),
+      peer: find(row.bench, row.bestPeer),
+    }))
+    .filter((row) => fields.every((field) => fieldOf(row, field) !== undefined))
+    .map((row) => fields.map((field) => cellOf(field, fieldOf(row, field))))
+  return rows.length === 0 ? [] : [markdownOf([Object.values(columns).map(String), ...rows])]
+}
+
+function figuresOf(name: string, results: Results): string {
+  const parts = Object.entries(results)
+    .filter(([file]) => file === name || (file.startsWith(`${name}-`) && !(file in tables)))
+    .sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
+    .flatMap(([, result]) => {
+      const command = result.command.replace(/ --(save|json)\b/g, '').replace(/ --$/, '')
+      const found = tables[name]!.flatMap((table) => tableOf(table, result.lines, name))
+      return [
+        `\`${command}\` (${describeRun(result)}):`,
+        ...(found.length > 0 ? found : tableOf(rates, result.lines, name)),
+      ]
+    })
+  return parts.join('\n\n') || `\`npm run -s bench -- ${name}\` measures it. No result is saved.`
+}
+
+/** Each shows the range of the ratios of the rows whose "BENCH SUBJECT PEER" matches. PEER in its text: those peers. */
+const headlines: [result: string, rows: RegExp, text: string, field?: string][] = [
+  ['embed', /^(put|get)-object/, 'the package above, against PEER: puts and gets of objects, by processor time'],
+  ['embed', /^put-close/, 'its puts with their share of `close()`, against PEER'],
+  ['peers', /^put caskade-lsm/, 'the engine below it, against PEER: puts of bytes'],
+  ['peers', /^get-present caskade-lsm/, 'the engine, against PEER: gets of bytes'],
+  ['redis', /^redis-[sg]et-/, 'one server, against Redis: `GET` and `SET` of strings'],
+  ['redis-collections', /-p1 /, 'the same for hashes, lists, sets, sorted sets and streams, without a pipeline'],
+  ['redis-collections', /-p16 /, 'these collections in pipelines of 16'],
+  ['jobs', /caskade/, 'one server, against Redis: jobs of BullMQ'],
+  ['cluster', /redis-cluster$/, 'three nodes, against Redis Cluster with `WAIT 1`, by processor time', 'cpuRatio'],
+]
+
+function headlinesOf(results: Results): string {
+  const rows = headlines.flatMap(([name, pattern, text, field = 'ratio']) => {
+    const matches = (row: Row) => field in row && pattern.test(`${row.bench} ${row.subject} ${row.bestPeer}`)
+    const found = results[name]?.lines.filter(matches) ?? []
+    const ratios = found.map((row) => row[field] as number)
+    const range = [...new Set([Math.min(...ratios), Math.max(...ratios)].map(ratioText))].join(' to ')
+    const peers = [...new Set(found.map(({ bestPeer }) => bestPeer))].join(' and ')
+    return found.length === 0 ? [] : [[`**${range} ×**`, text.replace('PEER', peers)]]
+  })
+  return markdownOf([['speed', '[measured](docs/operations/benchmarks.md); above 1, Caskade is faster'], ...rows])
+}
+
+export const withFigures = (page: string, results: Results): string =>
+  page.replace(/(<!-- result (\S+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
+    [start, name === 'headlines' ? headlinesOf(results) : figuresOf(name, results), end].join('\n\n'),
+  )
+
+export function writePages(): void {
+  for (const path of pagePaths) writeFileSync(path, withFigures(readFileSync(path, 'utf8'), readResults()))
+}
+
+/** What the page says between the heading of a benchmark and its figures. */
+export function methodOf(name: string): string {
+  const [before] = readFileSync(pagePaths[0]!, 'utf8').split(`<!-- result ${name} -->`)
+  const section = before!.split(/^#.*$/m).at(-1)!
+  return section.replace(/\[(.+?)\]\(.+?\)/g, '$1').trim()
+}

@@ -1,0 +1,96 @@
+/**
+ * The heading of each column, by the field that it shows. A table has the rows that have all its fields, and whose
+ * "BENCH SUBJECT" matches `only`. In a comparison, `own` and `peer` are the two rows that it compares. `1/FIELD` is the
+ * inverse, for fields that compare costs: on the page, a higher ratio is always better.
+ */
+export type Table = Record<string, string | RegExp> & { only?: RegExp }
+
+const versus = (field: string, heading: string, only: RegExp, ratio = 'ratio'): Table => {
+  return {
+    only,
+    bench: heading,
+    [`own.${field}`]: 'Caskade',
+    [`peer.${field}`]: 'other',
+    bestPeer: '',
+    [ratio]: 'ratio',
+  }
+}
+const costs: Table = { bench: '', subject: '', cpuUs: 'processor time', bestPeer: 'against', ratio: 'ratio' }
+const rate: Table = { bench: '', opsPerSec: 'a second' }
+/** For a run without any peer. */
+export const rates: Table = { subject: '', ...rate }
+
+/** By the name of a result. A variant such as `cluster-10` that has no entry has the tables of its benchmark. */
+export const tables: Record<string, Table[]> = {
+  embed: [
+    versus('cpuUsPerOp', 'processor time', /./),
+    { subject: '', packedBytes: 'tarballs, with all dependencies', dependencies: 'dependencies' },
+  ],
+  peers: [
+    versus('opsPerSec', 'LSM store, a second', /lsm/),
+    versus('opsPerSec', 'Bitcask store, a second', /bitcask/),
+    { subject: '', ...versus('maxUs', '', /^reopen/) },
+    { subject: '', ...versus('diskBytes', '', /^disk/) },
+    { subject: '', ...versus('rssBytes', '', /^memory/) },
+  ],
+  native: [versus('opsPerSec', 'a second', /./)],
+  large: [
+    { ...rate, p99Us: 'p99', rssBytes: 'memory', diskBytes: 'disk' },
+    { bench: '', maxUs: 'longest' },
+  ],
+  bitcask: [
+    { bench: '', maxUs: 'longest' },
+    { ...rate, bytesPerKey: 'bytes for a key' },
+    { ...rate, diskRatio: 'disk for a live byte', diskRatioMax: 'at most' },
+  ],
+  compaction: [
+    {
+      keys: 'keys',
+      rewritesPerWrite: 'rewrites of a write',
+      backgroundUsPerRecord: 'background, for a record',
+      operationUs: 'an operation',
+      longestTurnMs: 'longest turn',
+    },
+  ],
+  scan: [{ round: 'round', medianMs: 'median step', p99Ms: 'p99', longestMs: 'longest' }],
+  indexes: [{ records: 'records', workload: '', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
+  redis: [versus('opsPerSec', 'requests a second', /./), versus('p50Us', '', /start /), versus('rssBytes', '', /idle/)],
+  'redis-collections': [versus('opsPerSec', 'requests a second', /./)],
+  jobs: [{ subject: '', jobsPerSecond: 'jobs a second', cpuUs: 'processor time of the server', ratio: 'ratio' }],
+  collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'processor time', bytes: 'bytes written' }],
+  client: [{ subject: 'client', ...rate, serverCpuUsPerOp: 'processor time of the nodes' }],
+  cluster: [
+    { subject: '', ...rate, cpuUsPerOp: 'processor time', mainUsPerOp: 'main threads', p50Us: 'p50', p99Us: 'p99' },
+    { bench: '', bestPeer: 'against', cpuRatio: 'ratio by processor time', ratio: 'by rate' },
+  ],
+  scale: [
+    { bench: '', keys: 'keys', cpuUsPerOp: 'processor time', networkBytesPerOp: 'network', rssBytes: 'largest node' },
+    { n: 'keys', tableBytesPerKey: 'tables for a key, all copies' },
+    { n: 'keys of the restarted node', answersSeconds: 'until it answers' },
+    { only: /copying/, n: 'records copied', opsPerSec: 'a second', cpuUsPerOp: 'processor time' },
+  ],
+  grow: [
+    {
+      bench: 'nodes',
+      seconds: 'seconds',
+      timesLeast: 'bytes moved for a necessary one',
+      'before.p99Us': 'p99 before',
+      'during.p99Us': 'meanwhile',
+    },
+  ],
+  scrub: [{ keys: 'keys', scrubPercentMax: '% of a core at a node', fullSpeedSeconds: 'at full speed' }],
+  page: [{ opsPerSec: 'requests a second of the main thread', lossPercent: '% lost to the page' }],
+  backup: [
+    { ...rate, n: 'records', anonymousBytes: 'memory' },
+    { n: 'records', targetBytesPerKey: 'each in the target' },
+    { bench: '', '1/cpuTimes': 'ratio', runnerUsPerOp: 'runner, for an operation', ageMsMax: 'highest age' },
+  ],
+  history: [costs, { subject: 'delay', medianMs: 'median', p99Ms: 'p99' }],
+  tls: [{ subject: '', pipeline: 'pipeline', plainUs: 'without TLS', tlsUs: 'with TLS', '1/ratio': 'ratio' }],
+  encryption: [costs],
+  users: [costs],
+  files: [{ bench: '', records: 'records', cpuSeconds: 'command', nodeCpuSeconds: 'node', peakRssBytes: 'memory' }],
+  'test-cluster': [{ nodes: 'nodes', importMs: 'import', firstMs: 'first call', laterMs: 'later', closeMs: 'close' }],
+  micro: [rate],
+  durability: [{ subject: 'placement', simulatedToFormula: 'simulated losses for each one of the formula' }],
+}

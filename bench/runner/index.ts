@@ -1,0 +1,6 @@
+export { startBench } from './bench.js'
+export { endWithBench, temporaryDirectory } from './clean-up.js'
+export { option } from './options.js'
+export { runPhase } from './phase.js'
+export * from './turns.js'
+export * from './usage.js'
