@@ -11,7 +11,7 @@ const bytes = (text: string) => Buffer.from(text, 'latin1')
 const names = ({ entries }: ListPage) => entries.map(({ value }) => Buffer.from(value).toString())
 
 async function filled(expired = 0): Promise<Store> {
-  const store = await openInline(new PowerCutStorage({ mapped: false }), { memtableBytes: 4 << 20 })
+  const store = await openInline(new PowerCutStorage({ mapped: false }), { memtableBytes: 4 << 20, clock: () => 2 })
   const put = (prefix: Uint8Array, name: string, tag = 0) =>
     store.putSync(Buffer.concat([prefix, bytes(name)]), bytes(name), { tag })
   put(bytes('\0a'), 'first')

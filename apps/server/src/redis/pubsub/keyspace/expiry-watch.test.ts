@@ -43,7 +43,8 @@ test('keys that had no room in memory are found by a later scan', async () => {
   expect(await events(2)).toEqual(['0__:expired old', '0__:expired a'])
   const scan = vi.spyOn(store, 'scan')
   time.now += 60_000
-  await expect.poll(() => scan.mock.calls.length, { timeout: 60_000 }).toBe(1)
+  const fromFirstKey = () => scan.mock.calls.filter(([range]) => (range?.gte ?? range?.prefix) === undefined)
+  await expect.poll(() => fromFirstKey().length, { timeout: 60_000 }).toBe(1)
   time.now += 60_000
   expect(await events(1)).toEqual(['0__:expired late'])
 })
