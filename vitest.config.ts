@@ -1,10 +1,11 @@
 import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import beyondCi from './test/beyond-ci.json' with { type: 'json' }
 
 // The suffix of a test file says how it runs. `npm test` has only the project `quick`.
 //
 //   x.test.ts           runs in the test's process, and takes some seconds at most
-//   x.slow.test.ts      runs in the test's process, and takes longer or measures that process
+//   x.slow.test.ts      runs in the test's process, and takes longer
 //   x.process.test.ts   starts other processes
 //   x.cluster.test.ts   starts a cluster of processes
 //   x.chaos.test.ts     starts up to 16 nodes and their clients
@@ -12,10 +13,19 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const directories = ['{packages,apps}/*/dist', 'bench/{dist,peers/dist}', 'test/dist']
 const filesWith = (suffix: string) => directories.map((directory) => `${directory}/**/*${suffix}.test.js`)
 
+const compiled = (end: string) => `**/${end.replace(/ts$/, 'js')}`
+const leftOut = process.env.CASKADE_TEST_CI === '1' ? Object.keys(beyondCi).map(compiled) : []
+
+/** These measure or change their process, so each gets a new one. */
+const apart = [
+  '{resp-bounds,held-disks,lsm-scan,soak}.slow',
+  '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
+].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
+
 const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
     name,
-    exclude: [...exclude, '**/node_modules/**'],
+    exclude: [...exclude, ...leftOut, '**/node_modules/**'],
     setupFiles: [
       'test/dist/failures/kept-failures.js',
       'test/dist/property-seed.js',
@@ -24,7 +34,11 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     ],
     // Node loads compiled modules itself, which takes half as long.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js)/] } },
+    // The client of S3 must never ask the cloud's metadata service for credentials.
+    env: { AWS_EC2_METADATA_DISABLED: 'true', AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' },
     pool: 'forks',
+    // Files share processes, because loading and optimizing the code again takes longer than most of them run.
+    isolate: false,
     testTimeout: 150_000,
     hookTimeout: 60_000,
     ...options,
@@ -32,12 +46,14 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
 })
 
 /** Knowing no durations in a fresh clone, vitest begins with the largest files. These are small, and run for long. */
-const longFiles = /\/(simulator\/|deliberate-bugs\.|store-suite-)/
+const longFiles = /\/(simulator\/seeds|documentation|packed\/|redis-units|agreement|rolling-upgrade|power-cut\.)/
+const projectOrder = ['quick', 'long', 'apart']
 
-/** If a long file began last, the other workers would be idle meanwhile. */
+/** If a long file began last, the other workers would be idle. A worker keeps its process only within a project. */
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]) {
-    const rank = ({ moduleId }: TestSpecification) => Number(!longFiles.test(moduleId))
+    const rank = ({ project, moduleId }: TestSpecification) =>
+      2 * projectOrder.indexOf(project.name) + Number(!longFiles.test(moduleId))
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b))
   }
 }
@@ -46,16 +62,20 @@ class LongFilesFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     projects: [
-      // These files share processes, because loading and optimizing the code again takes longer than most of them run.
-      project('quick', { include: filesWith(''), exclude: filesWith('.{slow,process,cluster,chaos}'), isolate: false }),
-      project('slow', { include: filesWith('.slow') }),
-      project('processes', { include: filesWith('.process') }),
+      project('quick', { include: filesWith(''), exclude: filesWith('.{slow,process,cluster,chaos}') }),
+      project('long', { include: filesWith('.{slow,process}'), exclude: apart }),
+      project('apart', { include: apart, isolate: true }),
       // Real nodes have the deadlines of the product. Beside other files they get too little of two cores, so they run last.
-      project('clusters', { include: filesWith('.cluster'), sequence: { groupOrder: 1 }, maxWorkers: 2 }),
+      project('clusters', {
+        include: filesWith('.cluster'),
+        sequence: { groupOrder: 1 },
+        maxWorkers: 3,
+        isolate: true,
+      }),
       project('chaos', { include: filesWith('.chaos'), sequence: { groupOrder: 2 }, maxWorkers: 1 }),
     ],
     // For two cores: many tests wait for leases, disks or the registry.
-    maxWorkers: 3,
+    maxWorkers: 4,
     sequence: { sequencer: LongFilesFirst },
   },
 })

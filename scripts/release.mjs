@@ -1,12 +1,12 @@
 // `npm run release`: everything a release does short of publishing. It ends with a table of what would be published, and says
-// how to publish it.
+// how to publish it. `--version` only writes versions and changelogs. `--publish` publishes after the checks.
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from './build.mjs'
-import { env, root } from './pnpm.mjs'
+import { env, pnpm, root } from './pnpm.mjs'
 import { install, packageDirectories } from './prepare.mjs'
 import repository from './repository.cjs'
 
@@ -23,6 +23,14 @@ function run(...args) {
 }
 
 install('*')
+if (process.argv.includes('--version')) {
+  run('exec', 'changeset', 'version')
+  // The root's package is the server that npm installs from a git URL.
+  const { version } = JSON.parse(readFileSync(join(root, 'apps/server/package.json'), 'utf8'))
+  const path = join(root, 'package.json')
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/(?<="version": ")[^"]+/, version))
+  process.exit()
+}
 if (build() !== 0) process.exit(1)
 console.error('Installing the packed packages and running them on every runtime. This takes some minutes.')
 run('exec', 'vitest', 'run', 'test/dist/packed')
@@ -50,8 +58,10 @@ rmSync(directory, { recursive: true })
 console.table(rows)
 const { url } = repository.repositoryOf(root, root) ?? {}
 console.log(url ? `Their repository is ${url}` : `WARNING: ${repository.missing}`)
-console.log(`
+if (process.argv.includes('--publish')) pnpm(['exec', 'changeset', 'publish'])
+else
+  console.log(`
 To publish them:
 
-  node scripts/pnpm.mjs exec changeset version    writes versions and changelogs: read and commit them
-  node scripts/pnpm.mjs exec changeset publish`)
+  npm run release -- --version    writes versions and changelogs: read and commit them
+  npm run release -- --publish`)

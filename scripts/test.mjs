@@ -1,13 +1,14 @@
 // `npm test`: installs, builds, and runs the test files without a suffix (see vitest.config.ts), also in a fresh clone.
-// `npm run test:all`: all test files with all rounds, more seeds of the simulator, and the checks of the sources.
-// `npm run test:all -- --rest`: only what `npm test` leaves out, with few rounds and seeds. CI runs it after `npm test`.
+// `npm test -- --ci`: the checks of the sources, and all tests but those of the third tier, with few rounds. `.ci/run` calls it.
+// `npm run test:all`: the checks of the sources, and all tests with all rounds and fresh seeds.
+// `npm run test:all -- --rest`: only what `npm test` leaves out, with few rounds and fixed seeds.
 // `npm test -- NAMES`: only the test files whose paths contain one of the names, with all of their rounds.
 // At the end stand the slowest files, what was skipped, what failed, and then `N passed, N failed`. That counts tests,
 // and each other step as one. With CASKADE_TEST_SKIPS=listed, a skipped test fails unless it has a listed reason.
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { randomInt } from 'node:crypto'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from './build.mjs'
 import { env, pnpmCommand, root, status } from './pnpm.mjs'
@@ -17,8 +18,18 @@ import { allowedSkipsPath, failuresOf, skipsOf, slowestOf } from './test-report.
 const args = process.argv.slice(2)
 const all = args.includes('--all')
 const rest = args.includes('--rest')
-const names = args.filter((arg) => arg !== '--all' && arg !== '--rest')
-const quick = !all && names.length === 0
+const ci = args.includes('--ci')
+const names = args.filter((arg) => !['--all', '--rest', '--ci'].includes(arg))
+const quick = !all && !ci && names.length === 0
+const checksSources = (all || ci) && names.length === 0
+const hasFreshSeeds = all && !rest && !ci
+
+// See rounds.ts of @caskade/engine/testing.
+if (quick || rest || ci) env.CASKADE_TEST_SHORT = '1'
+if (ci) env.CASKADE_TEST_CI = '1'
+if (hasFreshSeeds) env.CASKADE_TEST_SEED ??= String(randomInt(2 ** 30))
+
+const timesPath = '.tools/test-times.txt'
 
 const tool = (...command) => status(...pnpmCommand(['exec', ...command]))
 
@@ -26,15 +37,13 @@ const tool = (...command) => status(...pnpmCommand(['exec', ...command]))
 const checked = (code, hint) => (code === 0 ? { passed: 1, failures: [] } : { passed: 0, failures: [hint] })
 
 function runTests() {
-  const directory = mkdtempSync(join(tmpdir(), 'caskade-test-'))
-  const reportPath = join(directory, 'report.json')
+  const reportPath = join(root, '.tools/test-report.json')
+  rmSync(reportPath, { force: true })
   const reporters = ['default', 'json', './scripts/test-progress.mjs'].map((name) => `--reporter=${name}`)
   const projects = rest ? ['--project=!quick'] : quick ? ['--project=quick'] : []
-  // See `rounds` in @caskade/engine/testing.
-  if (quick || rest) env.CASKADE_TEST_SHORT = '1'
   const code = tool('vitest', 'run', ...projects, ...reporters, `--outputFile.json=${reportPath}`, ...names)
   const report = existsSync(reportPath) && JSON.parse(readFileSync(reportPath, 'utf8'))
-  rmSync(directory, { recursive: true, force: true })
+  if (report) writeFileSync(join(root, timesPath), `${slowestOf(report).join('\n')}\n`)
   return report ? resultOf(report, code) : { passed: 0, failures: ['vitest ended before it could report'] }
 }
 
@@ -65,22 +74,25 @@ function simulate(seeds) {
   return checked(status, `seeds ${failingSeeds.join(', ')}: \`npm run -s sim -- --seed SEED\` shows a run`)
 }
 
+const lint = () => checked(tool('biome', 'ci', '.'), '`npm run format` repairs most of it')
+const simulation = (first, last) => [`the simulator, seeds ${first} to ${last}`, () => simulate(`${first}..${last}`)]
+const freshSeed = randomInt(1000, 2 ** 30)
+
+/** Each has a title, its work, and whether its failure ends the run. */
 const steps = [
   ['install', () => install('*', { force: true })],
-  ['build and type-check', () => checked(build(), 'see its output')],
+  checksSources && ['lint and format', lint, ci],
+  ['build and type-check', () => checked(build(), 'see its output'), true],
+  checksSources && ['unused code', () => checked(tool('knip'), '`npm run knip` shows it')],
   ['unit and integration tests', runTests],
-]
-if (all && names.length === 0) {
   // test/simulator/seeds.test.ts has the first ten.
-  const last = rest ? 60 : 150
-  steps.push([`a cluster of ten nodes in the simulator, seeds 11 to ${last}`, () => simulate(`11..${last}`)])
-  steps.push(['lint and format', () => checked(tool('biome', 'ci', '.'), '`npm run format` repairs most of it')])
-  steps.push(['unused code', () => checked(tool('knip'), '`npm run knip` shows it')])
-}
+  checksSources && simulation(11, ci ? 30 : rest ? 60 : 150),
+  checksSources && hasFreshSeeds && simulation(freshSeed, freshSeed + 99),
+].filter(Boolean)
 
 const startedAt = performance.now()
 const total = { passed: 0, failures: [], skips: [], slowest: [] }
-for (const [i, [title, run]] of steps.entries()) {
+for (const [i, [title, run, endsRun]] of steps.entries()) {
   const seconds = Math.round((performance.now() - startedAt) / 1000)
   console.log(`\n=== ${i + 1} of ${steps.length}: ${title} (after ${seconds} s)`)
   const { passed = 0, failures = [], skips = [], slowest = [] } = run() ?? {}
@@ -88,13 +100,15 @@ for (const [i, [title, run]] of steps.entries()) {
   total.skips.push(...skips)
   total.slowest.push(...slowest)
   total.failures.push(...failures.map((failure) => `${title}: ${failure}`))
-  if (run === steps[1][1] && failures.length > 0) break
+  if (endsRun && failures.length > 0) break
 }
 
 const { passed, failures, skips, slowest } = total
-if (slowest.length > 0) console.log(`\n=== the slowest test files\n${slowest.join('\n')}`)
+if (slowest.length > 0) console.log(`\n=== the slowest test files; ${timesPath} has all\n${slowest.join('\n')}`)
 console.log(`\n=== ended after ${Math.round((performance.now() - startedAt) / 1000)} s`)
 for (const skip of skips) console.log(`SKIPPED ${skip}`)
 for (const failure of failures) console.log(`FAILED ${failure}`)
-console.log(`${passed} passed, ${failures.length} failed${skips.length > 0 ? `, ${skips.length} skipped` : ''}`)
+console.log(
+  `${passed} passed, ${failures.length} failed${checksSources || skips.length > 0 ? `, ${skips.length} skipped` : ''}`,
+)
 process.exitCode = failures.length === 0 ? 0 : 1

@@ -1,8 +1,10 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { openStore } from '@caskade/engine'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
@@ -16,10 +18,21 @@ export function whyNotBuildable(release: Release): string | undefined {
   return `commit ${release} is not in the git history of this checkout: in a shallow clone, run "git fetch --unshallow"`
 }
 
+/** Test files run at the same time. The lock of a store ends with its process, also if that is killed. */
+async function lockOf(directory: string): Promise<AsyncDisposable> {
+  for (; ; await delay(500))
+    try {
+      return await openStore(`${directory}-lock`)
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'CASKADE_LOCKED') throw error
+    }
+}
+
 /** Builds a release from the git history, once, in `.tools/releases`. Returns the directory of its server package. */
 export async function builtRelease(release: Release): Promise<string> {
   const directory = join(root, '.tools/releases', release)
   const mark = join(directory, 'built')
+  await using _lock = await lockOf(directory)
   if (!existsSync(mark)) {
     const reason = whyNotBuildable(release)
     if (reason !== undefined) throw new Error(reason)

@@ -8,8 +8,6 @@ import { freePorts } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
-vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true')
-vi.stubEnv('AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED', 'true')
 export const credentials = { accessKeyId: 'test-user', secretAccessKey: 'test-password' }
 const { accessKeyId, secretAccessKey } = credentials
 

@@ -1,28 +1,8 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { readdirSync, readFileSync } from 'node:fs'
-import { text } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { blockBugs, indexBugs } from '@caskade/cluster/testing'
 import { describe, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
+import { chaos } from './chaos-process.js'
 import type { ChaosReport } from './chaos-report.js'
-
-const main = fileURLToPath(new URL('chaos-main.js', import.meta.url))
-
-function chaos(args: string, env: Record<string, string> = {}) {
-  const child = spawn(process.execPath, [main, ...args.split(' ')], { env: { ...process.env, ...env } })
-  return { child, ended: Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]) }
-}
-
-const processesWith = (word: string) =>
-  readdirSync('/proc').filter((pid) => {
-    try {
-      return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(word)
-    } catch {
-      return false
-    }
-  })
 
 // The first test mostly waits, so the others run meanwhile.
 describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
@@ -53,20 +33,6 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(report).toMatchObject({ violations: 0, messages: [] })
     expect([...Object.keys(report.faults), ...report.leftOut].sort().join()).toBe('address,empty,flip,page-cache,tail')
-  })
-
-  test.runIf(process.platform === 'linux').for([
-    ['in namespaces', {}, /^/],
-    ['without their tools', { PATH: '' }, /^Left out: cut, split, .*disk, page-cache: they need root/],
-  ] as const)('Ctrl-C leaves nothing behind, %s', async ([, env, said], { expect }) => {
-    using directory = new TemporaryDirectory()
-    const { child, ended } = chaos('--json', { TMPDIR: directory.path, ...env })
-    const patient = { timeout: 120_000, interval: 200 }
-    await expect.poll(() => processesWith(`--data-dir\0${directory.path}`), patient).not.toEqual([])
-    child.kill('SIGINT')
-    expect(await ended).toEqual([[130, null], '', expect.stringMatching(said)])
-    await expect.poll(() => processesWith(directory.path), patient).toEqual([])
-    expect(readdirSync(directory.path)).toEqual([])
   })
 })
 

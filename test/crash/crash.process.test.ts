@@ -1,5 +1,5 @@
 import { newEncryptionKey } from '@caskade/engine'
-import { rounds } from '@caskade/engine/testing'
+import { cells, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { testSeed } from '../test-seed.js'
@@ -9,13 +9,15 @@ import { historyTarget } from './history-target.js'
 import { serverTarget } from './server-target.js'
 
 // A short `npm run crash`.
-test.each([
+const targets = [
   ['engine', engineTarget('lsm'), rounds(4, 2)],
   ['engine, bitcask', engineTarget('bitcask'), rounds(4, 2)],
   ['engine, encrypted', engineTarget('lsm', { keys: [newEncryptionKey()] }), rounds(4, 2)],
   ['server', serverTarget, rounds(3, 2)],
   ['server with history', historyTarget(), rounds(4, 2)],
-] as const)(
+] as const
+
+test.each(cells(targets, 0, 1, -1))(
   'kill -9 of the %s under load loses no acknowledged write',
   { timeout: 180_000 },
   async (_name, target, rounds) => {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
+import { cells } from '@caskade/engine/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -107,10 +108,12 @@ function ofCompose(directory: string): Deployment {
   return { specs, probes: { port: 9380, live: '/livez', ready: '/readyz' } }
 }
 
-test.skipIf(!canRunContainers).each([
+const deployments = [
   ['Kubernetes', ofKubernetes],
   ['Compose', ofCompose],
-])(
+] as const
+
+test.skipIf(!canRunContainers).each(cells(deployments, 0))(
   'the nodes of %s found a cluster, and keep it when the first is emptied and when all addresses change',
   async (_, deploymentIn) => {
     using directory = new TemporaryDirectory()

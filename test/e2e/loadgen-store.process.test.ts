@@ -2,20 +2,14 @@ import { readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { loadgenMain } from '@caskade/loadgen'
 import { caskadePath } from '@caskade/server/processes'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
+import { TemporaryDirectory } from '../temporary-directory.js'
 
 const paint = { bold: String, dim: String, red: String, yellow: String }
-let before: string | undefined
-beforeEach(() => {
-  before = process.env.CASKADE_BIN
-})
-afterEach(() => {
-  if (before === undefined) delete process.env.CASKADE_BIN
-  else process.env.CASKADE_BIN = before
-})
+afterEach(() => void vi.unstubAllEnvs())
 
 async function loadgen(command: string, ...args: string[]) {
-  process.env.CASKADE_BIN = command
+  vi.stubEnv('CASKADE_BIN', command)
   const out: string[] = []
   const notes: string[] = []
   const output = { out: (text: string) => out.push(text), note: (text: string) => notes.push(text), paint }
@@ -26,7 +20,9 @@ async function loadgen(command: string, ...args: string[]) {
 const temporaryDirectories = () => readdirSync(tmpdir()).filter((name) => name.startsWith('caskade-loadgen-'))
 
 test('--store compares backends with the same load, and deletes their directories', async () => {
-  const existing = temporaryDirectories()
+  // Other tests run the load generator at the same time.
+  using directory = new TemporaryDirectory()
+  vi.stubEnv('TMPDIR', directory.path)
   const small = ['-r', '200', '-n', '2000', '-c', '4', '--warmup', '0s', '--quiet', '--json']
   const { code, out, notes } = await loadgen(caskadePath, '--store', 'lsm,bitcask', '--verify', ...small)
   expect(notes).toBe('')
@@ -43,7 +39,7 @@ test('--store compares backends with the same load, and deletes their directorie
     { phase: 'load', subject: 'caskade-bitcask', bestPeer: 'caskade-lsm' },
     { phase: 'run', subject: 'caskade-bitcask', bestPeer: 'caskade-lsm' },
   ])
-  expect(temporaryDirectories()).toEqual(existing)
+  expect(temporaryDirectories()).toEqual([])
 }, 60_000)
 
 test('the message says why a node does not start', async () => {

@@ -1,11 +1,10 @@
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, get } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { freePorts } from '@caskade/loadgen/testing'
-import { caskadePath } from '@caskade/server/processes'
-import { expect, onTestFinished, test } from 'vitest'
+import { caskadePath, Program } from '@caskade/server/processes'
+import { expect, test } from 'vitest'
 import { runtimes } from '../packed/runtimes.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
@@ -17,9 +16,10 @@ test.for(runtimes.filter(({ name }) => name === 'Deno'))(
     using directory = new TemporaryDirectory()
     const [http, resp] = (await freePorts(2)) as [number, number]
     const ports = ['--http-port', `${http}`, '--resp-port', `${resp}`, '--peer-port', '0']
-    const env = { ...process.env, DENO_NO_UPDATE_CHECK: '1' }
-    const child = spawn(program, [...first, caskadePath, 'server', '--data-dir', directory.path, ...ports], { env })
-    onTestFinished(() => void child.kill('SIGKILL'))
+    const env = { DENO_NO_UPDATE_CHECK: '1' }
+    await using node = new Program([program, ...first, caskadePath, 'server', '--data-dir', directory.path, ...ports], {
+      env,
+    })
     const url = `http://127.0.0.1:${http}`
     const status = async () => (await fetch(`${url}/readyz`).catch(() => undefined))?.status
     await expect.poll(status, { timeout: 120_000, interval: 200 }).toBe(200)
@@ -32,7 +32,6 @@ test.for(runtimes.filter(({ name }) => name === 'Deno'))(
       const [response] = await once(request, 'response')
       expect([JSON.parse(await text(response)).value, request.reusedSocket]).toEqual(['hello', isReused])
     }
-    child.kill('SIGTERM')
-    expect(await once(child, 'exit')).toEqual([0, null])
+    expect(await node.signal('SIGTERM')).toBe(0)
   },
 )

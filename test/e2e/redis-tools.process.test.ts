@@ -29,17 +29,18 @@ describe.skipIf(!installed).each(places)('redis-tools $where', ({ start }) => {
   }
 
   test('redis-benchmark runs its tests of strings', async () => {
-    const report = await benchmark('-n', '20000', '-t', 'ping,set,get,incr,mset')
+    const count = String(rounds(20_000, 1000))
+    const report = await benchmark('-n', count, '-t', 'ping,set,get,incr,mset')
     for (const name of ['PING_INLINE', 'PING_MBULK', 'SET', 'GET', 'INCR', 'MSET (10 keys)'])
       expect(report).toContain(`====== ${name} ======`)
     expect(report).not.toMatch(/error/i)
-    expect(await cli('get', 'counter:__rand_int__')).toBe('20000')
+    expect(await cli('get', 'counter:__rand_int__')).toBe(count)
   })
 
   test.each([16, 64])('redis-benchmark with a pipeline of %i', async (depth) => {
     const load = [
       '-n',
-      String(rounds(100_000, 30_000)),
+      String(rounds(100_000, 12_800)),
       '-r',
       '10000',
       '-d',

@@ -1,9 +1,7 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStore } from '@caskade/engine'
-import { caskadePath } from '@caskade/server/processes'
+import { caskadePath, Program } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
@@ -21,20 +19,13 @@ function start(directory: string, ...args: string[]) {
     `--${name}-port`,
     `${6400 + i}`,
   ])
-  const child = spawn(process.execPath, [caskadePath, 'server', '--data-dir', directory, ...listeners, ...args])
-  let output = ''
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (chunk) => {
-      output += chunk
-    })
+  const command = [process.execPath, caskadePath, 'server', '--data-dir', directory, ...listeners, ...args]
+  const program = new Program(command, { env: { CASKADE_TEST_PARTITIONS: '16' } })
+  onTestFinished(() => program[Symbol.asyncDispose]())
   // The nodes share its standard error, so this waits for them too.
-  const ended = once(child, 'close').then(([code]) => ({ code, output }))
-  onTestFinished(async () => {
-    child.kill('SIGKILL')
-    await ended
-  })
-  const printed = (pattern: RegExp) => until(() => pattern.exec(output) ?? expect.unreachable(output))
-  return { child, ended, printed }
+  const ended = program.ended.then((code) => ({ code, output: program.output }))
+  const printed = (pattern: RegExp) => until(() => pattern.exec(program.output) ?? expect.unreachable(program.output))
+  return { child: program.child, ended, printed }
 }
 
 onLinux('a directory of one node gets three, which survive kills and restarts', { timeout: 180_000 }, async () => {

@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { cells } from '@caskade/engine/testing'
 import { freePorts } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -18,11 +19,13 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a cluster of a release that tak
     released = join(await builtRelease('62fa0fa2'), 'dist/bin/caskade.js')
   }, 900_000)
 
-  test.each([
+  const files = [
     ['cluster-secret-file', `${comment}\n${secret}\n`],
     ['cluster-secret-file', `${comment}\n`],
     ['password-file', `${comment}\n${secret}\n`],
-  ])(
+  ] as const
+
+  test.each(cells(files, 0))(
     'is upgraded node by node, and then the comment admits nobody: %s with %j',
     async (flag, before) => {
       const directory = new TemporaryDirectory()

@@ -1,3 +1,4 @@
+import { beyondCi } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { canRunMachines, Machine } from './machine.js'
@@ -82,37 +83,39 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     await expectEqualCopies(alone)
   })
 
-  test('os: a machine that has lost power counts as a copy only when it has caught up', async () => {
-    const others = [machines.at(1), machines.at(2)]
-    const writer = new Writer(machines.at(2), 'behind')
-    await writer.more(20)
-    await Machine.cutPower([machines.at(3)])
-    await writer.stop()
-    for (const machine of others) machine.signal('SIGSTOP')
-    await machines.at(3).start()
-    type Report = { node: number; nodes: { node: number }[]; summary: string[] }
-    const { node, nodes, summary } = await machines.at(3).get<Report>('cluster')
-    for (const machine of others) machine.signal('SIGCONT')
-    expect(nodes.find((each) => each.node === node)).toMatchObject({ partitionsBehind: 16 })
-    expect(summary).toContain(`Node ${node} is catching up in 16 partitions.`)
-    await machines.complete()
-  })
+  if (beyondCi('catching-up.test.ts: after a power cut a node is behind'))
+    test('os: a machine that has lost power counts as a copy only when it has caught up', async () => {
+      const others = [machines.at(1), machines.at(2)]
+      const writer = new Writer(machines.at(2), 'behind')
+      await writer.more(20)
+      await Machine.cutPower([machines.at(3)])
+      await writer.stop()
+      for (const machine of others) machine.signal('SIGSTOP')
+      await machines.at(3).start()
+      type Report = { node: number; nodes: { node: number }[]; summary: string[] }
+      const { node, nodes, summary } = await machines.at(3).get<Report>('cluster')
+      for (const machine of others) machine.signal('SIGCONT')
+      expect(nodes.find((each) => each.node === node)).toMatchObject({ partitionsBehind: 16 })
+      expect(summary).toContain(`Node ${node} is catching up in 16 partitions.`)
+      await machines.complete()
+    })
 
-  test('os: a file system that fails and is mounted again, without a restart of its machine, loses nothing', async () => {
-    const writer = new Writer(machines.at(2), 'same-boot')
-    await writer.more(100)
-    // The journal is then on the disk, and the records are not.
-    const client = await RespClient.connect(machines.at(3).ports.resp)
-    await client.call('WAITAOF', '1', '0', '60000')
-    client.close()
-    await writer.more(100)
-    await Machine.cutPower([machines.at(3)], { keepsBootId: true })
-    await writer.stop()
-    await start([machines.at(3)])
-    expect(await writer.lost(machines.at(3))).toEqual([])
-    await expectEqualCopies(writer, writer.acknowledged.length)
-    expect(reportsLoss()).toBe(false)
-  })
+  if (beyondCi('open-strong-disk.slow.test.ts: does not count a journal as whole whose file system has failed'))
+    test('os: a file system that fails and is mounted again, without a restart of its machine, loses nothing', async () => {
+      const writer = new Writer(machines.at(2), 'same-boot')
+      await writer.more(100)
+      // The journal is then on the disk, and the records are not.
+      const client = await RespClient.connect(machines.at(3).ports.resp)
+      await client.call('WAITAOF', '1', '0', '60000')
+      client.close()
+      await writer.more(100)
+      await Machine.cutPower([machines.at(3)], { keepsBootId: true })
+      await writer.stop()
+      await start([machines.at(3)])
+      expect(await writer.lost(machines.at(3))).toEqual([])
+      await expectEqualCopies(writer, writer.acknowledged.length)
+      expect(reportsLoss()).toBe(false)
+    })
 
   test('os: all machines lose the writes since their last sync, and say so', async () => {
     // The writes take more than 12 seconds.

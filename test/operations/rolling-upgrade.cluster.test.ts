@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { waitingMends } from '@caskade/cluster'
+import { cells } from '@caskade/engine/testing'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -116,7 +117,7 @@ const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
 // The tests of a release share one cluster, and run in this order.
-for (const { release, protocol } of releases) {
+for (const { release, protocol } of cells(releases, -1)) {
   const obstacle = whyNotBuildable(release)
   const title = `from release ${release} to this program${obstacle ? ` (${obstacle})` : ''}`
   describe.skipIf(obstacle !== undefined)(title, () => {

@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { beyondCi, cells } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -32,7 +33,7 @@ beforeAll(async () => {
   writeFileSync(join(project, 'package.json'), '{}')
   const files = readdirSync(tarballs).map((name) => join(tarballs, name))
   // fastify 5 is for Node 20, but one of its dependencies asks for 22 and runs on 20 too: npm only warns of it.
-  const flags = ['--no-audit', '--no-fund', '--no-engine-strict']
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--no-engine-strict']
   await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6'], { cwd: project })
 }, 300_000)
 
@@ -101,7 +102,7 @@ async function runProgram([command, ...args]: [string, ...string[]], extension: 
   return stdout + stderr
 }
 
-describe.each(runtimes)('$name', ({ install, command }) => {
+describe.each(cells(runtimes, 0))('$name', ({ install, command }) => {
   beforeAll(install, 300_000)
 
   test.each(Object.entries(uses))('require and import of %s', async (name, use) => {
@@ -141,31 +142,32 @@ test.each(['esm', 'cjs'])(
   },
 )
 
-test('the route of the guide to Next.js keeps its data', async () => {
-  const site = join(temporary.path, 'site')
-  const guide = readFileSync(join(root, 'docs/guides/next.md'), 'utf8')
-  const [, path, route] = /^```js\n\/\/ (\S+)\n(.*?)^```/ms.exec(guide)!
-  mkdirSync(join(site, dirname(path!)), { recursive: true })
-  writeFileSync(join(site, path!), route!)
-  writeFileSync(join(site, 'package.json'), '{}')
-  writeFileSync(join(site, 'app/layout.js'), 'export default ({ children }) => <html><body>{children}</body></html>')
-  const ours = ['mmap', 'engine', 'client', 'caskade'].map((name) => tarballOf(name))
-  const options = { cwd: site, env: { ...env, NEXT_TELEMETRY_DISABLED: '1' } }
-  await run('npm', ['install', '--no-audit', '--no-fund', ...ours, 'next@16', 'react@19', 'react-dom@19'], options)
-  await run('node_modules/.bin/next', ['build'], options)
-  for (const visits of [1, 2]) {
-    const next = spawn(process.execPath, ['node_modules/next/dist/bin/next', 'start', '--port', '0'], options)
-    let output = ''
-    for await (const text of next.stdout) {
-      output += text
-      if (output.includes('Ready')) break
+if (beyondCi('packed/packages.process.test.ts: a program bundled by esbuild'))
+  test('the route of the guide to Next.js keeps its data', async () => {
+    const site = join(temporary.path, 'site')
+    const guide = readFileSync(join(root, 'docs/guides/next.md'), 'utf8')
+    const [, path, route] = /^```js\n\/\/ (\S+)\n(.*?)^```/ms.exec(guide)!
+    mkdirSync(join(site, dirname(path!)), { recursive: true })
+    writeFileSync(join(site, path!), route!)
+    writeFileSync(join(site, 'package.json'), '{}')
+    writeFileSync(join(site, 'app/layout.js'), 'export default ({ children }) => <html><body>{children}</body></html>')
+    const ours = ['mmap', 'engine', 'client', 'caskade'].map((name) => tarballOf(name))
+    const options = { cwd: site, env: { ...env, NEXT_TELEMETRY_DISABLED: '1' } }
+    await run('npm', ['install', '--no-audit', '--no-fund', ...ours, 'next@16', 'react@19', 'react-dom@19'], options)
+    await run('node_modules/.bin/next', ['build'], options)
+    for (const visits of [1, 2]) {
+      const next = spawn(process.execPath, ['node_modules/next/dist/bin/next', 'start', '--port', '0'], options)
+      let output = ''
+      for await (const text of next.stdout) {
+        output += text
+        if (output.includes('Ready')) break
+      }
+      const [origin] = /http:\/\/localhost:\d+/.exec(output)!
+      expect(await (await fetch(`${origin}/visits`)).json()).toEqual({ visits })
+      next.kill()
+      await once(next, 'exit')
     }
-    const [origin] = /http:\/\/localhost:\d+/.exec(output)!
-    expect(await (await fetch(`${origin}/visits`)).json()).toEqual({ visits })
-    next.kill()
-    await once(next, 'exit')
-  }
-}, 300_000)
+  }, 300_000)
 
 test('npx @caskade/server runs a node, and its other commands', async () => {
   const ports = ['--resp-port', '0', '--http-port', '0']
@@ -188,7 +190,10 @@ test('npx @caskade/server runs a node, and its other commands', async () => {
 
 test('the guide to test clusters runs with node:test, in the oldest and the newest Node', async () => {
   const [, text] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, 'docs/guides/test-cluster.md'), 'utf8'))!
-  for (const { install, command } of [runtimes[0]!, runtimes.findLast(({ name }) => name.startsWith('Node'))!]) {
+  for (const { install, command } of cells(
+    [runtimes[0]!, runtimes.findLast(({ name }) => name.startsWith('Node'))!],
+    0,
+  )) {
     install()
     expect(await runProgram(command, 'mjs', text!)).toMatch(/pass 2\n. fail 0/)
   }
@@ -203,7 +208,7 @@ test('npm refuses to publish from the directory of a package', async () => {
   }
 })
 
-describe.each([...libraries, ...serverParts])('%s', (name) => {
+describe.each([...cells(libraries, -1), ...cells(serverParts, 0)])('%s', (name) => {
   const check = (tool: string, ...args: string[]) => {
     return run(join(root, 'node_modules/.bin', tool), [...args, tarballOf(name)])
   }

@@ -10,8 +10,8 @@ mkdir -p lists/partial "$(dirname "$target")"
 # The mirror that this machine uses.
 mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' 'Release: bookworm' | sed -n 1p)
 if [ -z "$mirror" ]; then
-  echo 'apt has no source for Debian 12 (bookworm), so the tests of Redis will be skipped.' >&2
-  exit 0
+  echo 'apt has no source for Debian 12 (bookworm).' >&2
+  exit 1
 fi
 echo "deb-src $mirror bookworm main" >sources.list
 options=(-qq -o "Dir::Etc::SourceList=$work/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$work/lists"

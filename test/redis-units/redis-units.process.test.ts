@@ -1,4 +1,4 @@
-import { rounds } from '@caskade/engine/testing'
+import { cells, rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { leadingNothing, places, type TestedNode } from '../places.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
@@ -47,7 +47,8 @@ describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start,
 
   afterAll(() => server.close())
 
-  test.each([...units, ...ofCollections])(
+  // In a cluster, CI has scripts, channels and blocking reads. It compares other commands there with redis-server.
+  test.each(isAlone ? [...units, ...ofCollections] : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)])(
     '%s',
     (unit, count) => expectUnitToPass(unit, count, server.respPort, isAlone ? undefined : unit),
     600_000,

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { rounds } from '@caskade/engine/testing'
+import { cells, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { caskadeCluster } from './caskade-cluster.js'
 import { collectionPlan } from './collection-plans.js'
@@ -73,7 +73,7 @@ const bugs = [
   },
 ].slice(0, rounds(7, 5))
 
-test.each(bugs.map(({ name, ...each }) => [name, each] as const))(
+test.each(cells(bugs, 2, 3, 4).map(({ name, ...each }) => [name, each] as const))(
   'the checks notice that %s',
   { timeout },
   async (_, { bug, ...search }) => {

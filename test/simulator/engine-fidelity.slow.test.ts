@@ -1,3 +1,4 @@
+import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { planOf, runPlan, type SeedRunOptions } from './seed-run.js'
 
@@ -6,7 +7,7 @@ const run = (seed: number) => runPlan(planOf(seed, options), options)
 
 // A short version of `npm run sim -- --fidelity engine`.
 test('five nodes over the engine have no violation under faults', { timeout: 600_000 }, async () => {
-  for (let seed = 1; seed <= 6; seed++)
+  for (let seed = 1; seed <= rounds(6, 2); seed++)
     expect((await run(seed)).violations, `npm run -s sim -- --fidelity engine --nodes 5 --seed ${seed}`).toEqual([])
 })
 

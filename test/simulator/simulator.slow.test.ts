@@ -1,3 +1,4 @@
+import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { caskadeCluster } from './caskade-cluster.js'
 import { withShapes } from './shape-policy.js'
@@ -9,12 +10,12 @@ const run = (seed: number, nodes: number) =>
 
 // seeds.test.ts runs the seeds from 1 on.
 test('ten nodes have no violation under faults', { timeout: 600_000 }, async () => {
-  for (let seed = 1001; seed <= 1008; seed++)
+  for (let seed = 1001; seed <= 1000 + rounds(8, 2); seed++)
     expect((await run(seed, 10)).violations, `npm run -s sim -- --seed ${seed}`).toEqual([])
 })
 
 test('three nodes have no violation under faults; each owns every key', { timeout: 600_000 }, async () => {
-  for (let seed = 1; seed <= 12; seed++)
+  for (let seed = 1; seed <= rounds(12, 4); seed++)
     expect((await run(seed, 3)).violations, `npm run -s sim -- --nodes 3 --seed ${seed}`).toEqual([])
 })
 

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
+import { cells } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { copyDirectory } from '../test-cluster/directories.js'
 import { caskade } from '../testing/caskade-process.js'
@@ -50,16 +51,19 @@ const damages: [string, (state: string) => void][] = [
   ['no directory', (state) => rmSync(state, { recursive: true })],
 ]
 
-test.each(damages)('a member with %s of its own state takes the place of its former self', async (_, damage) => {
-  const { start, run, data, state } = await withEndedFirst()
-  damage(state)
-  const again = await start(0)
-  expect(await run(again, 'SET lock B NX GET')).toBe('A')
-  await untilWhole(again, [2, 3, 4])
-  expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')
-  await again.close()
-  await untilWhole(await start(0), [2, 3, 4])
-})
+test.each(cells(damages, 1, 2, 7))(
+  'a member with %s of its own state takes the place of its former self',
+  async (_, damage) => {
+    const { start, run, data, state } = await withEndedFirst()
+    damage(state)
+    const again = await start(0)
+    expect(await run(again, 'SET lock B NX GET')).toBe('A')
+    await untilWhole(again, [2, 3, 4])
+    expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')
+    await again.close()
+    await untilWhole(await start(0), [2, 3, 4])
+  },
+)
 
 test('it moves no file while its cluster does not work, and goes on after a crash among the moves', async () => {
   const { start, run, data, state, notePath, others, startOthers, untilProbe } = await withEndedFirst()

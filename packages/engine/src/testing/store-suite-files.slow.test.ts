@@ -1,8 +1,10 @@
 import { testKey } from './encrypted-disk.js'
+import { cells } from './rounds.js'
 import { bitcaskInTemporaryDirectory, lsmInTemporaryDirectory } from './store-places.js'
 import { storeSuite } from './store-suite.js'
 
-for (const mmap of ['auto', 'off'] as const) {
+// In CI, stores without mapped files run on the simulated disk.
+for (const mmap of cells(['auto', 'off'] as const, 0)) {
   storeSuite(`LSM, mmap ${mmap}`, lsmInTemporaryDirectory({ mmap }))
   storeSuite(`Bitcask, mmap ${mmap}`, bitcaskInTemporaryDirectory({ mmap }))
 }

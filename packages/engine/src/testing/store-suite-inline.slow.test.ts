@@ -6,6 +6,7 @@ import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { InlineStoreDisk, openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
+import { beyondCi, cells } from './rounds.js'
 import { storeSuite } from './store-suite.js'
 import type { StorePlace } from './suite/suite-store.js'
 
@@ -37,8 +38,9 @@ function bitcaskOnInlineDisk(mapped: boolean, options: Partial<BitcaskOptions> =
 }
 
 storeSuite('LSM, jobs in place, mapped, sync', onInlineDisk(true, { durability: 'sync' }))
-storeSuite('LSM, jobs in place, not mapped', onInlineDisk(false))
-for (const mapped of [true, false]) {
+if (beyondCi('store-suite-inline.slow.test.ts: cache of 8 blocks'))
+  storeSuite('LSM, jobs in place, not mapped', onInlineDisk(false))
+for (const mapped of cells([true, false], 1)) {
   const tables = { blockBytes: 300, bloomBitsPerKey: 10, compression: 'lz4' } as const
   storeSuite(
     `LSM, jobs in place, ${mapped ? 'mapped' : 'not mapped'}, cache of 8 blocks`,
@@ -53,5 +55,11 @@ storeSuite('LSM, jobs in place, encrypted without koffi', () => {
     dispose: () => expect(disk.openFiles).toBe(0),
   }
 })
-storeSuite('Bitcask, jobs in place, mapped, sync', bitcaskOnInlineDisk(true, { durability: 'sync' }))
+if (
+  beyondCi(
+    'store-suite-files.slow.test.ts: Bitcask, mmap',
+    'testing/crash.slow.test.ts: a crash after any storage call',
+  )
+)
+  storeSuite('Bitcask, jobs in place, mapped, sync', bitcaskOnInlineDisk(true, { durability: 'sync' }))
 storeSuite('Bitcask, jobs in place, not mapped', bitcaskOnInlineDisk(false))

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { rounds } from '@caskade/engine/testing'
+import { cells, rounds } from '@caskade/engine/testing'
 import { freePort } from '@caskade/loadgen/testing'
 import { describe, expect, test, vi } from 'vitest'
 import { nodeWithCommands, startCaskade, startServer } from '../../testing/caskade-process.js'
@@ -53,7 +53,7 @@ function startLoad(port: number) {
   }
 }
 
-describe.for(sourcePrograms)('$program', ({ program, isThere }) => {
+describe.for(cells(sourcePrograms, -1))('$program', ({ program, isThere }) => {
   test.skipIf(!isThere)(
     'under load, nothing is lost or applied twice when the import, the connection or the node is killed',
     async () => {

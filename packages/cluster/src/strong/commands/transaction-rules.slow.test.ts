@@ -1,3 +1,4 @@
+import { cells } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { Violation } from '../../testing/checked-partition.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
@@ -68,7 +69,8 @@ test(`an exact history finds that ${keptLock}`, async () => {
 
 const others = Object.entries(transactionBugs).filter(([name]) => name !== withoutLimit && name !== keptLock)
 
-test.each(others)('random histories find that %s', async (_, bug) => {
+// These test the checks. transactions.test.ts runs the histories without a bug.
+test.each(cells(others, 0))('random histories find that %s', async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
     for (let seed = 1; seed <= 1000; seed++) runTransactionHistory(seed, modules)

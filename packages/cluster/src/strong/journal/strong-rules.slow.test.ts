@@ -1,3 +1,4 @@
+import { cells } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { Violation } from '../../testing/checked-partition.js'
@@ -17,7 +18,8 @@ test.each(Object.entries(histories))('an exact history finds that %s, and only t
 
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))
 
-test.each(others)('random histories find that %s', async (name, bug) => {
+// These test the checks. strong-node.test.ts and blocks.test.ts run the histories without a bug.
+test.each(cells(others, 0))('random histories find that %s', async (name, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
     for (let seed = 3301; seed <= 4300; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })

@@ -1,0 +1,55 @@
+name: Test
+
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+
+permissions:
+  contents: read
+
+jobs:
+  linux:
+    runs-on: ubuntu-latest
+    # Debian 12 has the Redis that the tests compare with. Some tests mount file systems and make namespaces.
+    container:
+      image: node:20-bookworm
+      options: --init --privileged --shm-size 4g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of upgrades build earlier releases.
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: bash .ci/run ${{ github.event_name == 'schedule' && '--all' || '' }}
+        env:
+          # The checkout belongs to another user than the container's.
+          GIT_CONFIG_COUNT: 1
+          GIT_CONFIG_KEY_0: safe.directory
+          GIT_CONFIG_VALUE_0: '*'
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures
+          path: /tmp/caskade-failure-*
+
+  other-systems:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+          package-manager-cache: false
+      - run: npm test
+        shell: bash
