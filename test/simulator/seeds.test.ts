@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runSeed } from './seed-run.js'
 
-// `npm run test:all` goes on with the seeds from 11.
+// `.ci/run` goes on with the seeds from 11.
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])('a cluster has no violation under faults: seed %i', async (seed) => {
   const { violations } = await runSeed(seed, {
     nodes: undefined,
