@@ -39,7 +39,8 @@ test.each<[ListRange, string[]]>([
 })
 
 test('a listing takes turns while the clock stands still, and shows one moment', async () => {
-  await using store = await filled(20_000)
+  await using store = await filled()
+  for (let i = 0; i < 20_000; i++) store.putSync(bytes(`h${i}`), bytes(''), { tag: valueTag.hidden })
   let turns = 0
   const nextTurn = async () => void store.putSync(bytes(`y${turns++}`), bytes('later'))
   const page = await inTurns({ nowMs: () => 0, nextTurn }, paging(store, { purpose: 'listed', database: 0 }))
