@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
 import { SeededRandom } from '@caskade/engine/testing'
 import { AgreementRun } from './agreement-run.js'
+import { Copies } from './copies.js'
 import { EmbeddedGround } from './embedded-ground.js'
 import type { Ground } from './ground.js'
 import { passHour } from './process-clock.js'
@@ -15,7 +16,8 @@ import { ServerGround } from './server-ground.js'
 const usage = `npm run -s agreement -- [options]
 
 Sends random operations of all types, and causes faults. After each round the acknowledged writes, the records, the replayed
-change stream, the indexes and restores must agree. The last line is a JSON object. If it counts a violation, the exit code is 1.
+change stream, the indexes and restores must agree, and at the end every kind of copy.
+The last line is a JSON object. If it counts a violation, the exit code is 1.
 
   --ground NAME    embedded (default), alone or cluster
   --seed N         default 1. It repeats the rounds; what a fault interrupts still varies
@@ -65,7 +67,11 @@ try {
     await run.compare()
   }
   await run.backup.compareInServer(random.pick([1, 2]), run.contents)
-  Object.assign(report, { restores: run.backup.restores, outcomes: run.outcomes })
+  await run.backup.stop()
+  console.log(`copies, after ${Math.round(process.uptime())} s`)
+  const copies = new Copies(directory, run.contents)
+  await ground.copy(copies)
+  Object.assign(report, { restores: run.backup.restores, copies: [...copies.ways], outcomes: run.outcomes })
 } catch (error) {
   console.log(`${inspect(error)}\nthe directory is kept: ${directory}`)
   Object.assign(report, { violations: 1, message: String(error).slice(0, 500) })

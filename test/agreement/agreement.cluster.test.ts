@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { copyRules } from '@caskade/engine/internal'
 import { memoryDirectory, rounds } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -13,7 +14,15 @@ const main = fileURLToPath(new URL('./agreement-main.js', import.meta.url))
 const withBug = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href]
 const options = { concurrent: true, timeout: 600_000 }
 
+/** A short run has each kind of round on some ground. A full one has all on each. */
+const fewRounds: Record<string, string[]> = {
+  cluster: ['kill', 'messages held back', 'kill of all', 'expiry'],
+  alone: ['compaction', 'restart', 'new index', 'deletion of all', 'clock behind'],
+  embedded: ['power cut', 'power cut without syncs', 'clock ahead', 'going back'],
+}
+
 interface Report {
+  readonly copies: string[]
   readonly rounds: number
   readonly restores: number
   readonly outcomes: Record<string, number>
@@ -33,15 +42,18 @@ async function agreement(args: string[], signal: AbortSignal, bug?: AgreementBug
 
 describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('seed %i', (seed) => {
   test.for(['cluster', 'alone', 'embedded'])(
-    '%s: records, change stream, indexes and restores agree',
+    '%s: records, change stream, indexes and copies agree',
     options,
     async (ground, { signal }) => {
-      const report = await agreement(['--ground', ground, '--seed', `${seed}`], signal)
+      const only = fewRounds[ground]!.slice(0, rounds(0, Number.POSITIVE_INFINITY)).flatMap((name) => ['--only', name])
+      const report = await agreement(['--ground', ground, '--seed', `${seed}`, ...only], signal)
       expect(report, report.message).toMatchObject({ violations: 0 })
       // A product that refuses all writes, or offers no earlier moment, would agree with itself.
       for (const route of ground === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])
         expect(Object.keys(report.outcomes)).toEqual(expect.arrayContaining([`${route} done`, `${route} refused`]))
       expect(report.restores).toBeGreaterThan(2 * report.rounds)
+      const ways = Object.keys(copyRules).filter((way) => (way === 'cluster') === (ground === 'cluster'))
+      expect(report.copies.sort()).toEqual(ways.sort())
     },
   )
 })

@@ -14,6 +14,7 @@ import {
 } from '@caskade/engine'
 import { openInline, PowerCutStorage, type SeededRandom, storeDirectory } from '@caskade/engine/testing'
 import { latin1, recordsOfStore, type StoredRecords } from '../stored-records.js'
+import type { Copies } from './copies.js'
 import type { Fault, Ground, Outcome } from './ground.js'
 import type { Write } from './model.js'
 import { type Operation, type Route, undoneMark } from './operations.js'
@@ -145,10 +146,20 @@ export class EmbeddedGround implements Ground {
     return this.#store.clear()
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    mkdirSync(this.#directory)
+  async copy(copies: Copies): Promise<void> {
+    await this.#store.close()
+    this.#writeFiles(`${this.#directory}-original`)
+    await copies.ofDirectory(`${this.#directory}-original`)
+  }
+
+  #writeFiles(directory: string): void {
+    mkdirSync(directory)
     for (const name of this.#disk.list(storeDirectory))
-      writeFileSync(join(this.#directory, name), this.#disk.contentOf(`${storeDirectory}/${name}`))
+      writeFileSync(join(directory, name), this.#disk.contentOf(`${storeDirectory}/${name}`))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#writeFiles(this.#directory)
     await this.#store.close()
   }
 }

@@ -1,6 +1,7 @@
 import type { Database } from '@caskade/backup'
 import type { StoreHistory, StoreIndexes } from '@caskade/engine'
 import type { StoredRecords } from '../stored-records.js'
+import type { Copies } from './copies.js'
 import type { Operation, Route } from './operations.js'
 
 /** `refused` has changed nothing. `unknown` has done all or nothing, but a range may be deleted in part. */
@@ -30,6 +31,8 @@ export interface Ground extends AsyncDisposable {
   deleteAll(): Promise<void>
   /** Copies all files. The result puts them back. */
   copyFiles(): Promise<() => Promise<void>>
+  /** Makes the copies that this ground has. No writes may follow. */
+  copy(copies: Copies): Promise<void>
   /** For all clocks, or for some. 0 sets all right. */
   setClockError(ms: number): void
 }

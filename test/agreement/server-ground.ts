@@ -5,6 +5,7 @@ import type { StoreHistory, StoreIndexes } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster, type TestClusterNode } from '@caskade/server/testing'
 import { latin1, recordsOfServer, type StoredRecords } from '../stored-records.js'
+import { type Copies, clusterSecret } from './copies.js'
 import type { Fault, Ground, Outcome } from './ground.js'
 import type { Operation, Route } from './operations.js'
 import { call, send } from './server-requests.js'
@@ -44,6 +45,7 @@ export class ServerGround implements Ground {
       clock: () => Date.now() + (ground.#clockErrorsMs.get(node) ?? 0),
       memtableBytes: 1 << 20,
       requestTimeoutMs: 30_000,
+      clusterSecret,
       logLevel: 'info',
       logFile: `${directory}-node-${node}.log`,
     })
@@ -101,6 +103,13 @@ export class ServerGround implements Ground {
         rmSync(path, { recursive: true })
         renameSync(`${path}-copy`, path)
       })
+  }
+
+  async copy(copies: Copies): Promise<void> {
+    const { nodes, directory } = this.#cluster
+    if (nodes.length > 1) return copies.ofCluster(this.#random.pick(nodes).server)
+    await this.#cluster.stop()
+    await copies.ofDirectory(join(directory, 'node-1'))
   }
 
   setClockError(ms: number): void {

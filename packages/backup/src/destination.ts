@@ -1,4 +1,8 @@
+import type { Catalog, StoreIndexes } from '@caskade/engine'
+import { type CopyWay, copyCatalog, stuckIndex } from '@caskade/engine/internal'
 import type { BackupRecord } from './backup-record-format.js'
+import { BackupError } from './errors.js'
+import { pause } from './pace.js'
 import type { Settings } from './repository.js'
 
 /** What a restore is to do, and how far it is. Its destination keeps it until the end. */
@@ -17,6 +21,7 @@ export interface RestorePlan {
 
 /** A directory or a running database, which was empty. */
 export interface Destination extends AsyncDisposable {
+  readonly way: CopyWay
   /** For the changes that a restore collects. */
   readonly workDirectory: string
   /** So many bytes of slices it wants at a time. */
@@ -28,4 +33,20 @@ export interface Destination extends AsyncDisposable {
   write(records: Iterable<BackupRecord>): Promise<number>
   note(plan: RestorePlan): Promise<void>
   finish(settings: Settings): Promise<void>
+}
+
+/** Resolves when the indexes are ready. */
+export async function restoreCatalog(
+  { way }: Destination,
+  indexes: StoreIndexes,
+  catalog: Catalog | undefined,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  await copyCatalog(way, catalog, { catalog: { indexes } })
+  const stuck = catalog?.indexes?.length ? await stuckIndex(indexes, () => pause(100, signal)) : undefined
+  if (stuck !== undefined)
+    throw new BackupError(
+      'CASKADE_BAD_DESTINATION',
+      `the index ${stuck.name} cannot be built: ${stuck.problem!.message}. Mend that, and run the restore again`,
+    )
 }

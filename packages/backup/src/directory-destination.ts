@@ -11,9 +11,8 @@ import {
 } from '@caskade/engine'
 import { recordIs } from '@caskade/engine/internal'
 import type { BackupRecord } from './backup-record-format.js'
-import type { Destination, RestorePlan } from './destination.js'
+import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
-import { buildIndexes } from './index-definitions.js'
 import type { Settings } from './repository.js'
 import { ifMissing } from './target.js'
 import { syncDirectory, writeWhole } from './whole-file.js'
@@ -24,6 +23,7 @@ const workName = 'restoring'
 
 /** Builds a store in a folder of the directory, and then moves its files up. */
 export class DirectoryDestination implements Destination {
+  readonly way = 'targetToDirectory'
   readonly batchBytes = 32 << 20
   readonly #directory: string
   readonly #signal: AbortSignal | undefined
@@ -89,7 +89,7 @@ export class DirectoryDestination implements Destination {
     if (this.#store !== undefined) {
       // With a catalog, new versions are hybrid times as the restored ones are.
       await this.#store.catalog!.change((own) => own)
-      await buildIndexes(this.#store.catalog!.indexes, catalog, this.#signal)
+      await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
       await this[Symbol.asyncDispose]()
       await writeWhole(this.#inWork('built'), '')
     }

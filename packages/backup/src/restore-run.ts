@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import type { EncryptionOptions } from '@caskade/engine'
+import { copyRules } from '@caskade/engine/internal'
 import { checkAmount } from './backup-options.js'
 import type { BackupRecord } from './backup-record-format.js'
 import { timelineIn } from './chain-policy.js'
@@ -77,7 +78,8 @@ export async function restoreTo(
   const summary = await repository.summaryOf(moment.base)
   const settings = (await settingsAt(repository, moment)) ?? summary
   const deleted = deletedBuckets(summary, settings)
-  const omittedBuckets = destination instanceof DirectoryDestination ? settings.buckets.map(({ prefix }) => prefix) : []
+  const omittedBuckets =
+    copyRules[destination.way].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',

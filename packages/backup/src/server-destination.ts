@@ -4,9 +4,8 @@ import { join } from 'node:path'
 import { compareBytes, valueTag } from '@caskade/engine'
 import { recordIs } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, decodeRecords } from './backup-record-format.js'
-import type { Destination, RestorePlan } from './destination.js'
+import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
-import { buildIndexes } from './index-definitions.js'
 import { restoreKey } from './node-side.js'
 import { Pace, pause } from './pace.js'
 import type { BucketSettings, Settings } from './repository.js'
@@ -29,6 +28,7 @@ export interface ServerOptions {
 
 /** Loads a node or a cluster. Each key is written with one value only, so a write that is repeated or late does no harm. */
 export class ServerDestination implements Destination {
+  readonly way = 'targetToServer'
   readonly batchBytes = 1
   readonly workDirectory: string
   readonly #client: RawClient
@@ -109,7 +109,9 @@ export class ServerDestination implements Destination {
 
   async finish({ buckets, catalog }: Settings): Promise<void> {
     for (const bucket of buckets) await this.#putBucket(bucket)
-    await this.#patiently(() => buildIndexes(this.#client.indexes(callWith(this.#signal)), catalog, this.#signal))
+    await this.#patiently(() =>
+      restoreCatalog(this, this.#client.indexes(callWith(this.#signal)), catalog, this.#signal),
+    )
     await this.#ask(['DEL', restoreKey])
   }
 

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
-import { inTurns, realRuntime, recordIs, visiting } from '@caskade/engine/internal'
+import { inTurns, realRuntime, recordIs, visiting, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import type { Settings } from './repository.js'
@@ -94,7 +94,7 @@ function storeSource(store: Store): Source {
   return {
     history: historyOf(store),
     clockMs: () => store.clock.now() - (store.clock.behindMs ?? 0),
-    settings: async () => ({ catalog: store.catalog?.value, buckets: [] }),
+    settings: async () => ({ catalog: withoutUsers(store.catalog?.value), buckets: [] }),
     async dump(after) {
       const records: BackupRecord[] = []
       let bytes = 0

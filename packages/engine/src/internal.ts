@@ -1,5 +1,6 @@
 // What Caskade's other packages need of the engine. This entry promises nothing: any release may change it.
 
+export * from './database/copy.js'
 export { ClockJumps, hasAhead, isAheadOfClock, joinedSpans, withAhead } from './database/history/clock-lead-policy.js'
 export { isCursorOf } from './database/history/cursor-format.js'
 export { newTimelineId } from './database/history/kept-catalog.js'

@@ -16,6 +16,7 @@ import {
   type Store,
   wallMsOf,
 } from '@caskade/engine'
+import { copyCatalog } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCollections } from '../routing/collections/collection-gate.js'
 import type { Partitions } from '../routing/partitions.js'
@@ -106,11 +107,9 @@ export class ClusterCopy {
       })
       await this.#fill(store, options)
       await store.flush(options)
-      // They are built when the restored directory is opened.
-      for (const { name, prefix, paths } of this.#router.history.catalog?.indexes ?? [])
-        await store.catalog!.indexes.create(name, { prefix, paths })
-      const users = this.#router.history.catalog?.users ?? []
-      if (users.length > 0) await store.bareCatalog!.change((catalog) => ({ ...catalog, users }))
+      const { catalog } = this.#router.history
+      const isTemporary = catalog?.history?.keepMs === temporaryKeepMs
+      await copyCatalog('cluster', isTemporary ? { ...catalog, history: undefined } : catalog, store)
       await store.checkpoint(path, options)
     } finally {
       await destroyStore(work).catch(() => {})

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import {
@@ -17,12 +18,13 @@ import {
   type VerifyReport,
   versionMin,
 } from '@caskade/engine'
-import { recordIs } from '@caskade/engine/internal'
-import { bucketFileErrors } from '../backup/bucket-file.js'
+import { copyCatalog, leftOutBy, realRuntime, recordIs, stuckIndex } from '@caskade/engine/internal'
+import { bucketFileErrors, bucketFileOf } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText } from '../number-text.js'
 import { type Command, write } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
+import { warn } from './terminal-text.js'
 
 const count = (value: number) => value.toLocaleString('en-US')
 
@@ -116,7 +118,7 @@ export const dump: Command = async ({ config, args, out }) => {
   return damaged ? exitCode.corruption : exitCode.ok
 }
 
-export const convert: Command = async ({ config, args, out }) => {
+export const convert: Command = async ({ config, args, out, err }) => {
   const [from, to] = [resolve(args[0]!), resolve(args[1]!)]
   const kind = storeKind(from)
   if (kind === undefined) throw new CliError(exitCode.failed, `there is no store in ${from}`)
@@ -138,10 +140,22 @@ export const convert: Command = async ({ config, args, out }) => {
   // A new store would begin with the versions that the records have had in the old one.
   await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
   await using target = await openStore(to, { store, uniqueVersions: true, encryption })
-  const users = source.bareCatalog!.value?.users ?? []
+  const way = store === 'bitcask' ? 'toBitcask' : 'toLsm'
+  const catalog = source.bareCatalog!.value
   const records = await copyRecords(source, target)
-  if (users.length > 0) await target.bareCatalog!.change((catalog) => ({ ...catalog, users }))
+  await copyCatalog(way, catalog, target)
+  const stuck = target.catalog && (await stuckIndex(target.catalog.indexes, () => realRuntime.sleep(20)))
+  if (stuck) throw new CliError(exitCode.failed, `the index ${stuck.name} cannot be built: ${stuck.problem!.message}`)
   await target.sync()
+  warn(err, leftOutBy(way, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
+  if (storeExists(stateDirectoryOf(from))) {
+    const { examineMember } = await import('../backup/stopped-member.js')
+    const { missingKeys, caveats } = await examineMember(join(from, 'cluster'), isEncrypted ? keys : undefined)
+    warn(
+      err,
+      [...missingKeys, ...caveats].map((gap) => `this is a member of a cluster: ${gap}`),
+    )
+  }
   out.write(`${count(records)} records from ${from} (${kind}) are in ${to} (${store})\n`)
   return exitCode.ok
 }

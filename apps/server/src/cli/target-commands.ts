@@ -13,6 +13,7 @@ import {
   verifyBackup,
 } from '@caskade/backup'
 import { type Client, connect } from '@caskade/client'
+import { leftOutBy } from '@caskade/engine/internal'
 import { encryptionFrom } from '../config/encryption-config.js'
 import type { Config } from '../config/resolve-config.js'
 import { keyLinesOf, readSecretFile } from '../config/secret-file.js'
@@ -23,7 +24,7 @@ import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 import { createProgress } from './progress.js'
 import { stopSignal } from './stop-signals.js'
-import { escapingOutput } from './terminal-text.js'
+import { escapingOutput, warn } from './terminal-text.js'
 
 /* The commands for a target of continuous backups: docs/operations/continuous-backup.md */
 
@@ -206,7 +207,8 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const result = await withProgress(context, 'restore', (onProgress) =>
     restore(args[0]!, client ?? directory!, { ...options, onProgress }),
   )
-  for (const prefix of result.omittedBuckets) escapingOutput(err).write(`warning: the bucket ${prefix} is left out\n`)
+  const buckets = result.omittedBuckets.map((prefix) => ({ prefix }))
+  warn(err, leftOutBy(client ? 'targetToServer' : 'targetToDirectory', { history: true, users: 'unknown', buckets }))
   if (result.inexactUpTo !== undefined)
     err.write(
       'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and of later ones those ' +

@@ -31,3 +31,7 @@ export function escapingOutput(out: Output): Output {
     once: (event, listener) => out.once(event, listener),
   }
 }
+
+export function warn(err: Parameters<typeof escapingOutput>[0], sentences: readonly string[]): void {
+  for (const sentence of sentences) escapingOutput(err).write(`warning: ${sentence}\n`)
+}

@@ -3,6 +3,7 @@ import { createReadStream } from 'node:fs'
 import { open, rename, rm, truncate } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
+import { leftOutBy } from '@caskade/engine/internal'
 import { readLine } from '../../http/write-decoder.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { bytesText, countOf } from '../../number-text.js'
@@ -11,9 +12,10 @@ import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
+import { warn } from '../terminal-text.js'
 import { collectionLines, listedCollection } from './collection-export.js'
 import { arrayForm, type ExportForm, ndjsonForm } from './export-form.js'
-import { nodeFacts } from './node-facts.js'
+import { nodeFacts, presentParts } from './node-facts.js'
 import { oldCheckpointKey } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessOf } from './progress-file.js'
 import { RedisLink } from './redis-link.js'
@@ -89,6 +91,11 @@ function report(
   )
 }
 
+/** An export of some keys is no copy of the database. */
+async function warnOfLeftOut({ config, err }: CommandContext, client: NodeClient): Promise<void> {
+  if (!config.has('prefix') && !config.has('limit')) warn(err, leftOutBy('export', await presentParts(client)))
+}
+
 /** It always begins again. */
 async function exportRdb(context: CommandContext, path: string): Promise<ExitCode> {
   const { config, out, err } = context
@@ -110,6 +117,7 @@ async function exportRdb(context: CommandContext, path: string): Promise<ExitCod
       progress.stop()
       report(context, path, rdb.keys, rdb.bytes, started)
     }
+    await warnOfLeftOut(context, client)
     return exitCode.ok
   } finally {
     progress.stop()
@@ -202,6 +210,7 @@ export const exportFile: Command = async (context) => {
     saved?.remove()
     const warning = form.warning?.()
     if (warning !== undefined) err.write(`warning: ${warning}\n`)
+    await warnOfLeftOut(context, client)
     if (toFile) report(context, path, records, bytes, started)
     return exitCode.ok
   } finally {

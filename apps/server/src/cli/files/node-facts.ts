@@ -1,3 +1,4 @@
+import type { PresentParts } from '@caskade/engine/internal'
 import type { NodeClient } from '../node-client.js'
 
 /** What import and export need to know of a node. */
@@ -22,4 +23,22 @@ export async function nodeFacts(client: NodeClient): Promise<NodeFacts> {
   const place = `${client.url.hostname} ${directory}`
   const isOrdered = Object.keys(store.details).some((name) => name.startsWith('lsm.'))
   return { place, clockMs: clockMs ?? Date.now(), valueBytesMax, keysEstimate: store.keysEstimate, isOrdered }
+}
+
+/** What the database has besides its records, as far as this user may see it. */
+export async function presentParts(client: NodeClient): Promise<PresentParts> {
+  /** An earlier release answers 404, and a store without the feature 409. */
+  async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
+    return client
+      .ask({ path: `/api/v1/${route}`, accept: [404, 409] })
+      .then(({ body }) => JSON.parse(body.toString())[name])
+      .catch(() => 'unknown')
+  }
+  const users = await field<{ name: string }[]>('users')
+  return {
+    indexes: await field<{ name: string }[]>('indexes'),
+    history: await field<boolean>('history', 'isOn'),
+    users: users === 'unknown' ? users : users?.filter(({ name }) => name !== 'default'),
+    buckets: await field<{ prefix: string }[]>('buckets'),
+  }
 }

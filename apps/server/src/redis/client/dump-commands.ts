@@ -1,4 +1,5 @@
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
+import { withoutUsers } from '@caskade/engine/internal'
 import { bucketSettingsOf, encodeEntries, rawPage } from '../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../backup/raw-load.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
@@ -62,11 +63,9 @@ export const load = answering('caskade.load', async ({ node }, args) => {
 export const backup = answering('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   if (is('settings', 2)) {
-    // A continuous backup has no users, and whoever makes it need not see the hashes of their passwords.
     const { catalog } = node.router.history
-    const withoutUsers = catalog && { ...catalog, users: undefined, userChanges: undefined }
     const isCluster = node.router.route.epoch !== 0
-    const text = JSON.stringify({ catalog: withoutUsers, buckets: bucketSettingsOf(node.router), isCluster })
+    const text = JSON.stringify({ catalog: withoutUsers(catalog), buckets: bucketSettingsOf(node.router), isCluster })
     return (out) => out.bulkBytes(Buffer.from(text))
   }
   if (is('bucket', 4)) {
