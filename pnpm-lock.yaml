@@ -242,6 +242,9 @@ importers:
 
   apps/loadgen:
     dependencies:
+      '@caskade/client':
+        specifier: workspace:^
+        version: link:../../packages/client
       commander:
         specifier: 'catalog:'
         version: 14.0.3

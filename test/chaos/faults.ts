@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
+import { encodeCommand, RespClient } from '@caskade/client/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
-import { encodeCommand, RespClient } from '@caskade/loadgen'
 import { succeedsWithin } from '@caskade/server/verify'
 import { dataFaults } from './data-faults.js'
 import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'

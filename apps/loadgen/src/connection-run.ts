@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { connectEventOf, connectTo, type Target } from '@caskade/client/internal'
 import { CommandBuffer } from './command-buffer.js'
 import type { Driver, Reply } from './driver.js'
 import { greetingEntry, InFlightRing, modifyEntry } from './in-flight-ring.js'
@@ -9,7 +10,6 @@ import { ReceiveBuffer } from './receive-buffer.js'
 import { ReplyJudge } from './reply-judge.js'
 import type { RunTally } from './run-tally.js'
 import { backOffMs, type Pacer, type PhaseTimes } from './schedule.js'
-import { connectEventOf, connectTo, type Target } from './target-socket.js'
 import type { Verifier } from './verifier.js'
 import { readModifyWriteOperation, readOperation, scanOperation } from './workload.js'
 

@@ -52,9 +52,3 @@ export interface Driver {
    */
   parse(bytes: Buffer, at: number, end: number, kind: number, count: number): number
 }
-
-/** The server does not speak this protocol. */
-export class ProtocolError extends Error {}
-
-/** A server that announces a longer reply does not speak this protocol. */
-export const replyBytesMax = 256 * 1024 * 1024

@@ -1,5 +1,6 @@
+import { ProtocolError } from '@caskade/client/internal'
 import type { CommandBuffer } from './command-buffer.js'
-import { type Driver, ProtocolError, Reply } from './driver.js'
+import { type Driver, Reply } from './driver.js'
 import { HttpResponseReader } from './http-response.js'
 import type { DriverOptions } from './resp-driver.js'
 import { scanOperation } from './workload.js'

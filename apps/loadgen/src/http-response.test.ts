@@ -1,5 +1,5 @@
+import { ProtocolError } from '@caskade/client/internal'
 import { expect, test } from 'vitest'
-import { ProtocolError } from './driver.js'
 import { HttpResponseReader } from './http-response.js'
 
 const plain = 'HTTP/1.1 200 OK\r\nServer: x\r\nContent-Length: 5\r\n\r\nhello'

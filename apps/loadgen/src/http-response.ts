@@ -1,4 +1,4 @@
-import { ProtocolError, replyBytesMax } from './driver.js'
+import { ProtocolError, replyBytesMax } from '@caskade/client/internal'
 
 const headBytesMax = 64 * 1024
 

@@ -1,3 +1,4 @@
+import type { Target } from '@caskade/client/internal'
 import { ConnectionRun, type PhaseContext } from './connection-run.js'
 import type { Driver } from './driver.js'
 import { type IntervalFigures, LatencyHistograms } from './latency-histograms.js'
@@ -5,7 +6,6 @@ import type { ConnectionPlace, OperationStream } from './operation-stream.js'
 import { Random } from './random.js'
 import { RunTally } from './run-tally.js'
 import { closedLoop, dueCount, dueMs, openLoop, type PhaseTimes } from './schedule.js'
-import type { Target } from './target-socket.js'
 import type { Verifier } from './verifier.js'
 
 const intervalMs = 1000

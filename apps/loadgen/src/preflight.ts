@@ -1,6 +1,6 @@
+import { connectEventOf, connectTo, type Target } from '@caskade/client/internal'
 import { CommandBuffer } from './command-buffer.js'
 import type { Driver } from './driver.js'
-import { connectEventOf, connectTo, type Target } from './target-socket.js'
 import { readOperation } from './workload.js'
 
 /** Nothing answers, or not as expected. The message says what to do. */

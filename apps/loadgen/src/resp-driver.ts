@@ -1,7 +1,15 @@
+import {
+  ProtocolError,
+  RespReader,
+  respArray,
+  respBulk,
+  respError,
+  respNull,
+  respSimple,
+} from '@caskade/client/internal'
 import type { CommandBuffer } from './command-buffer.js'
-import { type Driver, ProtocolError, Reply } from './driver.js'
+import { type Driver, Reply } from './driver.js'
 import type { KeyCodec } from './key-codec.js'
-import { RespReader, respArray, respBulk, respError, respNull, respSimple } from './resp-reader.js'
 import type { ValueWriter } from './value-codec.js'
 
 export interface DriverOptions {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
+import type { Target } from '@caskade/client/internal'
 import { type FailCondition, parseFailIf } from './fail-if.js'
 import { type Distribution, distributions, type Hotspot } from './key-chooser.js'
 import { parseCount, parseDuration, parseFraction, parseTarget } from './quantity.js'
-import type { Target } from './target-socket.js'
 import { verifiableBytesMin } from './value-codec.js'
 import { benchName, operationNames, type Workload, workloadNamed, workloads } from './workload.js'
 

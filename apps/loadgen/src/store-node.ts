@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Target } from '@caskade/client/internal'
 import { listenOnce, replyToPing } from './ports.js'
 import type { StoreKind } from './settings.js'
-import type { Target } from './target-socket.js'
 
 const readyMs = 30_000
 const outputCharsMax = 4000

@@ -1,9 +1,9 @@
-import { connect, isIP, Socket } from 'node:net'
-import { connect as connectTls, type SecureContextOptions } from 'node:tls'
+import { Socket } from 'node:net'
 import { CaskadeError } from '@caskade/engine'
 import { errorOf, unavailable } from './errors.js'
-import { type ClientOptions, presentCredentials, type TlsOptions } from './options.js'
+import { type ClientOptions, presentCredentials } from './options.js'
 import { type Argument, type Encoded, ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
+import { connectTo, type Target } from './target-socket.js'
 
 /** A command and who waits for its reply. Unless it is left out, it gets one call of `answered` or `failed`. */
 export interface Exchange {
@@ -32,19 +32,11 @@ const lookEveryMs = 250
 /** So many commands are sent without waiting for the end of the turn: the node works on them while others are made. */
 const commandsAtOnce = 64
 
-/** With TLS, what is written leaves only when the certificate of the node has been checked. */
-function socketTo(host: string, port: number, tls: TlsOptions | undefined): Socket {
-  if (tls === undefined) return connect({ host, port })
-  const { servername = isIP(host) ? undefined : host } = tls
-  // An intermediate authority in `ca` is trusted without its root.
-  return connectTls({ ...(tls as SecureContextOptions), allowPartialTrustChain: true, host, port, servername })
-}
-
 /** Renewed credentials that are of no use fail the socket, because nobody could catch an error of a later attempt. */
 function openSocket(host: string, port: number, client: ClientOptions): { socket: Socket; password: string } {
   try {
     const { password = '', tls } = presentCredentials(client)
-    return { socket: socketTo(host, port, tls), password }
+    return { socket: connectTo({ host, port, tls: tls as Target['tls'] }), password }
   } catch (error) {
     if (client.credentials === undefined) throw error
     return { socket: new Socket().destroy(new Error(`credentials: ${error}`, { cause: error })), password: '' }
@@ -76,7 +68,6 @@ export class Connection {
     const reader = new ReplyReader((reply) => this.#take(reply))
     const { socket, password } = openSocket(host!, Number(port), options.client)
     this.#socket = socket
-      .setNoDelay(true)
       .setKeepAlive(true, 60_000)
       .unref()
       .on('data', (chunk) => {

@@ -1,6 +1,6 @@
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { RespReader } from '../resp-reader.js'
+import { RespReader } from '@caskade/client/internal'
 
 /** Gives a wrong answer instead of the stored value `truth`. */
 export type Lie = (key: string, truth: Buffer | undefined) => Buffer | undefined

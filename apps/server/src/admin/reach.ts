@@ -1,14 +1,15 @@
 import { once } from 'node:events'
+import { connectTo } from '@caskade/client/internal'
 import { addressFrom } from '@caskade/cluster'
 import type { Pems } from '../config/pem-files.js'
-import { connectTo, tlsFailureOf } from '../tls/client-socket.js'
+import { tlsFailureOf } from '../tls/failure-advice.js'
 
 export const reachMs = 3000
 const answerCharsMax = 64 * 1024
 
 /** Connects to HOST:PORT, sends the request, and returns what comes until the other side closes. '' only connects. */
 export async function exchange(address: string, request: string, tls?: Pems): Promise<string> {
-  const socket = connectTo(addressFrom(address)!, tls)
+  const socket = connectTo({ ...addressFrom(address)!, tls })
   const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${reachMs} ms`)), reachMs)
   try {
     await once(socket, tls ? 'secureConnect' : 'connect')

@@ -1,10 +1,12 @@
 // Where the node of a command is. The commands speak HTTP, but caskade:// names Redis ports, as it does for programs.
+
+import { connectTo } from '@caskade/client/internal'
 import { passwordFrom } from '../config/load-config.js'
 import { type PemPaths, type Pems, readPems } from '../config/pem-files.js'
 import { type Credentials, renewedCredentials } from '../config/renewed-files.js'
 import type { Config } from '../config/resolve-config.js'
 import { settingNamed } from '../config/settings.js'
-import { connectTo, tlsFailureOf } from '../tls/client-socket.js'
+import { tlsFailureOf } from '../tls/failure-advice.js'
 import { CliError, ConnectionError, exitCode } from './exit-code.js'
 import { reachable } from './start-summary.js'
 
@@ -166,7 +168,7 @@ async function accessThrough(access: NodeAccess, config: Config): Promise<NodeAc
 function askInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
     let answer = ''
-    const socket = connectTo({ host: hostOf(seed), port: portOf(seed) }, tls).setTimeout(timeoutMs)
+    const socket = connectTo({ host: hostOf(seed), port: portOf(seed), tls }).setTimeout(timeoutMs)
     socket.write(authText(login) + commandText(['INFO']) + commandText(['QUIT']))
     socket.on('data', (chunk) => {
       answer += chunk.toString('latin1')

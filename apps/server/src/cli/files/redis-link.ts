@@ -1,5 +1,5 @@
+import { RespClient } from '@caskade/client/internal'
 import { databaseOfKey } from '@caskade/engine'
-import type { RespClient } from '@caskade/loadgen'
 import type { Config } from '../../config/resolve-config.js'
 import { plainKey } from '../../keyspace/keys.js'
 import { CliError, exitCode } from '../exit-code.js'
@@ -31,7 +31,6 @@ export class RedisLink extends RedisConnection {
   }
 
   protected async open(): Promise<RespClient> {
-    const { RespClient } = await import('@caskade/loadgen')
     this.#access = { ...this.#http.access, ...this.#http.access.credentials?.() }
     const { url, tls, respPort } = this.#access
     this.#port = respPort ?? (await this.#http.respPort())

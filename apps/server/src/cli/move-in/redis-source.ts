@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
-import { RespClient } from '@caskade/loadgen'
+import { connectTo, RespClient } from '@caskade/client/internal'
 import { passwordFrom } from '../../config/load-config.js'
 import { readPems } from '../../config/pem-files.js'
 import { type Credentials, renewedCredentials } from '../../config/renewed-files.js'
 import type { Config } from '../../config/resolve-config.js'
-import { connectTo, tlsFailureOf } from '../../tls/client-socket.js'
+import { tlsFailureOf } from '../../tls/failure-advice.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 import { type Answer, RedisConnection, RedisError } from '../files/redis-connection.js'
 import { authCommand, hostOf } from '../node-address.js'
@@ -101,7 +101,7 @@ export class RedisSource extends RedisConnection {
 
   /** A connection of its own, on which nothing was sent yet. */
   socket(): Socket {
-    return connectTo({ host: this.#host, port: this.#port }, this.#access.credentials().tls)
+    return connectTo({ host: this.#host, port: this.#port, tls: this.#access.credentials().tls })
   }
 
   protected async open(): Promise<RespClient> {

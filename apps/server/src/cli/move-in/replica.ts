@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
+import { encodeCommands } from '@caskade/client/internal'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
-import { encodeCommands } from '../files/redis-connection.js'
 import type { RdbFile } from './key-loader.js'
 import { isNotReady, type RedisSource } from './redis-source.js'
 import { Spool } from './spool.js'

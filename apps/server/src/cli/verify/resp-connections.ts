@@ -1,4 +1,4 @@
-import { encodeCommand, RespClient } from '@caskade/loadgen'
+import { encodeCommands, RespClient } from '@caskade/client/internal'
 import { authCommand } from '../node-address.js'
 import { answerMsMax, type LoadContext, type TargetNode } from './load.js'
 
@@ -53,7 +53,7 @@ export class RespConnections {
       late.push({ node: node.number, sentAtMs, request: `${commands.length} of ${[...names].join(', ')}` })
       client.close()
     }, answerMsMax(target))
-    client.send(Buffer.concat(commands.map(encodeCommand)))
+    client.send(encodeCommands(commands))
     return client.replies(commands.length).finally(() => clearTimeout(timer))
   }
 

@@ -1,4 +1,4 @@
-import { RespClient } from '@caskade/loadgen'
+import { RespClient } from '@caskade/client/internal'
 import { expect, test } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { Verification } from './verification.js'

@@ -5,17 +5,19 @@ export interface Target {
   host: string
   port: number
   /** The texts of PEM files. Absent: no TLS. */
-  tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key'> | undefined
+  tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key' | 'servername'> | undefined
 }
 
+/** With TLS, what is written leaves only when the certificate of the other side has been checked. */
 export function connectTo({ host, port, tls }: Target, onread?: OnReadOpts): Socket {
   const options = { host, port, onread }
   if (tls === undefined) return connect({ ...options, noDelay: true })
   return connectTls({
-    ...options,
     ...tls,
+    ...options,
+    // An intermediate authority in `ca` is trusted without its root.
     allowPartialTrustChain: true,
-    servername: isIP(host) ? undefined : host,
+    servername: tls.servername ?? (isIP(host) ? undefined : host),
   }).setNoDelay(true)
 }
 

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { ProtocolError } from './driver.js'
-import { RespReader } from './resp-reader.js'
+import { ProtocolError, RespReader } from './resp-reader.js'
 
 function readAll(text: string): string[] {
   const bytes = Buffer.from(text)

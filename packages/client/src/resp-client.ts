@@ -1,17 +1,50 @@
+import { Buffer } from 'node:buffer'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { RespReader, respBulk, respNull } from './resp-reader.js'
+import { RespReader, respArray, respBulk, respError, respInteger, respNull } from './resp-reader.js'
 import { connectEventOf, connectTo, type Target } from './target-socket.js'
 
-/** A command as client libraries send it. */
-export function encodeCommand(words: readonly (string | Uint8Array)[]): Buffer {
-  const parts = [Buffer.from(`*${words.length}\r\n`)]
-  for (const word of words) {
-    const bytes = Buffer.from(word)
-    parts.push(Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n'))
+type Words = readonly (string | Uint8Array)[]
+
+/** A reply of RESP2. Its buffers are views of the received bytes. */
+export type RespValue<Failure> = Buffer | number | null | Failure | RespValue<Failure>[]
+
+/** A mark, a count of up to ten digits, and two ends of lines. */
+const frameBytesMax = 15
+
+export function encodeCommands(commands: readonly Words[]): Buffer {
+  let room = 0
+  for (const words of commands) {
+    room += frameBytesMax
+    for (const word of words) room += frameBytesMax + (typeof word === 'string' ? 3 : 1) * word.length
   }
-  return Buffer.concat(parts)
+  const bytes = Buffer.allocUnsafe(room)
+  let at = 0
+  const endLine = () => {
+    bytes[at++] = 13
+    bytes[at++] = 10
+  }
+  const header = (mark: number, count: number) => {
+    const digits = `${count}`
+    bytes[at++] = mark
+    for (let i = 0; i < digits.length; i++) bytes[at++] = digits.charCodeAt(i)
+    endLine()
+  }
+  for (const words of commands) {
+    header(42, words.length)
+    for (const word of words) {
+      const own = typeof word === 'string' ? Buffer.from(word) : word
+      header(36, own.length)
+      bytes.set(own, at)
+      at += own.length
+      endLine()
+    }
+  }
+  return bytes.subarray(0, at)
 }
+
+/** A command as client libraries send it. */
+export const encodeCommand = (words: Words): Buffer => encodeCommands([words])
 
 /** The bulk strings of a reply, nested ones included, as latin1 text; null for a missing value. */
 export function stringsIn(reply: string): (string | null)[] {
@@ -27,7 +60,7 @@ export function stringsIn(reply: string): (string | null)[] {
   return strings
 }
 
-/** A connection to a Redis port that gives replies as the bytes they are, in latin1 text. */
+/** A connection to a Redis port without a greeting, retries or routing. One call at a time may wait for replies. */
 export class RespClient {
   readonly socket: Socket
   readonly #reader = new RespReader()
@@ -62,7 +95,7 @@ export class RespClient {
     this.socket.write(bytes)
   }
 
-  /** The next `count` replies; fewer when the server closes. */
+  /** The next `count` replies as the bytes they are, in latin1 text; fewer when the server closes. */
   async replies(count: number): Promise<string[]> {
     const found: string[] = []
     let at = 0
@@ -75,6 +108,34 @@ export class RespClient {
         break
       } else {
         await this.#more()
+      }
+    }
+    this.#bytes = this.#bytes.subarray(at)
+    return found
+  }
+
+  /** The same as values. `errorOf` makes that of an error reply. */
+  async values<Failure>(count: number, errorOf: (message: string) => Failure): Promise<RespValue<Failure>[]> {
+    const reader = this.#reader
+    const found: RespValue<Failure>[] = []
+    /** Arrays that lack elements, the innermost last. */
+    const open: { readonly elements: RespValue<Failure>[]; readonly count: number }[] = []
+    let at = 0
+    while (found.length < count) {
+      const end = reader.next(this.#bytes, at, this.#bytes.length)
+      if (end < 0) {
+        if (this.closed) break
+        this.#bytes = this.#bytes.subarray(at)
+        at = 0
+        await this.#more()
+        continue
+      }
+      at = end
+      if (reader.elements > 0) open.push({ elements: [], count: reader.elements })
+      else {
+        let value = valueAt(reader, this.#bytes, errorOf)
+        while (open.length > 0 && open.at(-1)!.elements.push(value) === open.at(-1)!.count) value = open.pop()!.elements
+        if (open.length === 0) found.push(value)
       }
     }
     this.#bytes = this.#bytes.subarray(at)
@@ -123,4 +184,16 @@ export class RespClient {
   close(): void {
     this.socket.destroy()
   }
+}
+
+/** For a value without elements. */
+function valueAt<Failure>(
+  { type, start, end, integer }: RespReader,
+  bytes: Buffer,
+  errorOf: (message: string) => Failure,
+): RespValue<Failure> {
+  if (type === respInteger) return integer
+  if (type === respArray) return integer < 0 ? null : []
+  if (type === respError) return errorOf(bytes.toString('utf8', start, end))
+  return start < 0 ? null : bytes.subarray(start, end)
 }

@@ -1,13 +1,3 @@
-import { connect, isIP, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
-import type { Pems } from '../config/pem-files.js'
-
-/** With `tls`, what is written leaves only when the certificate of the other side has been checked against `host`. */
-export function connectTo({ host, port }: { host: string; port: number }, tls: Pems | undefined): Socket {
-  if (tls === undefined) return connect({ host, port })
-  return connectTls({ ...tls, allowPartialTrustChain: true, host, port, servername: isIP(host) ? undefined : host })
-}
-
 /** By the code of Node or OpenSSL. */
 const advice: readonly (readonly [RegExp, string])[] = [
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'this port does not speak TLS'],

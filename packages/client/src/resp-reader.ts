@@ -1,10 +1,17 @@
-import { ProtocolError, replyBytesMax } from './driver.js'
+import { Buffer } from 'node:buffer'
+
+/** The bytes from a server are no reply. */
+export class ProtocolError extends Error {}
+
+/** A server that announces a longer reply does not speak this protocol. */
+export const replyBytesMax = 256 * 1024 * 1024
 
 export const respSimple = 43 // +
 export const respError = 45 // -
 export const respBulk = 36 // $
 export const respArray = 42 // *
 export const respNull = 95 // _
+export const respInteger = 58 // :
 const respMap = 37 // %
 
 /** What follows the type byte: a line, a length and as many bytes, an integer, or a count and as many values. */
@@ -16,7 +23,7 @@ const forms = new Uint8Array(256)
 for (const type of Buffer.from('+-_,#(')) forms[type] = line
 for (const type of Buffer.from('$=!')) forms[type] = bytesWithLength
 for (const type of Buffer.from('*~>%')) forms[type] = aggregate
-forms[58] = integer // :
+forms[respInteger] = integer
 
 /** Reads RESP2 and RESP3 values where they were received. After `next`, the fields describe the value. */
 export class RespReader {
