@@ -49,7 +49,7 @@ export type {
   HereOutcome,
   PrefetchCommands,
   RunCommand,
-} from './strong/commands/command-router.js'
+} from './strong/commands/command.js'
 export type { ListedPage } from './strong/commands/listing.js'
 export type { PageRange } from './strong/commands/page-format.js'
 export type { Transaction } from './strong/commands/transactions.js'

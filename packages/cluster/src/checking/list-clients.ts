@@ -1,4 +1,4 @@
-import type { CommandOutcome } from '../strong/commands/command-router.js'
+import type { CommandOutcome } from '../strong/commands/command.js'
 import type { CommandStore } from '../strong/journal/command-view.js'
 import { findAnomaly, type ListTransaction } from './serializability.js'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
-import { Command } from '../strong/commands/command-router.js'
+import { Command } from '../strong/commands/command.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
 import { ModelReplicaStore } from '../testing/model-replica-store.js'
 import { idOf } from '../testing/small-cluster.js'

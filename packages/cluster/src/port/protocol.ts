@@ -17,6 +17,10 @@ export const unnamedProtocol = 5
 export const catalogProtocol = 6
 /** From this one on, cursors name their timeline. Nodes of earlier ones would misread them. */
 export const timelineProtocol = 7
+/** From this one on, a frame may have more than 32 MiB. */
+export const longFrameProtocol = 7
+/** From this one on, a leader that hands a script back also refuses the commands that were sent after it. */
+export const handBackProtocol = 7
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 

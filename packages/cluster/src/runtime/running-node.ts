@@ -35,8 +35,8 @@ import {
   type HereOutcome,
   type PrefetchCommands,
   type RunCommand,
-  waitingBytesMax,
-} from '../strong/commands/command-router.js'
+} from '../strong/commands/command.js'
+import { waitingBytesMax } from '../strong/commands/command-router.js'
 import type { ListedPage } from '../strong/commands/listing.js'
 import type { PageRange } from '../strong/commands/page-format.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'

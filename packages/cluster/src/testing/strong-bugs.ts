@@ -7,6 +7,8 @@ export interface StrongBug {
 
 export const inFile = (file: string) => (text: string, instead: string) => ({ file, text, instead })
 const node = inFile('strong-node.js')
+const turns = inFile('owner-turns.js')
+const restore = inFile('owner-restore.js')
 const leading = inFile('leading.js')
 const following = inFile('following.js')
 const takingOffice = inFile('taking-office.js')
@@ -24,7 +26,7 @@ export const strongBugs: Record<string, StrongBug> = {
     'reachedByMajority([this.#parts.self]',
   ),
   'a promise is not on disk before it is sent': data('owner.promiseTicket = storage.ticket', ''),
-  'a promise is forgotten with the data': node(
+  'a promise is forgotten with the data': turns(
     'this.#data.promise(owner, term, leader);\n        this.#following.giveUp(owner);',
     'owner.promised = 0; this.#following.giveUp(owner);',
   ),
@@ -80,12 +82,13 @@ export const strongBugs: Record<string, StrongBug> = {
   'a read runs again after a write that came later': leading('number > journal.last', 'true'),
   'a leader goes on after rows of other leaders': takingOffice('office.term === row.term - 1', 'true'),
   'a leader releases its leases and goes on': node(
-    'row.leader === self))\n            this.#leave(owner);',
-    'row.leader === self)) this.#release(owner, office);',
+    'row.leader === self))\n            this.#turns.leave(owner);',
+    `row.leader === self)) for (const member of this.#leading.followersOf(owner, office))
+      this.#parts.send(owner, member, { kind: 'release', partition, term: office.term });`,
   ),
   'owners change again before the last change is settled': row('rows.slice(Math.max(settled, 0))', 'rows.slice(-1)'),
-  'an owner drops its data before the row without it is settled': node('!row.settled || ', ''),
-  'an owner drops its data because of an old row': node('row.term < promised || ', ''),
+  'an owner drops its data before the row without it is settled': turns('!row.settled || ', ''),
+  'an owner drops its data because of an old row': turns('row.term < promised || ', ''),
   'a journal that may have lost entries counts': takingOffice(
     'promises.get(member)?.whole',
     'promises.get(member)?.damaged === false',
@@ -106,15 +109,15 @@ export const strongBugs: Record<string, StrongBug> = {
   'a learner that has restarted keeps what its leader has lost': following('Math.max(commit, appliedBefore)', 'commit'),
   'commands do not see entries that are not committed': view('if (pending !== undefined)', 'if (false)'),
   'times do not rise across leaders': view('Math.max(time + 1, ', 'Math.max('),
-  'damage takes promises': node('Math.max(owner.promised, term)', 'owner.promised'),
-  'a damaged journal counts like others': node(', whole: false, damaged: true', ''),
+  'damage takes promises': restore('Math.max(owner.promised, term)', 'owner.promised'),
+  'a damaged journal counts like others': restore(', whole: false, damaged: true', ''),
   'a damaged owner keeps its records when another node leads': following('if (owner.damaged)', 'if (false)'),
   'a damaged journal is better than others': takingOffice('(promised) ? 1', '(promised) ? 3'),
   'others keep their records although the leader has damaged ones': data(
     '{ number: last + 1, term }',
     '{ number: last, term: owner.journal.lastTerm }',
   ),
-  'a new entry gets the time of a lost one': node('wentDown || isDamaged ? reserved : 0', '0'),
+  'a new entry gets the time of a lost one': restore('wentDown || isDamaged ? reserved : 0', '0'),
   'a store removes damage, and its partitions go on': healing('this.distrust(owner);', ';'),
   'a leader with damaged records serves': takingOffice('office.leads && !damaged', 'office.leads'),
   'an owner that has given up its damaged journal stays whole': data('this.markWhole(owner, false);', ''),
@@ -125,7 +128,7 @@ export const strongBugs: Record<string, StrongBug> = {
   ),
   'a leader goes on with damaged records in silence': takingOffice("sink.hasLost(partition, 'damaged')", ''),
   'an entry counts before its time is reserved': data('Math.max(owner.termTicket, reservedTicket)', 'owner.termTicket'),
-  'what the store has lost is not applied again': node('commit = wentDown ?', 'commit = false ?'),
+  'what the store has lost is not applied again': restore('commit = wentDown ?', 'commit = false ?'),
   'the log is given back before the store has its entries on disk': data('store.durableTicket < ticket', 'false'),
   'a leader counts entries that are not synced': leading(
     'syncedTicket >= ticket ? journal.last : office.synced',

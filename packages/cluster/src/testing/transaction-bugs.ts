@@ -4,13 +4,14 @@ const locks = inFile('locks.js')
 const node = inFile('strong-node.js')
 const steps = inFile('transaction-steps.js')
 const transactions = inFile('transactions.js')
-const router = inFile('command-router.js')
+const guests = inFile('guests.js')
+const turns = inFile('owner-turns.js')
 const pages = inFile('page-reader.js')
 const data = inFile('owner-data.js')
 
 /** Each breaks one rule of docs/cluster/transactions.md. */
 export const transactionBugs: Record<string, StrongBug> = {
-  'a command runs although it has met a lock': router('guest.lock = store.blocked;', ''),
+  'a command runs although it has met a lock': guests('guest.lock = store.blocked;', ''),
   'a transaction that is refused because of a lock writes nevertheless': steps(
     'view.clear();\n    view.blocked = undefined;',
     'view.blocked = undefined;',
@@ -38,7 +39,7 @@ export const transactionBugs: Record<string, StrongBug> = {
   'the outcome is not written down': steps('view.putHidden(hiddenKind.outcome, id, parts)', ''),
   'nobody ends what a dead node has left': transactions('this.#endForOthers(open)', ''),
   'a new leader does not know the locks': locks('store.mayHaveLocks(owner.partition)', 'false'),
-  'a leader keeps locks of entries that were never committed': node('owner.locks = undefined;', ''),
+  'a leader keeps locks of entries that were never committed': turns('owner.locks = undefined;', ''),
   'an owner does not note the locks of other leaders': data('owner.locks?.note(', 'undefined?.note('),
   'the reply to a token is not kept': steps('view.putHidden(hiddenKind.token', '(() => {})(hiddenKind.token'),
   'a client does not see its own transaction at another owner': node(

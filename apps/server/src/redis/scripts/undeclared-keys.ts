@@ -1,4 +1,5 @@
 import { type Asker, type CommandStore, handBack, protocolOf } from '@caskade/cluster'
+import { handBackProtocol } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { storeBelow } from '../../keyspace/key-view.js'
 import { outcomeOf } from '../../routing/partition-error.js'
@@ -87,7 +88,7 @@ export function orAsTransaction(
   if (keepsPlace) {
     replies.onlyPartition = partition
     // Leaders of the release before would run the later commands.
-    replies.isClosed = protocolOf(member.topology!) < 7
+    replies.isClosed = protocolOf(member.topology!) < handBackProtocol
   }
   const request = new CommandRequest().of(session, command, args.own())
   return {

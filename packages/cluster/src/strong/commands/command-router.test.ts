@@ -3,7 +3,8 @@ import { ByteReader } from '../../wire/byte-reader.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import type { StrongAnswer } from '../journal/strong-parts.js'
 import { writeStep } from '../journal/transaction-format.js'
-import { type Asker, Command, CommandRouter } from './command-router.js'
+import { type Asker, Command } from './command.js'
+import { CommandRouter } from './command-router.js'
 
 /** Member 1 passes commands on to member 2. Messages wait until the test delivers them. */
 function pair() {

@@ -32,16 +32,9 @@ import { readStrong, writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
+import type { Asker, Command, EncodedCommand, HereOutcome, PrefetchCommands, RunCommand } from './command.js'
 import { readStep, strongType, writeStep } from './command-format.js'
-import {
-  type Asker,
-  type Command,
-  CommandRouter,
-  type EncodedCommand,
-  type HereOutcome,
-  type PrefetchCommands,
-  type RunCommand,
-} from './command-router.js'
+import { CommandRouter } from './command-router.js'
 import { HistoryReader } from './history-reader.js'
 import { type ListedPage, Listing } from './listing.js'
 import {
@@ -194,7 +187,7 @@ export class StrongPartitions implements ColdReceiver {
       },
       hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
       isLevel: (partition, member) => this.#node.isLevel(partition, member) && !this.#hasJustReturned(member),
-      refuses: (member) => this.#node.refuses(member),
+      refuses: (member) => this.#node.refusals.refuses(member),
     }
     this.#node = new StrongNode({
       self,
@@ -212,7 +205,7 @@ export class StrongPartitions implements ColdReceiver {
         unfit: (partition, term, better) => this.#unfit.set(partition, { term, better }),
         storageFailed: (error) => {
           event('strong-storage-failed', { code: storeErrorCode(error)! })
-          if (!this.#node.refuses(self)) this.#changed(this.#now)
+          if (!this.#node.refusals.refuses(self)) this.#changed(this.#now)
         },
         mayHaveLost: (partition, number) => this.noteLoss(partition, { after: number }),
         hasLost: (partition, why) => {
@@ -397,7 +390,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   #setPace({ monotonicMs }: Now): void {
-    const { commands, beats, beatsMs, visited } = this.#node
+    const { commands, visited } = this.#node
+    const { beats, beatsMs } = this.#node.heartbeats
     const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
     this.#pace.note(activity, this.#node.isRepairing || lacksCopies(this.#topology, this.#view), monotonicMs)
     this.#node.passShare = this.#pace.share
@@ -711,7 +705,7 @@ export class StrongPartitions implements ColdReceiver {
    * `hasTime`: if it has clients, it hands over a few partitions at a time.
    */
   handOver(now: Now, hasTime: boolean): boolean {
-    this.#node.isStopping = true
+    this.#node.refusals.isStopping = true
     this.#handOversMax = hasTime && this.#pace.hasClients ? handOversAtOnce : Number.POSITIVE_INFINITY
     this.#changed(now)
     if (isHandingOver(this.#topology, this.#view)) return false
@@ -739,7 +733,7 @@ export class StrongPartitions implements ColdReceiver {
 
   /** The disk of this node has refused a write in the last seconds. */
   get refusesWrites(): boolean {
-    return !this.isHealing && this.#node.refuses(this.#options.self)
+    return !this.isHealing && this.#node.refusals.refuses(this.#options.self)
   }
 
   get ownCopies(): PartitionCopy[] {

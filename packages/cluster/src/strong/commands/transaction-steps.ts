@@ -16,8 +16,8 @@ import {
   writeTime,
 } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
+import type { RunCommand } from './command.js'
 import { passedBytesMax } from './command-format.js'
-import type { RunCommand } from './command-router.js'
 import { firstPagesMax, pagesNear, pagesWith } from './lent-pages.js'
 import { SpanningStore } from './spanning-store.js'
 

@@ -8,7 +8,7 @@ import { handBack, type PartitionStore } from '../journal/command-view.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import { WriteCursor } from '../journal/write-list.js'
-import { Command, type CommandOutcome } from './command-router.js'
+import { Command, type CommandOutcome } from './command.js'
 import { StrongPartitions } from './strong-partitions.js'
 import type { Transaction } from './transactions.js'
 

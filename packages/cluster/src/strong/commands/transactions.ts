@@ -19,8 +19,9 @@ import {
   type Step,
   writeStep,
 } from '../journal/transaction-format.js'
+import { type Asker, Command, type CommandOutcome } from './command.js'
 import { passedBytesMax } from './command-format.js'
-import { type Asker, Command, type CommandOutcome, type CommandRouter, waitingBytesMax } from './command-router.js'
+import { type CommandRouter, waitingBytesMax } from './command-router.js'
 import { firstPagesMax } from './lent-pages.js'
 
 /** A command over keys of several partitions. */

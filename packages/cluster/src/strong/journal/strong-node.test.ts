@@ -540,7 +540,7 @@ test('if all disks are nearly full, values are refused before they are in a jour
   history.work(5, [1, 2, 3])
   for (const { store } of history.members) store.isNearlyFull = true
   history.work(200, [1, 2, 3])
-  expect(history.members.map((member) => member.node.refuses(member.number))).toEqual([true, true, true])
+  expect(history.members.map((member) => member.node.refusals.refuses(member.number))).toEqual([true, true, true])
   const applied = () => history.members.map(({ node }) => node.status(number)!.applied)
   const before = applied()
 
@@ -551,7 +551,7 @@ test('if all disks are nearly full, values are refused before they are in a jour
   for (const { store } of history.members) store.isNearlyFull = false
   history.write(1)
   history.work(50, [1, 2, 3])
-  expect([history.answered, leader.node.refuses(1)]).toEqual([2, false])
+  expect([history.answered, leader.node.refusals.refuses(1)]).toEqual([2, false])
 })
 
 test('a leader whose disk refuses what is committed goes on with reads, and says that it should not lead', () => {
@@ -567,7 +567,7 @@ test('a leader whose disk refuses what is committed goes on with reads, and says
   history.operate(first!, 'b', false)
   history.work(50, [1, 2, 3])
   expect(history.answered).toBe(1)
-  expect(first!.node.refuses(1)).toBe(true)
+  expect(first!.node.refusals.refuses(1)).toBe(true)
   history.appoint(2)
   history.work(300, [1, 2, 3])
   expect([1, 3].map((member) => second!.node.isLevel(1, member))).toEqual([false, true])

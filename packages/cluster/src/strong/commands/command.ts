@@ -1,0 +1,123 @@
+import type { MemberNumber } from '../../port/identity.js'
+import type { PartitionStore } from '../journal/command-view.js'
+import type { PassedCommand } from './command-format.js'
+
+export const nothing = new Uint8Array()
+/** Memory that a command or a waiting reply takes besides its bytes, about. */
+export const overheadBytes = 200
+/** A message has about so many bytes. More commands wait for the next turn. */
+export const bodyBytes = 1 << 20
+
+/** Runs a command at its leader, in one go. It must not throw after it has written something. */
+export type RunCommand = (store: PartitionStore, command: Uint8Array, partition: number) => Uint8Array
+
+/** These commands of another node will run next. It has no effect but on speed. */
+export type PrefetchCommands = (commands: readonly Pick<PassedCommand, 'command' | 'isStep'>[]) => void
+
+/**
+ * - `ok`: `reply` is the answer of the leader.
+ * - `unavailable`: the command has not run, because the partition had no leader until the deadline, or there was no room
+ *   for it, here or at the leader, or because a transaction has locked a key for too long.
+ * - `uncertain`: it may have run, or may still run.
+ * - `too long`: it has no effect, because it would write more than 12 MiB. Or another node leads, and the command or its reply
+ *   has more than 12 MiB. Or a transaction reads so much in another partition.
+ * - `refused`: it has written nothing, because the disk of the leader is full.
+ */
+export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
+
+/**
+ * Of a command that has run where it was parsed.
+ * - `ran`: the asker is answered as after `submit`, in a later turn. An empty reply then means that the one of this run holds.
+ * - `submit`: the run has had no effect, and the command must be submitted.
+ * - The others are as above. The asker gets no answer.
+ */
+export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused'
+
+/** Gets the answers to commands. */
+export interface Asker {
+  /**
+   * Commands of the same client for one partition run in the order in which they are submitted. Absent or 0: if one of them
+   * waits for a transaction, later ones may overtake it.
+   */
+  readonly client?: number
+  /**
+   * Called once for each command, perhaps before `submit` returns. It must not submit commands. `place`: as given to
+   * `submit`. `version`: see `StrongPartitions.readHere`.
+   */
+  answered(place: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
+}
+
+export interface CommandSink {
+  /**
+   * Commands for the other node, or answers to its commands. The bytes are valid until it returns. False: there is no room
+   * now, and nothing was sent.
+   */
+  sendCommands(to: MemberNumber, body: Uint8Array): boolean
+  sendAnswers(to: MemberNumber, body: Uint8Array): boolean
+}
+
+/** A command of a client of this node. */
+export class Command {
+  /** The router numbers them: later commands have higher ones. */
+  id = 0
+  readonly asker: Asker
+  readonly place: number
+  readonly partition: number
+  readonly bytes: Uint8Array
+  /** If its outcome is unknown, it must not run again. */
+  readonly writes: boolean
+  deadlineMs: number
+  /** It is a step of a transaction. It does not wait for other commands, which may wait for the end of the transaction. */
+  readonly isStep: boolean
+
+  constructor(
+    asker: Asker,
+    place: number,
+    partition: number,
+    bytes: Uint8Array,
+    writes: boolean,
+    deadlineMs: number,
+    isStep = false,
+  ) {
+    this.asker = asker
+    this.place = place
+    this.partition = partition
+    this.bytes = bytes
+    this.writes = writes
+    this.deadlineMs = deadlineMs
+    this.isStep = isStep
+  }
+
+  get client(): number {
+    return this.asker.client ?? 0
+  }
+
+  /** The memory that it takes, about. */
+  get memory(): number {
+    return overheadBytes + this.bytes.length
+  }
+}
+
+/** An encoded command, in memory that does not change. */
+export interface EncodedCommand {
+  readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
+}
+
+/** A command that has run where it was parsed. Its asker has kept the reply. It becomes a `Command` if it must run again. */
+export class RanHere implements EncodedCommand {
+  id = 0
+  asker!: Asker
+  place = 0
+  partition = 0
+  bytes: Uint8Array = nothing
+  start = 0
+  end = 0
+  writes = false
+  deadlineMs = Number.POSITIVE_INFINITY
+  effect: (() => void) | undefined
+}
+
+export const routeNumber = ({ partition, isStep }: { readonly partition: number; readonly isStep: boolean }): number =>
+  2 * partition + Number(isStep)

@@ -1,0 +1,52 @@
+import type { MemberNumber } from '../../port/identity.js'
+import type { JournalStorage } from './journal-storage.js'
+import type { StrongMessage } from './strong-message.js'
+import type { StrongSink } from './strong-parts.js'
+
+/** Messages to another node. */
+interface Queue {
+  /** They leave at the end of the turn. */
+  ready: StrongMessage[]
+  /** They leave once the storage has synced up to their ticket. */
+  waiting: { readonly ticket: number; readonly message: StrongMessage }[]
+}
+
+/** What a turn has to say to other nodes. Each gets it in one piece. */
+export class MessageQueues {
+  readonly #storage: JournalStorage
+  readonly #sink: StrongSink
+  readonly #queues = new Map<MemberNumber, Queue>()
+
+  constructor(storage: JournalStorage, sink: StrongSink) {
+    this.#storage = storage
+    this.#sink = sink
+  }
+
+  add(to: MemberNumber, message: StrongMessage, ticket = 0): void {
+    let queue = this.#queues.get(to)
+    if (queue === undefined) {
+      queue = { ready: [], waiting: [] }
+      this.#queues.set(to, queue)
+    }
+    if (ticket <= this.#storage.syncedTicket) queue.ready.push(message)
+    else queue.waiting.push({ ticket, message })
+  }
+
+  /** Returns whether messages still wait for a sync. */
+  flush(): boolean {
+    const { syncedTicket } = this.#storage
+    let isWaiting = false
+    for (const [to, queue] of this.#queues) {
+      const { ready, waiting } = queue
+      if (waiting.length > 0) {
+        for (const { ticket, message } of waiting) if (ticket <= syncedTicket) ready.push(message)
+        queue.waiting = waiting.filter(({ ticket }) => ticket > syncedTicket)
+        isWaiting ||= queue.waiting.length > 0
+      }
+      if (ready.length === 0) continue
+      queue.ready = []
+      this.#sink.send(to, ready)
+    }
+    return isWaiting
+  }
+}
