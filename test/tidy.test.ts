@@ -135,6 +135,34 @@ describe('each rule finds a violation', () => {
     expect(found(rules.clusterIsPure, planted, allowed)).toEqual([planted.path])
   })
 
+  test.each([
+    'const now = performance.now()',
+    'setInterval(step, 10)',
+    'const dice = Math.random()',
+    `import { setTimeout as sleep } from 'node:timers/promises'`,
+    `import { sleep } from '../real-timers.js'`,
+  ])('real time in a node: %s', (text) => {
+    const planted = [
+      'apps/server/src/routing/router.ts',
+      'packages/cluster/src/runtime/founding.ts',
+      'packages/engine/src/database/tasks.ts',
+    ]
+    const allowed = ['apps/server/src/cli/status.ts', 'packages/cluster/src/runtime/peer-link.ts']
+    expect(found(rules.timeComesFromRuntime, ...[...planted, ...allowed].map((path) => ({ path, text })))).toEqual(
+      planted,
+    )
+  })
+
+  test('a backend that imports a feature, and the other way round', () => {
+    const at = (path: string, from: string) => ({
+      path: `packages/engine/src/${path}`,
+      text: `import type { X } from '${from}'`,
+    })
+    const planted = [at('lsm/tree.ts', '../database/tasks.js'), at('database/history/follow.ts', '../../log/record.js')]
+    const allowed = [at('open.ts', './database/tasks.js'), at('lsm/lsm-store.ts', '../store-features.js')]
+    expect(found(rules.backendsAndFeaturesStayApart, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
+  })
+
   test('words in comments and strings do not count', () => {
     const text = `// no async Date.now()\nconst why = 'console.log and setTimeout'\n/* Math.random */`
     expect(found(rules.clusterIsPure, { path: 'packages/cluster/src/ring.ts', text })).toEqual([])

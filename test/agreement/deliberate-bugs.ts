@@ -64,7 +64,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'a wait for the disk or for other nodes is left out': [
     {
       title: 'readers get changes that are not synced',
-      file: 'database/history/kept-catalog.js',
+      file: 'database/history/stored-history.js',
       text: 'store.durable()',
       instead: 'undefined',
       ground: 'embedded',

@@ -3,6 +3,7 @@ import type { Bucket, ReplicaCopy, Rule } from '@caskade/cluster/checking'
 import {
   type Bucket as ClusterBucket,
   CoordinatedNode,
+  type CoordinatedNodeSink,
   createTopology,
   defaultCoordinatedNodeConfig,
   defaultSettings,
@@ -82,9 +83,11 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
     factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
-      const server = plan.strong?.collections
-        ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, random, node: () => node })
-        : undefined
+      const { collections, indexes, history } = plan.strong ?? {}
+      const server =
+        collections || indexes || history
+          ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, random })
+          : undefined
       const node: CoordinatedNode = new Node({
         clusterId: identity.clusterId,
         id: identity.id,
@@ -94,7 +97,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
         config,
         random,
         store,
-        sink,
+        sink: server === undefined ? sink : sinkWith(server, sink),
         seeds: topology.members.map(({ id }) => id),
         // Later nodes must join, and so must a node that has lost its disk.
         ...(index < plan.nodes && isFirstDisk ? { create: topology } : {}),
@@ -106,16 +109,17 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
                 config: { ...defaultStrongConfig, ...plan.strong.config },
                 storage: strongDisk.storage,
                 store: Object.assign(strongDisk.store, { partitions }),
+                ...server?.strong,
                 run: (view, command, partition) => {
-                  if (isIndexCommand(command)) return runIndexCommand(view, command, node.topology!)
+                  if (isIndexCommand(command)) return runIndexCommand(view, command)
                   return server === undefined || isJson(command)
                     ? runCommand(view, command)
-                    : server.run(view, command, partition)
+                    : server.strong.run(view, command, partition)
                 },
-                ...(server && { tell: server.tell, told: server.told }),
               },
             }),
       })
+      if (server !== undefined) server.member.core = node
       return Object.assign(node, { server })
     },
     owners: (world, bucket, key) => ownersOf(world.topology ?? topology, world, bucket, partitionOf(key)),
@@ -131,6 +135,15 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     },
   }
 }
+
+const sinkWith = (server: SimulatedServer, sink: CoordinatedNodeSink): CoordinatedNodeSink => ({
+  ...sink,
+  changed: (id, result) => server.member.progress.changed(id, result) || sink.changed(id, result),
+  adopted(topology) {
+    server.adopt(topology)
+    sink.adopted?.(topology)
+  },
+})
 
 const isJson = (command: Uint8Array) => command[0] === 0x7b
 

@@ -58,7 +58,7 @@ export class CollectionLoad {
       this.#repeat(200, (server, next) => this.#call(server, this.#commands.other(), next))
     // As FLUSHDB and FLUSHALL do. Otherwise few rounds of the collector would meet a fault.
     this.#repeat(500, (server, next) => {
-      server.collect(random.chance(0.3))
+      server.use(async ({ garbage }) => (random.chance(0.3) ? garbage.collectEverywhere() : garbage.wake()))
       next()
     })
   }

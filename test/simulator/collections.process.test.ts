@@ -24,7 +24,7 @@ test('collections stay whole through kills and moves, and the same seed gives th
 const bugs = [
   {
     name: 'the collector takes the pages of a head that exists',
-    bug: { file: 'garbage-step.js', text: 'if (isHeadOf(ownerKey, key, head))', instead: 'if (false)' },
+    bug: { file: 'collections/collector.js', text: 'if (isHeadOf(ownerKey, key, head))', instead: 'if (false)' },
     violation: 'page \\d+ is missing',
     seed: 1,
     faults: [],
@@ -38,7 +38,7 @@ const bugs = [
   },
   {
     name: 'the collector leaves the owner record',
-    bug: { file: 'garbage-collector.js', text: 'deleted: [each.ownerKey]', instead: 'deleted: []' },
+    bug: { file: 'collections/collector.js', text: '[each.ownerKey]', instead: '[]' },
     violation: 'owner records stay behind',
     seed: 1,
     faults: [],
@@ -59,14 +59,14 @@ const bugs = [
   },
   {
     name: 'the collector leaves a head that has expired',
-    bug: { file: 'garbage-step.js', text: 'if (version === 0 && head === undefined)', instead: 'if (false)' },
+    bug: { file: 'collections/collector.js', text: 'if (version === 0 && head === undefined)', instead: 'if (false)' },
     violation: 'page \\d+ is missing',
     seed: 3,
     faults: [],
   },
   {
     name: 'the collector lists only the first pages',
-    bug: { file: 'garbage-collector.js', text: 'yield entries;', instead: 'return yield entries;' },
+    bug: { file: 'collections/collector.js', text: 'yield entries', instead: 'return yield entries' },
     violation: 'a page stays behind',
     seed: 1,
     faults: [],

@@ -1,24 +1,28 @@
 import { partitionOfSlot } from '@caskade/cluster'
-import { historyPageOf, historyRange, type ListedPage, type Topology } from '@caskade/cluster/testing'
+import type { Topology } from '@caskade/cluster/testing'
 import {
-  CursorTooOldError,
+  type Catalog,
+  type CatalogHistory,
   comparePositions,
+  cursorOf,
   endOfTime,
   type HistoryChange,
+  type HistoryPage,
   type HistoryPosition,
-  historyKeyAfter,
-  historyKeys,
   slotOfKey,
   versionMin,
 } from '@caskade/engine'
+import { cursorAfter, isEndOfTime, untagged } from '@caskade/engine/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from './random-stream.js'
 import type { World } from './world.js'
 
+const dayMs = 86_400_000
+
 /** Of a cluster whose history is on from its beginning. */
 export const firstCatalog: NonNullable<Topology['catalog']> = {
   revision: 1,
-  value: { id: 'ab'.repeat(16), history: { keepMs: 86_400_000, bytesMax: 2 ** 32, since: versionMin } },
+  value: { id: 'ab'.repeat(16), history: { keepMs: dayMs, bytesMax: 2 ** 32, since: versionMin } },
 }
 
 /** What a reader was told: these are all changes after `after`, up to `end`. */
@@ -29,12 +33,24 @@ interface Told {
   readonly atMs: number
 }
 
+/** A cursor that a node has given, and its position as it is stored. */
+interface Place {
+  readonly cursor: string
+  readonly position: HistoryPosition
+}
+
+const placeAfter = (catalog: Catalog, time: number): Place => ({
+  cursor: cursorAfter(catalog, time),
+  position: endOfTime(time),
+})
+const beginning = placeAfter(firstCatalog.value, versionMin)
+
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
 const describe = ({ time, order, type, key, value, version, last }: HistoryChange) =>
   JSON.stringify([time, order, type, textOf(key), textOf(value).slice(-20), version, last])
 
 /**
- * Readers of the history. They ask random nodes, go back to random cursors, and an administrator trims what is behind them.
+ * Readers of the history. They ask random nodes, go back to random cursors, while an administrator shortens the history.
  * In the end each page must be exactly its part of what was committed.
  */
 export class HistoryLoad {
@@ -45,12 +61,15 @@ export class HistoryLoad {
   #isStopped = false
   #tooOld = 0
   #trims = 0
+  /** Cursors that a node has taken for those of another past. */
+  #otherPasts = 0
+  readonly #places: Place[] = [beginning]
 
   constructor(world: World, partitions: number) {
     this.#world = world
     this.#partitions = partitions
     this.#random = randomStream(world.options.seed, 'history')
-    for (let readers = this.#random.between(2, 5); readers > 0; readers--) this.#follow(endOfTime(versionMin))
+    for (let readers = this.#random.between(2, 5); readers > 0; readers--) this.#follow(beginning)
     if (this.#random.chance(0.5)) this.#trimLater()
   }
 
@@ -58,93 +77,100 @@ export class HistoryLoad {
     this.#isStopped = true
   }
 
-  #follow(after: HistoryPosition): void {
+  #follow(after: Place): void {
     const random = this.#random
     this.#world.after(random.next() * random.pick([20, 200, 600]), () => {
       if (this.#isStopped) return
-      const earlier = random.chance(0.1) && this.#told.length > 0 ? random.pick(this.#told) : undefined
-      const from =
-        earlier === undefined ? after : earlier.changes.length > 0 ? random.pick(earlier.changes) : earlier.after
-      this.#read(from, random.pick([300, 1 << 20, 1 << 20]), (end) =>
-        this.#follow(comparePositions(end, after) > 0 ? end : after),
+      this.#read(random.chance(0.1) ? random.pick(this.#places) : after, random.pick([3, 1000, 1000]), (end) =>
+        this.#follow(comparePositions(end.position, after.position) > 0 ? end : after),
       )
     })
   }
 
-  /** `ended` gets the position from which to go on, and the latest time if the page has all that there is. */
-  #read(after: HistoryPosition, bytesMax: number, ended: (end: HistoryPosition, latest?: number) => void): void {
-    const node = this.#random.pick(this.#world.nodes)
-    const catalog = node.process?.topology?.catalog
-    const listed = (listing: ListedPage | undefined) => {
-      if (listing === undefined) return ended(after)
-      try {
-        const { changes, end, latest, isNewest } = historyPageOf(catalog!.value, after, listing)
-        if (comparePositions(end, after) <= 0) return ended(after, latest)
-        const later = changes.filter((change) => comparePositions(change, after) > 0)
-        this.#told.push({ after, end, changes: later, atMs: this.#world.nowMs })
-        ended(end, isNewest ? latest : undefined)
-      } catch (error) {
-        if (!(error instanceof CursorTooOldError)) throw error
+  /** `ended` gets the place from which to go on, and the latest time if the page has all that there is. */
+  #read(after: Place, limit: number, ended: (end: Place, latest?: number) => void): void {
+    const server = this.#random.pick(this.#world.nodes).process?.server
+    if (server === undefined) return void this.#world.after(10, () => ended(after))
+    const waitMs = this.#isStopped ? 0 : this.#random.pick([0, 1, 100, 100])
+    server.use(
+      ({ history }) => history.read({ since: after.cursor, limit, waitMs }),
+      (page, error) => {
+        const { value: catalog } = this.#world.topology!.catalog!
+        if (page !== undefined) return ended(this.#note(catalog, after, page), page.isNewest ? page.latest : undefined)
+        if (error?.code !== 'CASKADE_TOO_OLD') return ended(after)
         this.#tooOld++
-        ended(endOfTime(listing.history!.since))
-      }
-    }
-    if (
-      catalog === undefined ||
-      !node.list(historyRange(catalog.revision, after, bytesMax), this.#random.pick([500, 3000]), listed)
+        ended(placeAfter(catalog, catalog.history!.since))
+      },
     )
-      this.#world.after(10, () => ended(after))
   }
 
-  /** Raises the beginning of the history to a time that was closed. Each node removes what its own catalog has given up. */
+  /** Returns the end of the page. */
+  #note({ id, history }: Catalog, after: Place, page: HistoryPage): Place {
+    const given = [...page.changes, page.end]
+    const places = given.flatMap((each) => {
+      const stored = untagged(history!, each)
+      return stored === undefined ? [] : [{ cursor: cursorOf(id, each), position: stored.position }]
+    })
+    const end = places.at(-1)!
+    if (places.length < given.length) {
+      // Unless the timeline has been trimmed away meanwhile.
+      if (given[0]!.time > history!.since) this.#otherPasts++
+      return after
+    }
+    const changes = page.changes.map((change, i) => ({ ...change, ...places[i]!.position }))
+    if (changes.some(isEndOfTime)) this.#otherPasts++
+    else this.#told.push({ after: after.position, end: end.position, changes, atMs: this.#world.nowMs })
+    this.#places.push(this.#random.pick(places))
+    return end
+  }
+
+  /** Runs are too short for the trimmer to raise the beginning often. So the administrator does that too. */
   #trimLater(): void {
     const [world, random] = [this.#world, this.#random]
-    world.after(random.next() * 1500, () => {
+    world.after(random.next() * 3000, () => {
       if (this.#isStopped) return
-      for (const node of world.nodes.filter(() => random.chance(0.7))) {
-        const since = node.process?.topology?.catalog?.value.history?.since
-        const { store, storage } = node.strongDisk
-        if (since !== undefined && !node.isPaused && !storage.isFull)
-          store.removeRange(historyKeys.gte, historyKeyAfter(endOfTime(since)))
-      }
-      const node = random.pick(world.nodes)
-      const { revision, value } = node.process?.topology?.catalog ?? firstCatalog
-      const since = this.#told.length > 0 && random.chance(0.4) ? random.pick(this.#told).end.time : 0
-      if (since > value.history!.since) {
-        const change = {
-          type: 'setCatalog',
-          revision,
-          value: { ...value, history: { ...value.history!, since } },
-        } as const
-        node.change(change, (++this.#trims).toString(16).padStart(16, 'c'), 2000, () => {})
-      }
+      const { time } = random.pick(this.#places).position
+      const keepMs = random.pick([1000, dayMs])
+      this.#trims++
+      this.#change(({ since }) => ({ keepMs, since: Math.max(since, time) }))
       this.#trimLater()
     })
+  }
+
+  #change(edit: (history: CatalogHistory) => Partial<CatalogHistory>): void {
+    const change = (catalog: Catalog) => ({ ...catalog, history: { ...catalog.history!, ...edit(catalog.history!) } })
+    this.#random.pick(this.#world.nodes).process?.server?.use(({ ground }) => ground.change(change))
   }
 
   /** After all faults have ended, and nobody writes any more. */
   async check(): Promise<string[]> {
     const world = this.#world
+    const kept = () => world.topology!.catalog!.value.history!
+    for (let tries = 0; tries < 20 && kept().keepMs !== dayMs; tries++) {
+      this.#change(() => ({ keepMs: dayMs }))
+      await world.run(world.nowMs + 3000)
+    }
     // With a clock that was far ahead, the last changes are read only when the others have got there.
     const canEnd = world.nodes.every(({ clockErrorMaxMs }) => clockErrorMaxMs <= 5000)
     let [isWhole, isOver] = [false, false]
     let wanted: number | undefined
-    const readAll = (after: HistoryPosition) =>
-      this.#read(after, 1 << 20, (end, latest) => {
+    const readAll = (after: Place) =>
+      this.#read(after, 1000, (end, latest) => {
         wanted ??= latest
-        isWhole = wanted !== undefined && (!canEnd || end.time >= wanted)
+        isWhole = wanted !== undefined && (!canEnd || end.position.time >= wanted)
         if (!isWhole && !isOver) world.after(latest === undefined ? 1 : 300, () => readAll(end))
       })
     const first = this.#told.length
-    readAll(endOfTime(versionMin))
+    readAll(beginning)
     await world.run(world.nowMs + 60_000, () => isWhole)
     isOver = true
     const failures = isWhole ? [] : ['after the faults, the history cannot be read to its end']
     const { lost, history, uncertain } = world.strongLog
-    const isComplete = isWhole && canEnd && this.#trims === 0
+    const isComplete = isWhole && canEnd && kept().since === versionMin
     const hasReset = this.#told.slice(first).some(({ changes }) => changes.some(({ type }) => type === 'reset'))
     if (isComplete && uncertain.size > 0 && !hasReset) failures.push('writes may be lost, but the history has no reset')
     if (hasReset && lost.size === 0) failures.push('the history has a reset, but no loss was reported')
+    if (this.#otherPasts > 0 && lost.size === 0) failures.push('a cursor is of another past, but no loss was reported')
     const committed = history.toSorted(comparePositions)
     return [...failures, ...this.#wrongPages(committed), ...(lost.size === 0 ? this.#wrongStates(committed) : [])]
   }

@@ -1,10 +1,9 @@
 import { partitionOfSlot } from '@caskade/cluster'
-import { type CatalogIndex, IndexBuilder, Indexes, slotOfKey, wallMsOf } from '@caskade/engine'
-import { type SeededRandom, withIndex, withoutIndex } from '@caskade/engine/testing'
+import { type CatalogIndex, slotOfKey, wallMsOf } from '@caskade/engine'
+import type { SeededRandom } from '@caskade/engine/testing'
 import { bytesOf, type DocumentWrite, encodeIndexCommand, textOf } from './index-commands.js'
 import { hasExpired, IndexModel, type ModelRecords, readEntryKey, valuesOf, wrongEntry } from './index-model.js'
 import { randomStream } from './random-stream.js'
-import { NoAnswer, SimulatedIndexSource } from './simulated-index-source.js'
 import type { SimulatedNode } from './simulated-node.js'
 import { UnlockModel } from './unlock-model.js'
 import type { World } from './world.js'
@@ -13,20 +12,9 @@ import type { World } from './world.js'
 const definitions = [['color', 'tags'], ['color'], ['tags']].map((paths) => ({ name: paths.join('-'), paths }))
 const words = ['a', 'b', 'c', 'd']
 
-interface Building {
-  readonly source: SimulatedIndexSource
-  readonly builder: IndexBuilder
-}
-
-function leadsFirst({ process, identity }: SimulatedNode): boolean {
-  const topology = process?.topology
-  const leader = topology?.rows[0]?.at(-1)?.leader
-  return topology?.members.find(({ number }) => number === leader)?.id === identity.id
-}
-
 /**
  * Clients write documents, alone and in transactions, and an administrator creates and drops indexes of all records. The
- * leader of the first partition builds them, with the real builder.
+ * leader of the first partition builds them.
  */
 export class IndexLoad {
   readonly #world: World
@@ -34,7 +22,6 @@ export class IndexLoad {
   readonly #model: IndexModel
   readonly #unlocks = new UnlockModel()
   readonly #keys: string[] = []
-  readonly #builders = new Map<SimulatedNode, Building>()
   #isStopped = false
   #isOver = false
   #written = 0
@@ -55,7 +42,6 @@ export class IndexLoad {
     }
     for (let clients = random.between(1, 4); clients > 0; clients--) this.#writeLater()
     this.#administerLater()
-    this.#buildLater()
   }
 
   get #indexes(): readonly CatalogIndex[] {
@@ -87,7 +73,7 @@ export class IndexLoad {
   }
 
   #write(node: SimulatedNode, keys: readonly string[], ended: () => void): boolean {
-    const command = encodeIndexCommand({ writes: keys.map((key) => this.#drawWrite(key)) })
+    const command = encodeIndexCommand(keys.map((key) => this.#drawWrite(key)))
     const answered = (outcome: string | undefined) => {
       if (outcome === 'ok') this.#written++
       ended()
@@ -97,14 +83,6 @@ export class IndexLoad {
     return node.transact({ keys: locked, command, writes: true }, 1000, answered)
   }
 
-  #sourceAt(node: SimulatedNode): SimulatedIndexSource {
-    return new SimulatedIndexSource(this.#world, node, this.#random)
-  }
-
-  readonly #failed = (error: Error): void => {
-    if (!(error instanceof NoAnswer)) this.#world.failures.push(`indexes: ${error.stack}`)
-  }
-
   #administerLater(): void {
     const random = this.#random
     this.#world.after(random.next() * 3000, () => {
@@ -112,36 +90,10 @@ export class IndexLoad {
       if (this.#isOver || (this.#isStopped && hasAny)) return
       const { name, paths } = hasAny ? random.pick(definitions.slice(1)) : definitions[0]!
       const isThere = this.#indexes.some((index) => index.name === name)
-      this.#sourceAt(random.pick(this.#world.nodes))
-        .change((catalog) =>
-          isThere ? withoutIndex(catalog, name) : withIndex(catalog, name, { paths }, random.next()),
-        )
-        .catch(this.#failed)
+      const server = random.pick(this.#world.nodes).process?.server
+      server?.use(({ indexes }) => (isThere ? indexes.drop(name) : indexes.create(name, { paths })))
       this.#administerLater()
     })
-  }
-
-  #buildLater(): void {
-    this.#world.after(200, () => {
-      if (this.#isOver) return
-      for (const node of this.#world.nodes) {
-        if (node.isPaused || !leadsFirst(node)) continue
-        if (this.#builders.get(node)?.source.isUsable !== true) this.#builders.set(node, this.#builderAt(node))
-        this.#builders.get(node)!.builder.wake()
-      }
-      this.#buildLater()
-    })
-  }
-
-  /** A builder would try again by a real timer. So after a call without an answer, a new one takes its place. */
-  #builderAt(node: SimulatedNode): Building {
-    const source = this.#sourceAt(node)
-    const isWanted = () => source.isUsable && !this.#isOver && leadsFirst(node)
-    const onError = (error: Error) => {
-      this.#failed(error)
-      source.hasFailed = true
-    }
-    return { source, builder: new IndexBuilder(source, { isWanted, onError, noteEveryMs: 0 }) }
   }
 
   /** After all faults have ended, and nobody writes any more. */
@@ -199,23 +151,20 @@ export class IndexLoad {
     const { lost, lastTime } = world.strongLog
     const index = this.#random.pick(this.#indexes)
     const staying = world.topology!.members.filter(({ state }) => state === 'up')
-    const indexes = new Indexes(this.#sourceAt(world.nodeOf(this.#random.pick(staying).id)), () => undefined)
+    const server = world.nodeOf(this.#random.pick(staying).id).process!.server!
     const query = { reverse: this.#random.chance(0.5), limit: this.#random.pick([7, 1000]) }
     const found: string[] = []
     const readAll = async () => {
       let cursor: string | undefined
       do {
-        const page = await indexes.query(index.name, { ...query, cursor })
+        const page = await server.router.indexes.query(index.name, { ...query, cursor })
         for (const { key, value } of page.entries)
           if (!lost.has(key[0]!)) found.push(JSON.stringify([textOf(key), textOf(value)]))
         cursor = page.cursor
       } while (cursor !== undefined)
     }
     let outcome: string | undefined
-    readAll().then(
-      () => (outcome = 'ok'),
-      (error: Error) => (outcome = String(error.stack)),
-    )
+    server.use(readAll, (_, error) => (outcome = error?.stack ?? 'ok'))
     await world.run(world.nowMs + 60_000, () => outcome !== undefined)
     if (outcome !== 'ok') return `after the faults, a query of ${index.name} fails: ${outcome}`
     const wanted = this.#model.partitions.flatMap((records, partition) =>

@@ -27,7 +27,7 @@ export interface NodeProcess {
   change?(request: TopologyChangeRequest, now: Now): void
   /** Absent if the cluster has no strong partitions. */
   readonly strong?: StrongPartitions | undefined
-  /** Only in runs with collections. */
+  /** Only in runs with collections, indexes or history. */
   readonly server?: SimulatedServer | undefined
   /** If set, the process must end. */
   readonly halted?: string | undefined

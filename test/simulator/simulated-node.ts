@@ -5,11 +5,9 @@ import {
   Command,
   type CoordinatedNodeSink,
   deliver,
-  type ListedPage,
   type NodeId,
   type NodeIdentity,
   type Now,
-  type PageRange,
   type ReplicaStore,
   type Result,
   type StrongPartitions,
@@ -266,22 +264,6 @@ export class SimulatedNode {
     )
   }
 
-  /** A page of a listing. `listed` gets `undefined` if there is none in time, also if the node ends. */
-  list(range: PageRange, timeoutMs: number, listed: (page: ListedPage | undefined) => void): boolean {
-    let page: ListedPage | undefined
-    return this.#submit(
-      timeoutMs,
-      (outcome) => listed(outcome && page),
-      (strong, asker, id, deadlineMs) => {
-        const answer = (found: ListedPage | undefined) => {
-          page = found
-          asker.answered(id, 'ok', new Uint8Array(), 0)
-        }
-        strong.list(range, deadlineMs, answer, this.#now())
-      },
-    )
-  }
-
   #submit(
     timeoutMs: number,
     answered: CommandAnswered,
@@ -339,16 +321,13 @@ export class SimulatedNode {
       return
     }
     trace.log(nowMs(), `node ${this.index} starts`)
+    this.#around.settled()
     this.#scheduleTurn()
   }
 
   #host(start: number): ProcessHost {
     const act = (task: () => void) => {
-      if (start !== this.#starts) return
-      this.#input(() => {
-        this.#around.settled()
-        task()
-      })
+      if (start === this.#starts) this.#input(() => task())
     }
     return {
       now: () => this.#now(),
@@ -403,6 +382,7 @@ export class SimulatedNode {
     this.#starts++
     this.#disturbed()
     this.#around.ended(this)
+    this.#around.settled()
     this.process?.server?.end()
     this.process = undefined
     this.#waiting = []
@@ -435,6 +415,7 @@ export class SimulatedNode {
   }
 
   #guarded(call: (process: NodeProcess) => void): void {
+    if (this.process!.server !== undefined) this.#around.settled()
     try {
       call(this.process!)
     } catch (error) {
@@ -458,6 +439,8 @@ export class SimulatedNode {
   #endTurn(): void {
     this.#guarded((process) => process.tick(this.#now()))
     if (this.process === undefined) return
+    // Commands that wait until the node is a member have deadlines too.
+    const atMs = this.process.server?.member.progress.turned(this.#now()) ?? Number.POSITIVE_INFINITY
     if (this.process.halted !== undefined) {
       this.isRetired = this.process.halted === 'removed'
       this.stop()
@@ -466,11 +449,11 @@ export class SimulatedNode {
     }
     this.disk.work()
     this.strongDisk.work()
-    this.#arm()
+    this.#arm(Math.min(atMs, this.process.wakeAtMs))
   }
 
-  #arm(): void {
-    const atMs = (this.process!.wakeAtMs - this.#monotonicOffsetMs) / this.clockSpeed
+  #arm(wakeAtMs: number): void {
+    const atMs = (wakeAtMs - this.#monotonicOffsetMs) / this.clockSpeed
     if (atMs >= this.#armedAtMs || atMs === Number.POSITIVE_INFINITY) return
     this.#armedAtMs = atMs
     const start = this.#starts

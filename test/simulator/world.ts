@@ -89,6 +89,8 @@ export class World {
   /** Links that have carried a frame since their sender last heard `disconnected`. */
   readonly #connected = new Set<Link>()
   #nowMs = 0
+  /** A server has run, whose promises wait only for each other. */
+  #hasSettled = false
 
   constructor(options: WorldOptions) {
     this.options = options
@@ -201,6 +203,10 @@ export class World {
       if (this.hasPromises) {
         this.hasPromises = false
         await new Promise<void>((resolve) => setImmediate(resolve))
+      } else if (this.#hasSettled) {
+        this.#hasSettled = false
+        // This also runs after all microtasks, and takes far less time.
+        await new Promise<void>((resolve) => queueMicrotask(() => process.nextTick(resolve)))
       }
     }
   }
@@ -210,7 +216,7 @@ export class World {
       nowMs: () => this.#nowMs,
       after: (delayMs, task) => this.after(delayMs, task),
       settled: () => {
-        this.hasPromises = true
+        this.#hasSettled = true
       },
       trace,
       ended: (node) => {

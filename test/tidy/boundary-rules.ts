@@ -223,6 +223,46 @@ export const clusterIsPure: Rule = (tree) =>
       ].map((what) => ({ path, rule: `only packages/cluster/src/runtime may use ${what}` }))
     })
 
+/** The backends get the features as a `CommitHook` and `StoreFeatures`, and the features know only `Store`. */
+export const backendsAndFeaturesStayApart: Rule = (tree) => {
+  const sideOf = (path: string) =>
+    [/^packages\/engine\/src\/(lsm|bitcask|memory|log)\//, /^packages\/engine\/src\/database\//].findIndex((side) =>
+      side.test(path),
+    )
+  return tree
+    .filter((file) => sideOf(file.path) >= 0 && isSource(file) && !isTest(file.path))
+    .flatMap(({ path, text }) =>
+      imports(text)
+        .filter((specifier) => sideOf(posix.join(posix.dirname(path), specifier)) === 1 - sideOf(path))
+        .map((specifier) => ({ path, rule: `backends and features must not import each other: ${specifier}` })),
+    )
+}
+
+const ofNode =
+  /^(apps\/server\/src\/(?!cli\/|bin\/|test-cluster\/)|packages\/cluster\/src\/runtime\/|packages\/engine\/src\/database\/)/
+const realTime =
+  /\b(Date\.now|performance\.now|hrtime|Math\.random|AbortSignal\.timeout)\b|\bnew Date\(\)|(?<!\.)\bset(Timeout|Interval|Immediate)\b/
+
+/** The files of a node that may use real time, by the reason. */
+const inRealTime = {
+  'sockets and their deadlines':
+    /\/(http\/(byte-budget|connections|direct-route|http-port)|resp\/(resp-connection|turn-replies|unread-replies)|admin\/reach|runtime\/(peer-link|peer-transport|etcd\/grpc-connection))\.ts$/,
+  'measuring the disk, the event loop, the rate of log lines, or how long a command holds the processor':
+    /\/(admin\/(checkup|metrics\/loop-delay)|src\/log|redis\/collections\/call)\.ts$/,
+  'other processes, threads and certificates':
+    /\/(config\/(encryption-config|renewed-files)|redis\/users\/password-hasher)\.ts$/,
+}
+
+/** A node takes time, timers and chance from its `Runtime`, so that tests can simulate them. */
+export const timeComesFromRuntime: Rule = (tree) =>
+  tree
+    .filter((file) => ofNode.test(file.path) && isSource(file) && !isTest(file.path))
+    .filter(({ path }) => !Object.values(inRealTime).some((files) => files.test(path)))
+    .flatMap(({ path, text }) => {
+      const used = realTime.exec(codeOnly(text))?.[0] ?? imports(text).find((specifier) => /\btimers\b/.test(specifier))
+      return used === undefined ? [] : [{ path, rule: `use the Runtime in place of ${used}` }]
+    })
+
 // Only as the last word: `longest-common-subsequence` is a good name, `string-common` is not.
 const vague = /(^|-)(utils?|helpers?|common|managers?)(\.[a-z0-9]+)*$/
 const upperCaseNames = new Set(['README.md', 'CHANGELOG.md', 'LICENSE.md'])
@@ -251,5 +291,7 @@ export const rules = {
   noPathsAcrossPackages,
   formatsHavePages,
   clusterIsPure,
+  backendsAndFeaturesStayApart,
+  timeComesFromRuntime,
   namesArePlain,
 }

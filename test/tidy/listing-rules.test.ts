@@ -39,14 +39,9 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/runtime/stored-transactions',
     'cluster/strong/journal/locks',
   ],
-  'a limited part of the history': ['engine/database/history/kept-catalog', 'engine/database/history/stored-times'],
-  'background work that makes its own pauses': [
-    'cluster/runtime/long-records',
-    'engine/database/indexes/store-index-source',
-    'server/admin/live/big-keys',
-  ],
+  'a limited part of the history': ['engine/database/history/stored-history', 'engine/database/history/stored-times'],
+  'one record, once in the life of a directory: with the first feature': ['engine/database/kept-catalog'],
 }
-const comparing = ['engine/spaces', 'cluster/runtime/long-records', 'engine/database/history/kept-catalog']
 
 const matching = (files: typeof product, pattern: RegExp) =>
   files.flatMap(({ path, code }) => (pattern.test(code) ? [path] : [])).sort()
@@ -57,5 +52,5 @@ test('a node reads ranges through the listing, except in the files that have a r
 
 test('only spaces.ts and the formats tell hidden records by their tags', () => {
   const found = matching(product, comparesHiddenTag).filter((path) => !path.endsWith('-format'))
-  expect(found).toEqual(comparing.toSorted())
+  expect(found).toEqual(['engine/spaces'])
 })

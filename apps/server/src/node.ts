@@ -13,6 +13,7 @@ import type { Metrics } from './admin/metrics/node-metrics.js'
 import { notReadyReasons, type ReadinessFacts } from './admin/metrics/readiness.js'
 import { damageFacts } from './admin/scrub/damage-summary.js'
 import { Scrub } from './admin/scrub/scrub.js'
+import { taskUnits } from './admin/task-text.js'
 import { Backups } from './backup/backups.js'
 import { listBuckets, loadRestoredBuckets } from './backup/bucket-copy.js'
 import { ClusterCopy } from './backup/cluster-copy.js'
@@ -138,14 +139,24 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   })
   const clockWatch =
     partitions && new ClockWatch(partitions, config.clock, (offsetMs) => log.warn({ event: 'clock-differs', offsetMs }))
+  const router = new Router({
+    store,
+    partitions,
+    partitionCount: config.partitions,
+    runtime: config.runtime,
+    onWarning: (event, { message }) => log.warn({ event, reason: message }),
+  })
+  const { ground } = router
   const scrub = new Scrub({
     store,
+    tasks: ground.tasks,
     partitions,
     notesKeys: config.encryption === undefined,
     intervalMs: 1000 * config.scrubIntervalSeconds,
     clock: config.clock,
     log,
   })
+  const tasks = () => Object.keys(taskUnits).map((name) => ground.tasks.status(name))
   const clockOffsetMs = () => clockWatch?.offsetMs ?? 0
   const writesRefused = () =>
     store.stats().writesRefused ??
@@ -159,22 +170,27 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     })
   const listening: { server: RespServer | HttpPort }[] = []
 
-  async function halt(): Promise<void> {
+  /** After the ports. */
+  async function closeRest(): Promise<void> {
     clockWatch?.stop()
     loopDelay.stop()
     certificate?.close()
+    await scrub.close()
+    ground.tasks.close()
+    await closeStore()
+  }
+
+  async function halt(): Promise<void> {
     await startProbes.close()
     // The second call closes the connections at once.
     await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
-    await scrub.close()
-    await closeStore()
+    await closeRest()
     closeLog()
   }
 
   try {
     const respLog = limitRepeats(log.child({ component: 'resp' }))
     const httpLog = limitRepeats(log.child({ component: 'http' }))
-    const router = new Router({ store, partitions, partitionCount: config.partitions })
     const backups = new Backups({
       store,
       source: partitions && new ClusterCopy(router, partitions, config.encryption),
@@ -218,6 +234,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     const live = new LiveView({
       config,
       store,
+      ground,
       partitions,
       cluster,
       resp,
@@ -273,6 +290,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           store: { ...store.stats(), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
           backup: backups.target.reported,
           history: router.history.figures(config.clock()),
+          tasks: tasks(),
         }),
       },
       cluster,
@@ -301,6 +319,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
         damage: () => partitions?.node.files?.damage,
         history: () => router.history.figures(config.clock()),
+        tasks,
         scrubbedAt: () => scrub.endedAt,
       })
 
@@ -323,6 +342,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       version,
       ...addresses,
       clockOffsetMs: clockOffsetMs(),
+      tasks: tasks(),
       refusesWrites: writesRefused() !== undefined,
       stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
       ...damageFacts(partitions?.node.files?.damage),
@@ -350,11 +370,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       if (handingOver !== undefined) await handingOver
       log.info({ event: 'draining', drainMs: config.drainMs })
       await Promise.all([resp.close(config.drainMs), http.close(config.drainMs)])
-      clockWatch?.stop()
-      loopDelay.stop()
-      certificate?.close()
-      await scrub.close()
-      await closeStore()
+      await closeRest()
       log.info({ event: 'stopped' })
       closeLog()
     }

@@ -63,5 +63,5 @@ export async function open(place: string, given: OpenOptions & RemoteOptions = {
     place === ':memory:'
       ? new MemoryStore(options)
       : await openStore(place, { ...options, uniqueVersions, segmentGrowth })
-  return new StoreDatabase(store, { encoding, keyEncoding })
+  return new StoreDatabase(store, { encoding, keyEncoding }, options)
 }

@@ -6,6 +6,7 @@ import {
   indexesOf,
   isOfCollection,
   isThenable,
+  type OpenOptions,
   rangesSparingPages,
   type Store,
   type Entry as StoredEntry,
@@ -16,6 +17,7 @@ import {
   withMembers,
   withoutHead,
 } from '@caskade/engine'
+import { Collector, groundOf } from '@caskade/engine/internal'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
 import type {
@@ -63,11 +65,18 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #decoder: RecordDecoder<K>
   readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
+  /** Only a server makes collections, so most directories need none. */
+  readonly #collector: Collector | undefined
 
-  constructor(store: Store, encodings: Encodings) {
+  constructor(store: Store, encodings: Encodings, options: Pick<OpenOptions, 'onEvent' | 'runtime'>) {
     this.#store = store
     this.#clock = store.clock.now
     this.#decoder = new RecordDecoder(encodings)
+    if (store.isFormatRaised !== true || store.stats().readOnlyReason !== undefined) return
+    const warn = ({ message: reason }: Error) =>
+      options.onEvent?.({ level: 'warn', name: 'pages-not-removed', details: { reason } })
+    this.#collector = new Collector(groundOf(store, options.runtime), warn, true)
+    this.#collector.wake()
   }
 
   // Reading
@@ -224,6 +233,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   async clear(...range: [KeyRange?]): Promise<void> {
     const store = this.#store
     for (const part of rangesSparingPages(store, encodeRange(clearedRange(range)))) await store.deleteRange(part)
+    this.#collector?.wake()
   }
 
   async atomic<T>(apply: () => T): Promise<T> {
@@ -347,6 +357,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   close(): Promise<void> {
+    this.#collector?.stop()
     return this.#store.close()
   }
 

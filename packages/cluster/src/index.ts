@@ -31,11 +31,8 @@ export { foundTogether } from './runtime/founding.js'
 export { markKeys } from './runtime/mark-keys.js'
 export type { CheckedBytes, MemberDamage } from './runtime/member-files.js'
 export type { PeerCredential, PeerSecret } from './runtime/peer-tls.js'
-export {
-  RunningNode,
-  type RunningNodeOptions,
-  type RunningNodeSink,
-} from './runtime/running-node.js'
+export { RunningNode } from './runtime/running-node.js'
+export type { RunningNodeOptions, RunningNodeSink } from './runtime/running-node-options.js'
 export { descriptorOf, isTls, queuedBytes, receiveBytes, receiveInto, sendNow } from './runtime/socket-io.js'
 export { readStoredMember } from './runtime/stored-member.js'
 export { endStoredTransactions } from './runtime/stored-transactions.js'

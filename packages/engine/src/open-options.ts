@@ -59,6 +59,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
     allows: (value) => keyRingOf(value as EncryptionOptions) !== undefined,
   },
   clock: ofType('function'),
+  runtime: { expected: 'an object', error: TypeError, allows: (value) => typeof value === 'object' },
   onEvent: ofType('function'),
 }
 

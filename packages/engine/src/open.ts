@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
+import { KeptCatalog } from './database/kept-catalog.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { checkKeys } from './encryption/key-check.js'
 import { WrongKeyError } from './errors.js'
@@ -24,6 +25,7 @@ import { inNextTurn, systemClock } from './real-timers.js'
 import type { RecordLog, RecordLogOptions } from './record-log.js'
 import { StoredRecordLog } from './records/stored-record-log.js'
 import type { OpenOptions, Store, StoreKind } from './store.js'
+import type { FeatureHost } from './store-features.js'
 
 /** The threads of this process, shared by all stores. */
 const pool = new WorkerPool(new URL('./job-worker.js', import.meta.url), answerJob)
@@ -77,6 +79,7 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
       bloomBitsPerKey: options.bloomBitsPerKey ?? lsmDefaults.tables.bloomBitsPerKey,
       compression: options.compression ?? lsmDefaults.tables.compression,
     },
+    addFeatures: (host: FeatureHost) => new KeptCatalog(host, options.runtime),
     clock: options.clock ?? systemClock,
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),

@@ -7,6 +7,7 @@
 
 import type { StoreCatalog } from './catalog.js'
 import type { EncryptionOptions } from './key-ring.js'
+import type { Runtime } from './runtime.js'
 import type { StoreHealing } from './store-healing.js'
 
 /** Longest key in bytes; a key has at least one byte. */
@@ -531,6 +532,8 @@ export interface OpenOptions {
   encryption?: EncryptionOptions | undefined
   /** Milliseconds since the epoch, default `Date.now`. Records expire by the latest time that it has told. */
   clock?: () => number
+  /** For Caskade's own server and tests: the timers of history and background tasks. Any release may change it. */
+  runtime?: Runtime | undefined
   /** Called on recovery, compactions and failures, for logs. */
   onEvent?: (event: StoreEvent) => void
 }

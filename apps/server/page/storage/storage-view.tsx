@@ -6,10 +6,11 @@ import { Bar, Card } from '../parts/card.js'
 import { NodeName } from '../parts/node-name.js'
 import { BitcaskStorage } from './bitcask-storage.js'
 import { LsmStorage } from './lsm-storage.js'
+import { TasksCard } from './tasks-card.js'
 
-export function StorageView({ live: { nodes, self } }: { live: Live }) {
+export function StorageView({ live: { nodes, self, at } }: { live: Live }) {
   const [chosen, setChosen] = useState(self)
-  const storage = nodes.find(({ node }) => node === chosen)?.storage
+  const { storage, tasks } = nodes.find(({ node }) => node === chosen) ?? {}
   const Backend = storage !== undefined && 'lsm.debtBytes' in storage.details ? LsmStorage : BitcaskStorage
   return (
     <>
@@ -30,6 +31,7 @@ export function StorageView({ live: { nodes, self } }: { live: Live }) {
           <Disk storage={storage} />
         </div>
       )}
+      {storage && tasks && <TasksCard tasks={tasks} at={at} />}
     </>
   )
 }

@@ -1,3 +1,4 @@
+import { type Cancel, every } from '@caskade/engine/internal'
 import type { Partitions } from '../routing/partitions.js'
 
 /** A clock that differs by more is reported. */
@@ -29,25 +30,25 @@ export function clockOffsetMs(readings: readonly ClockReading[]): number {
 export class ClockWatch {
   /** See `clockOffsetMs`. */
   offsetMs = 0
-  readonly #timer: NodeJS.Timeout
+  readonly #cancelTimer: Cancel
 
   /** `onWrong` is called when the offset begins to be too large. */
   constructor(partitions: Partitions, clock: () => number, onWrong: (offsetMs: number) => void) {
     partitions.topics.set('clock', () => clock())
     const read = async (node: number): Promise<ClockReading[]> => {
-      const [ownMs, start] = [clock(), performance.now()]
+      const [ownMs, start] = [clock(), partitions.runtime.nowMs()]
       const otherMs = await partitions.askNode<number>(node, { about: 'clock' })
-      return otherMs === undefined ? [] : [{ ownMs, otherMs, tookMs: performance.now() - start }]
+      return otherMs === undefined ? [] : [{ ownMs, otherMs, tookMs: partitions.runtime.nowMs() - start }]
     }
     const compare = async () => {
       const offsetMs = clockOffsetMs((await Promise.all(partitions.livingOthers.map(read))).flat())
       if (Math.abs(offsetMs) > clockOffsetMaxMs && Math.abs(this.offsetMs) <= clockOffsetMaxMs) onWrong(offsetMs)
       this.offsetMs = offsetMs
     }
-    this.#timer = setInterval(compare, everyMs).unref()
+    this.#cancelTimer = every(partitions.runtime, everyMs, compare)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#cancelTimer()
   }
 }

@@ -19,6 +19,17 @@ const addresses = {
   ),
 }
 
+const Task = Type.Object({
+  name: Type.String(),
+  state: Type.Union([Type.Literal('idle'), Type.Literal('running'), Type.Literal('failing')]),
+  done: Type.Number({ description: 'Records or bytes of the present round, or the last.' }),
+  total: Type.Number({ description: 'About so many it has in all. 0: that is not known.' }),
+  succeededAt: Type.Number({ description: 'Milliseconds since the epoch. 0: no round has ended well.' }),
+  failures: Type.Integer(),
+  lastError: Type.Optional(Type.Object({ at: Type.Number(), message: Type.String() })),
+})
+export type TaskReport = Static<typeof Task>
+
 /** What a node tells of itself. Version and memory are absent if it has not answered since the asked node started. */
 const ownFacts = {
   version: Type.Optional(Type.String()),
@@ -36,6 +47,7 @@ const ownFacts = {
     Type.Integer({ description: 'In so many it has reported since its start that writes may be lost.' }),
   ),
   clockOffsetMs: Type.Optional(Type.Number({ description: 'How far its clock is ahead of those of most others.' })),
+  tasks: Type.Optional(Type.Array(Task, { description: 'Its background tasks.' })),
 }
 type ToldFacts = Static<ReturnType<typeof Type.Object<typeof ownFacts>>>
 export type NodeFacts = Required<Omit<ToldFacts, 'tls'>> & Pick<ToldFacts, 'tls'>

@@ -18,7 +18,7 @@ import {
 } from '@caskade/engine'
 import { copyCatalog } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
-import { admitCollections } from '../routing/collections/collection-gate.js'
+import { admitCollections } from '../routing/collection-gate.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import { catchUpWithLeaders, checkOwnsAll } from './own-copy.js'
@@ -75,10 +75,10 @@ export class ClusterCopy {
 
   /** History stays on while any node makes a backup. */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
-    const { history } = this.#router
-    const isTemporary = () => history.catalog?.history?.keepMs === temporaryKeepMs
+    const { history, ground } = this.#router
+    const isTemporary = () => ground.catalog?.history?.keepMs === temporaryKeepMs
     const switchOn = () =>
-      history.set(history.catalog?.history === undefined || isTemporary() ? { keepMs: temporaryKeepMs } : {})
+      history.set(ground.catalog?.history === undefined || isTemporary() ? { keepMs: temporaryKeepMs } : {})
     this.#needsHistory = true
     try {
       await switchOn()
@@ -107,7 +107,7 @@ export class ClusterCopy {
       })
       await this.#fill(store, options)
       await store.flush(options)
-      const { catalog } = this.#router.history
+      const { catalog } = this.#router.ground
       const isTemporary = catalog?.history?.keepMs === temporaryKeepMs
       await copyCatalog('cluster', isTemporary ? { ...catalog, history: undefined } : catalog, store)
       await store.checkpoint(path, options)

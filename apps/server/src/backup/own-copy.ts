@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Topology } from '@caskade/cluster'
 import type { AbortOptions } from '@caskade/engine'
 import { encodeReads } from '../keyspace/passed-command-format.js'
@@ -35,12 +34,12 @@ export async function catchUpWithLeaders(router: Router, { signal }: AbortOption
   const isBehind = ({ version }: { version: number }, partition: number) =>
     (router.strong!.readCopy(partition, 0, () => true)?.version ?? -1) < version
   for (
-    const deadlineMs = performance.now() + partitions.requestTimeoutMs;
+    const deadlineMs = partitions.runtime.nowMs() + partitions.requestTimeoutMs;
     answers.some(isBehind);
-    await sleep(pollMs)
+    await partitions.runtime.sleep(pollMs)
   ) {
     signal?.throwIfAborted()
-    if (performance.now() > deadlineMs)
+    if (partitions.runtime.nowMs() > deadlineMs)
       throw new RequestError(
         'CASKADE_UNAVAILABLE',
         `this node lacks writes of ${answers.filter(isBehind).length} partitions, so no backup was made: try again, or ask another node`,

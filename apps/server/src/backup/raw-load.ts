@@ -1,7 +1,7 @@
 import { isOfCollection, isPageKey } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
-import { admitCollections } from '../routing/collections/collection-gate.js'
+import { admitCollections } from '../routing/collection-gate.js'
 import type { SessionAsker } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import { orInHalves } from '../routing/write-steps.js'

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ClusterReport } from '../admin/cluster-schema.js'
+import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
+import { taskCells, taskColumns } from '../admin/task-text.js'
 import type { TargetReport } from '../backup/target-state.js'
 import { bytesText, countOf, countText, historyText } from '../number-text.js'
 import type { HistoryFigures } from '../routing/node-history.js'
@@ -25,6 +26,8 @@ interface Status {
   /** Earlier releases have none. */
   backup?: TargetReport
   history?: HistoryFigures
+  tasks?: TaskReport[]
+  clockMs: number
   store: {
     sequence: number
     writes?: number
@@ -107,6 +110,23 @@ function clusterText({ node, nodes, summary }: ClusterReport): string {
   return `${summary.join('\n')}\n\n${table.header()}${table.rows(rows)}\nNode ${node}, which has answered:\n\n`
 }
 
+/** All tasks of the node that has answered. Of the others, those that fail or make progress: some run at only one node. */
+function tasksText({ tasks, clockMs }: Status, { node: self, nodes }: ClusterReport): string {
+  if (tasks === undefined) return ''
+  const ofOthers = nodes
+    .filter(({ node, state }) => node !== self && state === 'alive')
+    .flatMap(({ node, tasks = [] }) =>
+      tasks
+        .filter(({ state, done }) => state === 'failing' || (state === 'running' && done > 0))
+        .map((task) => taskCells(task, clockMs).with(0, `${task.name} at node ${node}`)),
+    )
+  const rows = [...tasks.map((task) => taskCells(task, clockMs)), ...ofOthers].map((cells) => cells.map(printable))
+  const columns = taskColumns.map((title) => ({ title: title.toUpperCase() }))
+  const table = new Table(columns, Number.POSITIVE_INFINITY)
+  table.fit(rows)
+  return `\n${table.header()}${table.rows(rows)}`
+}
+
 interface Found {
   ready: boolean
   /** For people, for programs, and in one line. */
@@ -123,7 +143,7 @@ async function ask(client: NodeClient): Promise<Found> {
   const dead = cluster.nodes.filter(({ state }) => state === 'dead').map((each) => `Node ${each.node} is dead.`)
   return {
     ready: node.ready,
-    text: `${cluster.nodes.length > 1 ? clusterText(cluster) : ''}${nodeText(node)}`,
+    text: `${cluster.nodes.length > 1 ? clusterText(cluster) : ''}${nodeText(node)}${tasksText(node, cluster)}`,
     json: `${JSON.stringify({ ...node, cluster })}\n`,
     line: [...dead, ...cluster.summary].join(' '),
   }

@@ -9,6 +9,7 @@ import {
   type StoreKind,
   sizeForMemory,
 } from '@caskade/engine'
+import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { type ClusterSecret, clusterSecretFrom, hasOwnClusterSecret } from './cluster-secret.js'
 import { ConfigError } from './config-error.js'
 import { encryptionFrom } from './encryption-config.js'
@@ -100,6 +101,8 @@ export interface NodeConfig {
   needsHighestProtocol?: boolean
   /** Milliseconds since the epoch. */
   clock: () => number
+  /** For Caskade's own tests: all timers and chance of the node, but for those of sockets. Any release may change it. */
+  runtime: Runtime
 }
 
 const number = (name: string) => settingNamed.get(name)?.default as number
@@ -147,7 +150,8 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     logFile: undefined,
     httpLimits: {},
     partitions: number('partitions'),
-    clock: Date.now,
+    clock: () => (given.runtime ?? realRuntime).wallMs(),
+    runtime: realRuntime,
     ...given,
   }
 }

@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { RequestError } from '../keyspace/request-error.js'
 import type { User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
@@ -42,7 +41,7 @@ export class Logins {
     const users = this.#users
     if (request.headers.authorization !== undefined) {
       const origin = originOf(request)
-      const delay = sleep(wrongPasswordDelayMs)
+      const delay = this.#users.runtime.sleep(wrongPasswordDelayMs)
       const named = this.#named(request)
       const user = named && (await users.logIn(named.user.name, named.password, request.socket.remoteAddress ?? ''))
       if (user !== undefined) return new Caller(users, user, request)

@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
+import { type Cancel, every } from '@caskade/engine/internal'
 import { isLoopback } from '../config/loopback.js'
 import type { NodeConfig } from '../config/node-config.js'
 import { wantedPorts } from '../config/tls-config.js'
@@ -15,8 +16,8 @@ const warnMs = 10_000
 export class StartProbes {
   readonly #config: NodeConfig
   readonly #log: Logger
-  readonly #opening: NodeJS.Timeout
-  readonly #warning: NodeJS.Timeout
+  readonly #cancelOpening: Cancel
+  readonly #cancelWarning: Cancel
   readonly #certificate: NodeCertificate | undefined
   readonly #servers: Server[] = []
   #reason = 'it opens its data directory'
@@ -25,8 +26,8 @@ export class StartProbes {
     this.#config = config
     this.#certificate = certificate
     this.#log = log
-    this.#opening = setTimeout(() => this.#listen(), quietMs)
-    this.#warning = setInterval(() => log.warn({ event: 'still-starting' }, this.#reason), warnMs)
+    this.#cancelOpening = config.runtime.after(quietMs, () => this.#listen())
+    this.#cancelWarning = every(config.runtime, warnMs, () => log.warn({ event: 'still-starting' }, this.#reason))
     if (config.join.length > 0) this.#listen()
   }
 
@@ -68,8 +69,8 @@ export class StartProbes {
 
   /** Frees the ports. */
   async close(): Promise<void> {
-    clearTimeout(this.#opening)
-    clearInterval(this.#warning)
+    this.#cancelOpening?.()
+    this.#cancelWarning?.()
     for (const server of this.#servers.splice(0)) {
       const closed = new Promise((resolve) => server.close(resolve))
       server.closeAllConnections()

@@ -46,7 +46,7 @@ function integerAt(args: CommandArguments, at: number): number {
 
 /** The cursor before the first change that is kept. `undefined`: history is off, which the read will tell. */
 function oldestOf({ node }: Session): string | undefined {
-  const { catalog } = node.router.history
+  const { catalog } = node.router.ground
   return catalog?.history && cursorAfter(catalog, catalog.history.since)
 }
 
@@ -68,13 +68,13 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
   if (count > streamsMax) throw new RangeError(`XREAD takes at most ${streamsMax} streams`)
   const selections = Array.from({ length: count }, (_, i) => selectionOf(session, args, at + 1 + i))
   const ending = new AbortController()
-  const deadlineMs = performance.now() + waitMs
+  const deadlineMs = session.node.monotonic() + waitMs
   const found: [name: Uint8Array, page: HistoryPage][] = []
   const follow = async (selection: HistoryRequest, i: number) => {
     const id = args.text(at + 1 + count + i)
     let since = id === '$' ? await now(session, selection) : /^0(-0)?$/.test(id) ? oldestOf(session) : id
     for (;;) {
-      const restMs = waitMs === 0 ? 0 : Math.max(1, deadlineMs - performance.now())
+      const restMs = waitMs === 0 ? 0 : Math.max(1, deadlineMs - session.node.monotonic())
       const page = await readHistory(session, { ...selection, since, limit, waitMs: restMs, signal: ending.signal })
       if (page.changes.length > 0) found[i] = [args.view(at + 1 + i), page]
       if (page.changes.length > 0 || page.isNewest || session.closed) break

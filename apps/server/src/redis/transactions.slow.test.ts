@@ -17,7 +17,10 @@ let alonePort: number
 
 function serverWith(partitions: object): RespServer {
   const store = new MemoryStore()
-  const router = new Router({ store, partitions: { node: {}, serve() {}, ...partitions } as unknown as Partitions })
+  const router = new Router({
+    store,
+    partitions: { node: {}, catalogListeners: [], serve() {}, ...partitions } as unknown as Partitions,
+  })
   return new RespServer({ store, router })
 }
 

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { WriteCopies } from '../routing/write-copies.js'
 import type { CommandSpec, Reply } from './command.js'
@@ -6,8 +5,6 @@ import { integerArgument } from './command-replies.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { type Session, writeState } from './session.js'
 
-/** Longer timers do not exist. */
-const timeoutMsMax = 2 ** 31 - 1
 /** The leaders are asked again after 1 ms, then less and less often. */
 const pauseMsMax = 100
 
@@ -57,7 +54,9 @@ function wait(session: Session, args: CommandArguments, out: ReplyWriter): Promi
   const wish = wishOf(args, out)
   if (wish === undefined) return undefined
   if (!wish.onDisk) return void replyOf(session, wish)(out)
-  return endsInTime(session.node.store.sync(), wish).then((isSynced) => replyOf(session, wish, Number(isSynced)))
+  return endsInTime(session, session.node.store.sync(), wish).then((isSynced) =>
+    replyOf(session, wish, Number(isSynced)),
+  )
 }
 
 function waitInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
@@ -67,10 +66,10 @@ function waitInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   return waitForCopies(session, wish)
 }
 
-function endsInTime(work: Promise<void>, { timeoutMs }: Wish): Promise<boolean> {
+function endsInTime({ node }: Session, work: Promise<void>, { timeoutMs }: Wish): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const timer = timeoutMs === 0 ? undefined : setTimeout(resolve, Math.min(timeoutMs, timeoutMsMax), false)
-    void work.then(() => resolve(true), reject).finally(() => clearTimeout(timer))
+    const cancel = timeoutMs === 0 ? undefined : node.router.runtime.after(timeoutMs, () => resolve(false))
+    void work.then(() => resolve(true), reject).finally(cancel)
   })
 }
 
@@ -85,10 +84,10 @@ async function waitForCopies(session: Session, wish: Wish): Promise<Reply> {
     for (let pauseMs = 1; !copies.isEnded && !session.closed; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
       await copies.update()
       if (isEnough(copies.counts) || copies.areComplete || session.link.isClosing) return
-      await sleep(pauseMs)
+      await node.router.runtime.sleep(pauseMs)
     }
   }
-  await endsInTime(ask(), wish)
+  await endsInTime(session, ask(), wish)
   copies.isEnded = true
   for (const partition of written) if (copies.isComplete(partition)) writeStates[partition] = reached
   return replyOf(session, wish, ...copies.counts)

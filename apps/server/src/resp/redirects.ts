@@ -74,6 +74,7 @@ export class Redirects implements Redirector {
       replies.answered(place, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`))
     }
     // Sockets are read between the timer and the immediate.
-    setTimeout(() => setImmediate(decide), holdMs)
+    const { runtime } = this.#session.node.router
+    runtime.after(holdMs, () => runtime.soon(decide))
   }
 }

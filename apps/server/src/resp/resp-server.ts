@@ -1,11 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { performance } from 'node:perf_hooks'
-import { setImmediate, setTimeout } from 'node:timers/promises'
 import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
+import { type Cancel, every } from '@caskade/engine/internal'
 import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
@@ -37,7 +36,6 @@ import { kind } from '../routing/operation-kinds.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Router } from '../routing/router.js'
 import { currentSlotMap } from '../routing/slot-map.js'
-import { answerAboutCopies, type CopiesQuestion, type SyncQuestion } from '../routing/write-copies.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { RespConnection } from './resp-connection.js'
 
@@ -80,11 +78,13 @@ export class RespServer {
   readonly #servers: Server[] = []
   readonly #out: ReplyWriter
   readonly #connections = new Map<number, RespConnection>()
+  readonly #ownsRouter: boolean
   #nextId = 1
-  #sweeper: NodeJS.Timeout | undefined
+  #cancelSweeper: Cancel | undefined
 
   constructor(options: RespServerOptions) {
-    const { store, password, router = new Router({ store }) } = options
+    const onWarning = (event: string, { message }: Error) => options.onEvent?.('warn', event, { reason: message })
+    const { store, password, router = new Router({ store, onWarning }) } = options
     const { partitions } = router
     const valueBytesMax = options.valueBytesMax ?? 8 * 1024 * 1024
     if (!(valueBytesMax > keyBytesMax && valueBytesMax <= storeValueBytesMax))
@@ -94,8 +94,8 @@ export class RespServer {
     limits.outputBytesMax = Math.max(limits.outputBytesMax, 2 * valueBytesMax)
     // With less, the socket would never emit 'drain'.
     limits.outputBytesSoft = Math.max(limits.outputBytesSoft, outputBytesSoftMin)
-    const random = options.random ?? Math.random
-    const machineClock = options.clock ?? Date.now
+    const random = options.random ?? (() => router.runtime.random())
+    const machineClock = options.clock ?? (() => router.runtime.wallMs())
     // Commands count a time to live from it, so it must not go back either.
     const clock = store.clock.now
     const slowLog = new SlowLog()
@@ -128,7 +128,7 @@ export class RespServer {
       notifications,
       effects: router.effects,
       clock,
-      monotonic: () => performance.now(),
+      monotonic: () => router.runtime.nowMs(),
       random,
       limits,
       users,
@@ -158,7 +158,7 @@ export class RespServer {
       port: 0,
       host: '',
       now: clock(),
-      mark: performance.now(),
+      mark: router.runtime.nowMs(),
       clientBytes: 0,
       evict: () => this.#evict(),
       slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
@@ -169,9 +169,7 @@ export class RespServer {
     router.serve({ run: commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
     if (partitions !== undefined) this.#serveOtherNodes(partitions)
     notifications.adopt({ classes, setAt: 0 })
-    router.garbage.start((reason) =>
-      this.#node.onEvent('warn', 'pages of deleted collections are not removed yet', { reason }),
-    )
+    this.#ownsRouter = options.router === undefined
     this.#out = new ReplyWriter(limits.outputBytesMax)
   }
 
@@ -187,8 +185,6 @@ export class RespServer {
       .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
       .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
-      .set('copies', (question: CopiesQuestion) => answerAboutCopies(partitions, question))
-      .set('sync', ({ ticket }: SyncQuestion) => partitions.node.strong?.syncJournals(ticket))
   }
 
   get counters(): Readonly<RespCounters> {
@@ -250,7 +246,7 @@ export class RespServer {
     const opened = await this.#listen(port, host, false, tls)
     if (tls === undefined) this.#node.port = opened
     this.#node.host = host
-    this.#sweeper ??= setInterval(() => this.#sweep(), sweepMs).unref()
+    this.#cancelSweeper ??= every(this.#node.router.runtime, sweepMs, () => this.#sweep())
     return { port: opened, host }
   }
 
@@ -280,28 +276,23 @@ export class RespServer {
    * read their replies after `drainMs` are closed anyway. A second call with 0 closes all at once.
    */
   async close(drainMs: number = defaultDrainMs): Promise<void> {
-    clearInterval(this.#sweeper)
+    this.#cancelSweeper?.()
     this.#node.notifications.stopExpiries()
-    this.#node.router.garbage.stop()
+    const { router } = this.#node
+    if (this.#ownsRouter) router.garbage.stop()
     if (this.#servers.length === 0) {
       if (drainMs === 0) for (const connection of [...this.#connections.values()]) connection.kill()
       return
     }
     const closed = Promise.all(this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve))))
     // Reads what the kernel has already received.
-    await setImmediate()
-    await setImmediate()
+    await router.runtime.nextTurn()
+    await router.runtime.nextTurn()
     for (const connection of [...this.#connections.values()]) connection.shutDown()
-    const enough = new AbortController()
-    const late = setTimeout(drainMs, undefined, { signal: enough.signal }).then(
-      () => {
-        for (const connection of [...this.#connections.values()]) connection.kill()
-      },
-      () => {},
-    )
-    await closed
-    enough.abort()
-    await late
+    const killAll = () => {
+      for (const connection of [...this.#connections.values()]) connection.kill()
+    }
+    await closed.finally(router.runtime.after(drainMs, killAll, true))
   }
 
   /** Commands get an error with this reason, and subscribers must look for another node. `undefined`: they run again. */

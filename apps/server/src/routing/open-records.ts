@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
+import { every } from '@caskade/engine/internal'
 import { hasOwnClusterSecret, peerSecretOf } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
@@ -35,7 +36,7 @@ export async function openRecords(
   // The other nodes count on what a member has stored, so it ends. A node alone still serves reads.
   const onFilesLost = ({ name, details }: StoreEvent) => {
     if (name !== 'files-lost') return
-    setImmediate(() => {
+    config.runtime.soon(() => {
       if (member?.isAlone === false) endMember(log, new Error(String(details.reason)))
     })
   }
@@ -51,6 +52,7 @@ export async function openRecords(
       mmap: config.mmap,
       encryption: config.encryption,
       clock: config.clock,
+      runtime: config.runtime,
       uniqueVersions: true,
       staggersFlushes: true,
       blocksWriters: false,
@@ -88,11 +90,11 @@ export async function openRecords(
     member = partitions.node
     // After a power cut the store keeps only what the journals have, so its own syncs are not enough.
     const syncJournals = () => partitions.node.strong?.syncJournals()
-    const syncing =
-      config.durability === 'interval' ? setInterval(syncJournals, config.syncIntervalMs).unref() : undefined
+    const stopSyncing =
+      config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
     const closeStore = () => {
       member = undefined
-      clearInterval(syncing)
+      stopSyncing?.()
       return partitions.close()
     }
     return { store: partitions.node.records, partitions, closeStore }
@@ -123,6 +125,7 @@ function watchingPeerPort(opened: OpenRecords, config: NodeConfig, { stranger }:
       secret: peerSecretOf(config),
       listen: { host: config.peerHost, port: config.peerPort! },
       stranger,
+      runtime: config.runtime,
       sink: { event: (name, details) => peerLog('warn', details, name) },
     },
     closing.signal,
@@ -168,14 +171,14 @@ async function openPartitions(
   log: Logger,
   { stranger, waits }: Start,
 ): Promise<Partitions> {
-  const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock)
+  const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock, config.runtime)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
-  partitions.onEvent = (name, details) => peerLog('warn', details, name)
   partitions.node = await RunningNode.open({
     directory,
     openRecords: open,
     recordsDirectory: dirname(directory),
     clock: config.clock,
+    runtime: config.runtime,
     ...config.testCluster,
     signal: config.signal,
     stranger,

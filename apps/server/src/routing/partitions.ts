@@ -125,17 +125,13 @@ export class Partitions {
   /** While a connection submits commands: an overdue one before them has got more time, and still no answer. */
   hasWaitedInVain = false
   readonly requestTimeoutMs: number
-  /** Called with each new topology, before the node has it. */
-  onAdopted: (() => void) | undefined
-  /** The same, with its catalog. */
-  onCatalog: ((catalog: Catalog | undefined) => void) | undefined
+  /** Called with the catalog of each new topology, before the node has it. */
+  readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this node, which has been alone, begins to join others. */
   onJoining: (() => void) | undefined
   /** What the command sees that `runHere` is running. */
   running: PartitionStore | undefined
   isClosed = false
-  /** For the log. */
-  onEvent: (name: string, details: Record<string, string>) => void = () => {}
 
   /** A command without an answer after `timeoutMs` gets an error. */
   constructor(count: number, timeoutMs: number, clock: () => number, runtime: Runtime = realRuntime) {
@@ -192,8 +188,7 @@ export class Partitions {
   adopt(topology: Topology): void {
     this.buckets = topology.prefixes && new BucketTable(topology)
     this.bucketChanges.adopted()
-    this.onAdopted?.()
-    this.onCatalog?.(topology.catalog?.value)
+    for (const listener of this.catalogListeners) listener(topology.catalog?.value)
   }
 
   close(): Promise<void> {

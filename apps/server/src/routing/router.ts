@@ -1,6 +1,6 @@
 import type { Level } from '@caskade/cluster'
 import type { Entry, Store } from '@caskade/engine'
-import { type Runtime, realRuntime } from '@caskade/engine/internal'
+import { Collector, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { BucketTable, MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { encodeMembersRead, readWithMembers } from '../keyspace/collection-read.js'
 import { checkConditions } from '../keyspace/condition.js'
@@ -13,11 +13,11 @@ import { AloneRoute } from './alone-route.js'
 import { answerBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
-import { GarbageCollector } from './collections/garbage-collector.js'
 import { contextFrom } from './context-text.js'
-import { NodeIndexes } from './indexes/node-indexes.js'
 import { checkedWrites, MultiMasterRoute, type Quorum, type QuorumWrite, type Written } from './multi-master-route.js'
+import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
+import { NodeIndexes } from './node-indexes.js'
 import { indexesByPartition, type ListedRange, type Partitions, type Services } from './partitions.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
@@ -30,6 +30,10 @@ export interface RouterOptions {
   readonly partitions?: Partitions | undefined
   /** How many there are, or would be. */
   readonly partitionCount?: number
+  /** Default: that of `partitions`, or real time. */
+  readonly runtime?: Runtime | undefined
+  /** A background task has failed, and will try again. */
+  readonly onWarning?: (event: string, error: Error) => void
 }
 
 /** What a level means for a read in a strong bucket: it promises at least as much. */
@@ -49,26 +53,30 @@ export class Router {
   readonly store: Store
   readonly partitions: Partitions | undefined
   readonly runtime: Runtime
-  readonly traffic = new Traffic()
+  readonly ground: NodeGround
+  readonly traffic: Traffic
   readonly effects: Effects
   readonly indexes: NodeIndexes
   readonly history: NodeHistory
-  readonly garbage: GarbageCollector = new GarbageCollector(this)
+  readonly garbage: Collector
   /** These two are absent if this node can have no others. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
   readonly #alone: AloneRoute
   #observer: KeyObserver = { isOn: false, observe: unobserved, flushed() {} }
 
-  constructor({ store, partitions, partitionCount = 1 }: RouterOptions) {
+  constructor({ store, partitions, partitionCount = 1, runtime, onWarning }: RouterOptions) {
     const observer = () => this.#observer
     this.store = store
     this.partitions = partitions
-    this.runtime = partitions?.runtime ?? realRuntime
+    this.runtime = runtime ?? partitions?.runtime ?? realRuntime
+    this.ground = new NodeGround(store, partitions, this.runtime)
+    this.traffic = new Traffic(this.runtime)
+    this.garbage = new Collector(this.ground, (error) => onWarning?.('pages-not-removed', error))
     this.effects = partitions?.effects ?? new Effects()
-    this.history = new NodeHistory(store, partitions)
+    this.history = new NodeHistory(this.ground, partitions)
     this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
-    this.indexes = new NodeIndexes(store, partitions, this.history)
+    this.indexes = new NodeIndexes(this.ground, partitions, (error) => onWarning?.('index-not-built', error))
     this.strong = partitions && new StrongRoute(partitions)
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer)
   }

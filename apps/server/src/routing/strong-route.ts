@@ -278,7 +278,7 @@ export class StrongRoute implements Route {
   async clear(database: number | undefined): Promise<Uint8Array | undefined> {
     const partitions = this.#partitions
     const name = Buffer.from('DEL')
-    const steps = new WriteSteps()
+    const steps = new WriteSteps(this.#partitions.runtime)
     let failure: Uint8Array | undefined
     for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
       const { records, last }: ListedPage = await partitions.list({ after, database, limit: deletedAtOnce })

@@ -1,3 +1,4 @@
+import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { CommandStatistics } from './command-statistics.js'
 import { kindNames } from './operation-kinds.js'
 
@@ -23,6 +24,11 @@ export class Traffic {
   #untilSample = 1
   /** Since `takeKeys`, as the samples tell. */
   #operations = 0
+  readonly #runtime: Runtime
+
+  constructor(runtime: Runtime = realRuntime) {
+    this.#runtime = runtime
+  }
 
   /** Counts an operation. True: pass its key to `sample`. */
   wantsKey(): boolean {
@@ -41,7 +47,7 @@ export class Traffic {
 
   /** A fixed distance would always hit the same key of a client that repeats its commands. */
   #skip(): void {
-    this.#untilSample = (1 + Math.random() * (2 * this.#gap - 1)) | 0
+    this.#untilSample = (1 + this.#runtime.random() * (2 * this.#gap - 1)) | 0
   }
 
   takeKeys(): KeySample[] {

@@ -1,14 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Catalog, CatalogUser } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
+import { asRequestError } from './node-ground.js'
 import type { Partitions } from './partitions.js'
 import type { Router } from './router.js'
 
 const usersMax = 1000
 /** As JSON. It leaves room for the rest of a cluster's catalog. */
 const usersBytesMax = 768 << 10
-/** So long a change waits for a node that is considered alive and does not confirm it. */
-const spreadMs = 15_000
 
 export const sharedSecretProblem =
   'a cluster with users needs a secret that its clients do not know, or they could join it as nodes: ' +
@@ -24,7 +22,7 @@ const whileJoining: CatalogUser = {
 
 export type Edit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
 
-/** Where the users are kept: in the catalog of the store while the node is alone, then in that of the cluster. */
+/** The users in the catalog. */
 export class UserCatalog {
   readonly #router: Router
   readonly #hasOwnSecret: boolean
@@ -35,25 +33,22 @@ export class UserCatalog {
     this.#router = router
     this.#hasOwnSecret = hasOwnSecret
     this.#onChange = onChange
-    const { partitions } = router
-    if (partitions === undefined) return
-    partitions.onCatalog = (catalog) => onChange(catalog?.users ?? [])
+    const { ground, partitions } = router
+    ground.onChange((catalog) => onChange(catalog?.users ?? []))
     // A cluster with another kind of secret has no users.
-    if (hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
+    if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
   }
 
   /** Commands would wait until the node has joined, and then run with rights that the cluster may not give. */
   async #join(partitions: Partitions): Promise<void> {
     this.#onChange([whileJoining])
     while (partitions.areShared && partitions.node.topology === undefined && !partitions.isClosed)
-      await sleep(100, undefined, { ref: false })
+      await partitions.runtime.sleep(100)
     if (!partitions.areShared) this.#onChange(this.users)
   }
 
   get users(): readonly CatalogUser[] {
-    const { partitions, store } = this.#router
-    const { topology } = partitions?.node ?? {}
-    return (topology === undefined ? (store.bareCatalog ?? store.catalog) : topology.catalog)?.value?.users ?? []
+    return this.#router.ground.catalog?.users ?? []
   }
 
   get #admitsClientsAsNodes(): boolean {
@@ -67,7 +62,7 @@ export class UserCatalog {
 
   /** Resolves when the result is on disk, and in force at all living nodes. `edit` is called several times. */
   async change(edit: Edit): Promise<void> {
-    const { history, store, partitions } = this.#router
+    const { ground, partitions } = this.#router
     const isShared = partitions?.areShared === true
     // Before the first catalog is written, which earlier releases cannot read.
     const tried = this.#checked(edit, this.users)
@@ -78,11 +73,7 @@ export class UserCatalog {
       users: this.#checked(edit, catalog.users ?? []),
       userChanges: (catalog.userChanges ?? 0) + 1,
     })
-    const changed =
-      (isShared ? undefined : store.bareCatalog?.change(editCatalog)) ?? history.changeCatalog(editCatalog)
-    if (!isShared) this.#onChange(this.users)
-    await changed
-    if (partitions?.areShared === true) await this.#spread()
+    await ground.change(editCatalog, true).then(ground.spread).catch(asRequestError)
   }
 
   #checked(edit: Edit, before: readonly CatalogUser[]): readonly CatalogUser[] {
@@ -94,25 +85,5 @@ export class UserCatalog {
     if (Buffer.byteLength(JSON.stringify(users)) > usersBytesMax)
       throw refusal(`the rules of all users take at most ${usersBytesMax} bytes: use fewer or shorter patterns`)
     return users
-  }
-
-  async #spread(): Promise<void> {
-    const partitions = this.#router.partitions!
-    const { revision } = partitions.node.topology!.catalog!
-    const confirmed = new Set<number>()
-    const missing = () => partitions.livingOthers.filter((node) => !confirmed.has(node))
-    const ask = async (node: number) => {
-      const known = await partitions.askNode<number>(node, { about: 'catalog-revision' })
-      if (known !== undefined && known >= revision) confirmed.add(node)
-    }
-    for (const deadlineMs = performance.now() + spreadMs; ; await sleep(10)) {
-      await Promise.all(missing().map(ask))
-      if (missing().length === 0 && !partitions.isClosed) return
-      if (performance.now() > deadlineMs || partitions.isClosed)
-        throw new RequestError(
-          'CASKADE_UNCERTAIN',
-          'the change is stored, but not all living nodes have confirmed it: repeat it to be sure',
-        )
-    }
   }
 }

@@ -1,8 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { indexesByPartition, type Partitions } from './partitions.js'
 
 /** Asks a leader which other owners have the entries of partitions up to a number. 0: all that are committed now. */
-export interface CopiesQuestion {
+interface CopiesQuestion {
   readonly entries: readonly (readonly [partition: number, number: number])[]
 }
 
@@ -10,7 +9,7 @@ export interface CopiesQuestion {
 type CopiesAnswer = ({ number: number; followers: number[] } | null)[]
 
 /** Asks a node to sync its journals up to a ticket. Absent: all that they have now. */
-export interface SyncQuestion {
+interface SyncQuestion {
   readonly ticket?: number
 }
 
@@ -19,8 +18,16 @@ interface SyncAnswer {
   readonly isSynced: boolean
 }
 
-export const answerAboutCopies = ({ node }: Partitions, { entries }: CopiesQuestion): CopiesAnswer =>
-  entries.map(([partition, number]) => node.strong?.copies(partition, number) ?? null)
+/** From now on this node answers both questions. */
+export function answerAboutCopies({ node, topics }: Partitions): void {
+  topics
+    .set(
+      'copies',
+      ({ entries }: CopiesQuestion): CopiesAnswer =>
+        entries.map(([partition, number]) => node.strong?.copies(partition, number) ?? null),
+    )
+    .set('sync', ({ ticket }: SyncQuestion) => node.strong?.syncJournals(ticket))
+}
 
 /** What is known of the writes to a partition. */
 interface Progress {
@@ -96,7 +103,7 @@ export class WriteCopies {
   async #sync(node: number): Promise<boolean> {
     let answer = await this.#ask<SyncAnswer>(node, 'sync', {})
     while (answer?.isSynced === false && !this.isEnded) {
-      await sleep(syncPollMs)
+      await this.#partitions.runtime.sleep(syncPollMs)
       answer = await this.#ask<SyncAnswer>(node, 'sync', { ticket: answer.ticket })
     }
     return answer?.isSynced === true

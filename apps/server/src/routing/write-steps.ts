@@ -1,3 +1,4 @@
+import type { Runtime } from '@caskade/engine/internal'
 import type { RequestError } from '../keyspace/request-error.js'
 
 const firstCount = 16
@@ -9,17 +10,22 @@ const stepMs = 100
  * short, and each later one follows the time of the one before.
  */
 export class WriteSteps {
+  readonly #runtime: Runtime
   #count = firstCount
   /** About the time of the network and the disks. */
   #quickestMs = Number.POSITIVE_INFINITY
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
 
   /** `write`: see `orInHalves`. */
   async run<T>(items: readonly T[], write: (some: readonly T[]) => Promise<unknown>): Promise<void> {
     for (let at = 0; at < items.length; ) {
       const some = items.slice(at, at + this.#count)
-      const startMs = performance.now()
+      const startMs = this.#runtime.nowMs()
       await orInHalves(some, write)
-      const tookMs = performance.now() - startMs
+      const tookMs = this.#runtime.nowMs() - startMs
       this.#quickestMs = Math.min(this.#quickestMs, tookMs)
       const ms = tookMs - this.#quickestMs
       if (ms > 2 * stepMs) this.#count = Math.max(firstCount, some.length >> 1)

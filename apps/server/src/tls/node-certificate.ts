@@ -1,5 +1,6 @@
 import { constants, X509Certificate } from 'node:crypto'
 import type { Server, TlsOptions } from 'node:tls'
+import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import { ConfigError } from '../config/config-error.js'
 import { checkRenewal, type Pems, readPems } from '../config/pem-files.js'
 import type { TlsConfig } from '../config/tls-config.js'
@@ -20,13 +21,13 @@ export class NodeCertificate {
   readonly #log: Logger
   readonly #logRefusal: ReturnType<typeof limitRepeats>
   readonly #servers = new Set<Server>()
-  readonly #timers: NodeJS.Timeout[]
+  readonly #timers: Cancel[]
   #pems: Pems
   /** Why the files were not taken at the last look. */
   #failure = ''
 
   /** @throws ConfigError */
-  constructor(config: TlsConfig, node: { maxClients: number; clock: () => number }, log: Logger) {
+  constructor(config: TlsConfig, node: { maxClients: number; clock: () => number; runtime: Runtime }, log: Logger) {
     const { clients = 'off', caFile } = config
     if (clients !== 'off' && caFile === undefined) throw new ConfigError(`--tls-clients ${clients} needs --tls-ca-file`)
     this.#config = clients === 'off' ? { ...config, caFile: undefined } : config
@@ -35,8 +36,10 @@ export class NodeCertificate {
     this.#log = log
     this.#logRefusal = limitRepeats(log)
     this.#pems = readPems(this.#config)
-    this.#timers = [setInterval(() => this.reload(false), lookMs), setInterval(() => this.#remind(), remindMs)]
-    for (const timer of this.#timers) timer.unref()
+    this.#timers = [
+      every(node.runtime, lookMs, () => this.reload(false)),
+      every(node.runtime, remindMs, () => this.#remind()),
+    ]
   }
 
   get certificate(): X509Certificate {
@@ -101,6 +104,6 @@ export class NodeCertificate {
   }
 
   close(): void {
-    for (const timer of this.#timers) clearInterval(timer)
+    for (const cancel of this.#timers) cancel()
   }
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type Runtime, sleepUnless } from '@caskade/engine/internal'
 import type { Founding, NewCard, NodeCard } from '../node/node-card.js'
 import { type Answer, nextStep, type StartStep, waitsForFounders } from '../node/start-policy.js'
 import { type Address, addressFrom } from './address.js'
@@ -27,11 +27,14 @@ export interface ClusterEntryParts {
 export class ClusterEntry {
   #card: NewCard
   readonly #parts: ClusterEntryParts
-  readonly #startMs = performance.now()
+  readonly #runtime: Runtime
+  readonly #startMs: number
   #caller: { readonly address: Address; readonly atMs: number } | undefined
 
   constructor(parts: ClusterEntryParts) {
     this.#parts = parts
+    this.#runtime = parts.transport.runtime
+    this.#startMs = this.#runtime.nowMs()
     this.#card = parts.card
   }
 
@@ -41,7 +44,7 @@ export class ClusterEntry {
 
   visited(caller: NodeCard): void {
     const address = caller.state === 'member' && caller.members.length > 0 ? addressFrom(caller.address) : undefined
-    if (address !== undefined) this.#caller = { address, atMs: performance.now() }
+    if (address !== undefined) this.#caller = { address, atMs: this.#runtime.nowMs() }
   }
 
   /** Rejects when `signal` is aborted, and with a RangeError if the node cannot join. */
@@ -49,7 +52,7 @@ export class ClusterEntry {
     const aborted = once(signal, 'abort').then((): [Answer[], Answer[]] => [[], []])
     for (;;) {
       signal.throwIfAborted()
-      const hasListened = performance.now() - this.#startMs >= callsMs
+      const hasListened = this.#runtime.nowMs() - this.#startMs >= callsMs
       const [answers, callers] = await Promise.race([this.#ask(), aborted])
       signal.throwIfAborted()
       const step = nextStep(
@@ -69,7 +72,7 @@ export class ClusterEntry {
           if ('failure' in answer)
             this.#parts.event('member-not-reached', { address: answer.entry, reason: answer.failure })
       }
-      await sleep(askAgainMs, undefined, { signal }).catch(() => {})
+      await sleepUnless(this.#runtime, askAgainMs, signal)
     }
   }
 
@@ -77,7 +80,7 @@ export class ClusterEntry {
     const { transport, join } = this.#parts
     const answers = await askList(transport, join)
     const caller = this.#caller
-    const isCalled = caller !== undefined && performance.now() - caller.atMs < callerMs
+    const isCalled = caller !== undefined && this.#runtime.nowMs() - caller.atMs < callerMs
     return [answers, await askList(transport, isCalled ? [caller.address] : [])]
   }
 }

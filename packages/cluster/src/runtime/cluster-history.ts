@@ -1,8 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  CaskadeError,
+  type CaskadeError,
   type Catalog,
-  type CatalogHistory,
   checkHistorySettings,
   comparePositions,
   endOfTime,
@@ -15,28 +13,33 @@ import {
   type HistoryStatus,
   historyOff,
   historyStatusOf,
-  newCatalog,
   type SourcePage,
   type StoreHistory,
   timeOfHistoryKey,
   wallMsOf,
   withHistory,
 } from '@caskade/engine'
-import { begunAt, newTimelineId } from '@caskade/engine/internal'
-import type { TopologyChange } from '../coordination/topology-change.js'
-import type { ChangeResult } from '../coordination/topology-change-request.js'
+import {
+  type AddedTask,
+  begunAt,
+  type CatalogEdit,
+  newTimelineId,
+  type Round,
+  type Tasks,
+  Trimmer,
+  until,
+} from '@caskade/engine/internal'
+import { catalogProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { historyPageOf, historyRange } from '../strong/commands/history-pages.js'
 import type { ListedPage } from '../strong/commands/listing.js'
-import type { PageRange } from '../strong/commands/page-format.js'
+import { ClusterCatalog, unavailable } from './cluster-catalog.js'
 import type { EngineStrongStore } from './engine-strong-store.js'
-import { HistoryTimes, type TimesNode } from './history-times.js'
+import { HistoryTimes } from './history-times.js'
+import type { NodeRequests } from './node-requests.js'
 
-/** What the history needs of a `RunningNode`. */
-export interface HistoryNode extends TimesNode {
-  list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined>
-  change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult>
-}
+/** What the history needs of the records of a member. */
+export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' | 'derivedBytes'>
 
 /** While readers wait, the leaders are asked so often. */
 const pollMs = 20
@@ -47,45 +50,48 @@ const trimEveryMs = 5000
 /** After history is switched off, a node that is behind may still apply entries with history records for so long. */
 const lateMs = 10_000
 
-const unavailable = (why: string) => new CaskadeError('CASKADE_UNAVAILABLE', why)
-
-/** The catalog and the history of a cluster, at one member: docs/cluster/history.md. */
+/** The history of a cluster, at one member: docs/cluster/history.md. */
 export class ClusterHistory implements StoreHistory {
-  readonly times: HistoryTimes
-  readonly #node: HistoryNode
-  readonly #store: EngineStrongStore
+  readonly sharedCatalog: ClusterCatalog
+  readonly #times: HistoryTimes
+  readonly #node: NodeRequests
+  readonly #store: HistoryRecords
+  readonly #tasks: Tasks
   readonly #feed: HistoryFeed
   readonly #space: HistorySpace
-  readonly #warn: (reason: string) => void
+  readonly #warn: (error: Error) => void
   /** The latest time that this node has seen closed. */
   #closed = 0
   #polledAtMs = 0
-  #timer: NodeJS.Timeout | undefined
-  readonly #running = new Set<string>()
+  #added: AddedTask[] | undefined
   /** The revision of the catalog at the last look, and since when it is that. */
   #seen = { revision: 0, atMs: 0 }
-  #isClosed = false
 
-  constructor(node: HistoryNode, store: EngineStrongStore, warn: (reason: string) => void) {
+  constructor(node: NodeRequests, store: HistoryRecords, tasks: Tasks, warn: (error: Error) => void) {
     this.#node = node
     this.#store = store
     this.#warn = warn
-    this.times = new HistoryTimes(node, store.records, (edit) => this.changeCatalog(edit))
-    this.#space = new HistorySpace(store.records, (lower, upper) => store.removeRange(lower, upper))
-    this.#feed = new HistoryFeed({
-      get catalog() {
-        return node.topology?.catalog?.value
+    this.#tasks = tasks
+    this.sharedCatalog = new ClusterCatalog(node)
+    this.#times = new HistoryTimes(node, store.records, this.sharedCatalog)
+    this.#space = new HistorySpace(store.records, (lower, upper) => node.isClosed || store.removeRange(lower, upper))
+    this.#feed = new HistoryFeed(
+      {
+        get catalog() {
+          return node.topology?.catalog?.value
+        },
+        read: (after, pageBytes) => this.#read(after, pageBytes),
+        pause: async () => {
+          await this.#node.runtime.sleep(Math.max(1, this.#polledAtMs + pollMs - this.#node.runtime.nowMs()))
+          this.#polledAtMs = this.#node.runtime.nowMs()
+        },
       },
-      read: (after, pageBytes) => this.#read(after, pageBytes),
-      pause: async () => {
-        await sleep(Math.max(1, this.#polledAtMs + pollMs - performance.now()))
-        this.#polledAtMs = performance.now()
-      },
-    })
+      node.runtime,
+    )
   }
 
   get catalog(): Catalog | undefined {
-    return this.#node.topology?.catalog?.value
+    return this.sharedCatalog.value
   }
 
   /** See `StoreCatalog.figures`. */
@@ -96,24 +102,14 @@ export class ClusterHistory implements StoreHistory {
 
   // The catalog
 
-  /** Resolves when this node has the result of `edit`, which is called again if another change came first. */
-  async changeCatalog(edit: (catalog: Catalog) => Catalog): Promise<void> {
-    for (const deadlineMs = performance.now() + 2 * changeMs; performance.now() < deadlineMs && !this.#isClosed; ) {
-      const { revision = 0, value: before = newCatalog() } = this.#node.topology?.catalog ?? {}
-      const value = edit(before)
-      if (revision > 0 && JSON.stringify(value) === JSON.stringify(before)) return
-      const result = await this.#node.change({ type: 'setCatalog', revision, value }, changeMs)
-      if (result.status === 'ok') {
-        while (this.#node.topology!.epoch < result.epoch && !this.#isClosed) await sleep(5)
-        return
-      }
-      const { code, message } = result
-      if (code === 'CASKADE_UPGRADE_NEEDED' || code === 'CASKADE_UNCERTAIN') throw new CaskadeError(code, message)
-      if (code !== 'CASKADE_MOVE_CONFLICT')
-        throw code === 'CASKADE_TOO_MANY' ? new RangeError(message) : unavailable(message)
-      await sleep(20 * Math.random())
-    }
-    throw unavailable('the catalog was not changed in time: try again')
+  /** See `Ground.change`. */
+  changeCatalog(edit: CatalogEdit): Promise<void> {
+    return this.sharedCatalog.change(edit)
+  }
+
+  /** `undefined`: the question of the other member is about something else. */
+  answer(question: Uint8Array): Uint8Array | undefined {
+    return this.#times.answer(question) ?? this.sharedCatalog.answer(question)
   }
 
   /**
@@ -128,7 +124,7 @@ export class ClusterHistory implements StoreHistory {
 
   async set(settings: Partial<HistorySettings> | false): Promise<void> {
     checkHistorySettings(settings)
-    if (settings === false && (this.#node.topology?.protocol ?? 0) < 6) return
+    if (settings === false && (this.#node.topology?.protocol ?? 0) < catalogProtocol) return
     // Always a change: another node may have made one a moment ago, so the copy of this one decides nothing.
     await this.changeCatalog((catalog) => {
       const changed = withHistory(catalog, settings, 0)
@@ -151,19 +147,21 @@ export class ClusterHistory implements StoreHistory {
       const since = Math.max(latest, historyEnd ?? 0)
       return {
         ...catalog,
-        history: this.times.areKept ? begunAt(history, since, newTimelineId()) : { ...history, since },
+        history: this.#times.areKept
+          ? begunAt(history, since, newTimelineId(this.#node.runtime))
+          : { ...history, since },
       }
     })
     // Somebody has switched it again meanwhile.
     await this.#finishSwitch()
   }
 
-  /** Clocks differ, so the first moment of the history may not be closed at once. */
+  /** Clocks differ, so the first moment of the history may not be closed at once. If that takes long, readers are told why. */
   async #untilReadable(): Promise<void> {
-    for (const deadlineMs = performance.now() + changeMs; performance.now() < deadlineMs; await sleep(pollMs)) {
+    await until(this.#node.runtime, { timeoutMs: changeMs, everyMs: pollMs }, async () => {
       this.#closed = Math.max(this.#closed, endOfListing(await this.#list(undefined, 0, changeMs)))
-      if (this.#closed >= (this.catalog?.history?.since ?? 0)) return
-    }
+      return this.#closed >= (this.catalog?.history?.since ?? 0)
+    })
   }
 
   // Reading
@@ -176,15 +174,17 @@ export class ClusterHistory implements StoreHistory {
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
     // The client may know more than this node: history may have been switched on through another one a moment ago.
-    for (let waits = 0; waits < 25 && !this.catalog?.history?.since; waits++) await sleep(pollMs)
-    if (!this.#isClosed) await this.times.join()
+    if (!this.catalog?.history?.since) await this.sharedCatalog.catchUp()
+    if (!this.#node.isClosed) await this.#times.join()
     return this.#feed.read(request)
   }
 
   async #list(after: HistoryPosition | undefined, bytesMax: number, timeoutMs: number): Promise<ListedPage> {
-    if (!this.#isClosed) await this.times.join()
-    const revision = this.#node.topology?.catalog?.revision ?? 0
-    const page = this.#isClosed ? undefined : await this.#node.list(historyRange(revision, after, bytesMax), timeoutMs)
+    if (!this.#node.isClosed) await this.#times.join()
+    const { revision } = this.sharedCatalog
+    const page = this.#node.isClosed
+      ? undefined
+      : await this.#node.list(historyRange(revision, after, bytesMax), timeoutMs)
     if (page === undefined) throw unavailable('a partition has no leader, so the history waits: try again')
     return page
   }
@@ -207,70 +207,58 @@ export class ClusterHistory implements StoreHistory {
 
   /** Call it with each topology. */
   adopt({ catalog }: Topology): void {
-    if (catalog === undefined || this.#isClosed) return
-    this.#timer ??= setInterval(() => {
-      this.#begin('retention', () => this.#keep())
-      this.#begin('timeline', () => this.times.join())
-      this.#begin('clocks', () => this.times.noteClockLead())
-    }, 1000).unref()
+    if (catalog === undefined || this.#added !== undefined) return
+    const trimmer = this.#trimmer()
+    const hasHistory = () => this.catalog?.history !== undefined
+    const tasks = [
+      { name: trimmer.name, run: (round: Round) => this.#keep(trimmer, round) },
+      { name: 'timelines', isWanted: hasHistory, run: () => this.#times.join() },
+      { name: 'clock-leads', run: () => this.#times.noteClockLead() },
+    ]
+    const onError = (error: CaskadeError) => error.code === 'CASKADE_UNAVAILABLE' || this.#warn(error)
+    this.#added = tasks.map((task) => this.#tasks.add({ ...task, everyMs: () => 1000, onError }))
   }
 
-  /** Unless it is still running. */
-  #begin(name: string, task: () => Promise<void>): void {
-    if (this.#running.has(name)) return
-    this.#running.add(name)
-    void task()
-      .catch((error: Error) => {
-        if (!this.#isClosed && (error as CaskadeError).code !== 'CASKADE_UNAVAILABLE') this.#warn(error.message)
-      })
-      .finally(() => this.#running.delete(name))
-  }
-
-  async #keep(): Promise<void> {
-    const found = this.#node.topology?.catalog
-    if (found === undefined) return
-    const { revision, value: catalog } = found
-    const { records } = this.#store
+  async #keep(trimmer: Trimmer, round: Round): Promise<void> {
+    const { revision, value: catalog } = this.sharedCatalog
+    if (catalog === undefined) return
     const isNew = revision !== this.#seen.revision
-    if (isNew) this.#seen = { revision, atMs: performance.now() }
-    const ageMs = performance.now() - this.#seen.atMs
-    const { history, historyEnd } = catalog
-    const isDiskFull = history !== undefined && records.stats().writesRefused !== undefined
+    if (isNew) this.#seen = { revision, atMs: this.#node.runtime.nowMs() }
+    if ((catalog.history?.since ?? catalog.historyEnd) === 0) return isNew ? undefined : this.#finishSwitch()
     this.#space.writtenBytes = this.#store.derivedBytes
-    if ((history?.since ?? historyEnd) === 0) return isNew ? undefined : this.#finishSwitch()
-    if (history !== undefined) await this.#space.remove(catalog, 0, isDiskFull)
-    else if (historyEnd !== undefined && ageMs < lateMs) await this.#space.remove(catalog, historyEnd, false, true)
-    if (history !== undefined) await this.#trim(history, isDiskFull, ageMs >= trimEveryMs)
+    await trimmer.run(round)
     // So that a checkpoint of this store, if it is used alone, knows what its hidden records are.
-    if (!this.#isClosed && settingsOf(records.catalog?.value) !== settingsOf(catalog))
-      await records.catalog?.change(() => catalog)
+    const own = this.#store.records.catalog
+    if (!this.#node.isClosed && settingsOf(own?.value) !== settingsOf(catalog)) await own?.change(() => catalog)
   }
 
-  /** Age is judged by the closed time, so that one clock that is ahead cannot remove the history of all. */
-  async #trim(history: CatalogHistory, isDiskFull: boolean, mayChange: boolean): Promise<void> {
-    const { wallMs } = this.#node.now
-    const wished = await this.#space.nextSince(history, wallMs, isDiskFull)
-    if (wished <= history.since || !mayChange) return
-    const isUrgent = isDiskFull || this.#space.bytes > history.bytesMax
-    const nowMs = await this.#read(undefined, 0).then(
-      ({ end }) => wallMsOf(end.time),
-      (error: unknown) => {
-        if (isUrgent) return wallMs
-        throw error
+  #trimmer(): Trimmer {
+    const { sharedCatalog } = this
+    const clockMs = () => this.#node.now.wallMs
+    const unchangedMs = () => this.#node.runtime.nowMs() - this.#seen.atMs
+    return new Trimmer({
+      get catalog() {
+        return sharedCatalog.value
       },
-    )
-    const since = await this.#space.nextSince(history, nowMs, isDiskFull)
-    await this.changeCatalog((catalog) =>
-      catalog.history?.since === history.since && since > history.since
-        ? { ...catalog, history: { ...catalog.history, since } }
-        : catalog,
-    )
+      change: (edit) => sharedCatalog.change(edit),
+      space: this.#space,
+      clockMs,
+      isDiskFull: () => this.#store.records.stats().writesRefused !== undefined,
+      // So one clock that is ahead cannot remove the history of all.
+      closedMs: async (isUrgent) => {
+        if (unchangedMs() < trimEveryMs) return undefined
+        const closed = this.#read(undefined, 0).then(({ end }) => wallMsOf(end.time))
+        return isUrgent ? closed.catch(clockMs) : closed
+      },
+      // A majority has stored a topology before any node has it.
+      stored: async () => {},
+      leftUpTo: ({ historyEnd }) => (unchangedMs() < lateMs ? historyEnd : undefined),
+    })
   }
 
   /** Readers go on at other nodes. */
   close(): void {
-    this.#isClosed = true
-    clearInterval(this.#timer)
+    for (const task of this.#added ?? []) task.stop()
     this.#feed.close()
   }
 }

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Store } from '@caskade/engine'
+import { type Runtime, sleepUnless } from '@caskade/engine/internal'
 import { hasForgottenLife, storedIdentity } from '../node/identity-store.js'
 import { canSpare } from '../node/node-card.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -27,6 +27,7 @@ export class DamagedState extends StoreError {
 }
 
 export interface DamagedStateOptions extends ClusterFinderOptions {
+  readonly runtime?: Runtime | undefined
   readonly directory: string
   readonly recordsDirectory?: string | undefined
   readonly advertise?: Address
@@ -135,6 +136,7 @@ async function untilSpared(
   const former = { ...note, address: addressText({ host: advertise.host, port: advertise.port || listen.port }) }
   // The port shows that no other process runs as this node.
   const transport = await PeerTransport.open({
+    runtime: options.runtime,
     clusterId: undefined,
     id: randomBytes(8).toString('hex'),
     run: 0,
@@ -148,7 +150,7 @@ async function untilSpared(
   try {
     sink.waits?.(reason)
     while (!(await askList(transport, addresses)).some((answer) => 'card' in answer && canSpare(answer.card, former))) {
-      await sleep(askAgainMs, undefined, { signal }).catch(() => {})
+      await sleepUnless(transport.runtime, askAgainMs, signal)
       signal?.throwIfAborted()
     }
   } finally {

@@ -1,10 +1,13 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { SimulatedRuntime } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
 import { FormatGate } from './format-gate.js'
+
+const runtime = new SimulatedRuntime()
 
 function gateOf(failures: Record<string, number> = {}) {
   const [raised, reasons]: [string[], string[]] = [[], []]
   const versions: number[] = []
-  const gate = new FormatGate((reason) => reasons.push(reason))
+  const gate = new FormatGate((reason) => reasons.push(reason), runtime)
   for (const name of ['records', 'journal', 'state'] as const)
     gate[name] = {
       async raiseFormat(version) {
@@ -36,11 +39,9 @@ test('protocol 7 raises the stores again, after the raise for protocol 6', async
 })
 
 test('a failure is reported, and tried again without a new topology', async () => {
-  vi.useFakeTimers()
-  onTestFinished(() => void vi.useRealTimers())
   const { gate, raised, reasons } = gateOf({ journal: 1 })
   gate.follow({ protocol: 6 })
-  await vi.runAllTimersAsync()
+  await runtime.advance(60_000)
   expect(reasons).toEqual(['Error: the disk is full'])
   expect(raised).toEqual(['state', 'state', 'journal', 'records'])
 })

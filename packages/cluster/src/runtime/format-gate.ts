@@ -1,10 +1,11 @@
-import { highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
+import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal'
+import { highestProtocol, protocolOf, timelineProtocol, unnamedProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3
 
 /** The lowest version of the manifest that all programs without this protocol refuse. */
-const formatFor = (protocol: number): FormatVersion => (protocol < 7 ? 2 : 3)
+const formatFor = (protocol: number): FormatVersion => (protocol < timelineProtocol ? 2 : 3)
 
 /** A store or a record log. */
 interface Raisable {
@@ -25,13 +26,15 @@ export class FormatGate {
   state: Raisable | undefined
   journal: Raisable | undefined
   records: Raisable | undefined
+  readonly #runtime: Runtime
   readonly #onFailure: (reason: string) => void
   /** Under way, or done. */
   #raising: { readonly version: FormatVersion; readonly done: Promise<void> } | undefined
-  #retry: NodeJS.Timeout | undefined
+  #cancelRetry: Cancel | undefined
   #isClosed = false
 
-  constructor(onFailure: (reason: string) => void) {
+  constructor(onFailure: (reason: string) => void, runtime: Runtime = realRuntime) {
+    this.#runtime = runtime
     this.#onFailure = onFailure
   }
 
@@ -39,10 +42,10 @@ export class FormatGate {
   follow(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
     if (protocol === unnamedProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
-    clearTimeout(this.#retry)
+    this.#cancelRetry?.()
     this.raise(protocol).catch((error: unknown) => {
       this.#onFailure(String(error))
-      if (!this.#isClosed) this.#retry = setTimeout(() => this.follow(topology), retryMs).unref()
+      if (!this.#isClosed) this.#cancelRetry = this.#runtime.after(retryMs, () => this.follow(topology))
     })
   }
 
@@ -69,7 +72,7 @@ export class FormatGate {
   /** Before the stores are closed. */
   async close(): Promise<void> {
     this.#isClosed = true
-    clearTimeout(this.#retry)
+    this.#cancelRetry?.()
     await this.#raising?.done.catch(() => {})
   }
 }

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleepUnless } from '@caskade/engine/internal'
 import type { NodeId } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -62,6 +62,6 @@ export class GivenUpNodes {
 export async function askWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
   const answers = Promise.allSettled(members.map((address) => transport.ask(address)))
   const ended = new AbortController()
-  await Promise.race([answers, sleep(askMs, undefined, { signal: ended.signal })])
+  await Promise.race([answers, sleepUnless(transport.runtime, askMs, ended.signal)])
   ended.abort()
 }

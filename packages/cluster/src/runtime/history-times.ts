@@ -1,5 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import { CaskadeError, type Catalog, type CatalogHistory, hybridTimeOf, type Store } from '@caskade/engine'
+import { CaskadeError, type CatalogHistory, hybridTimeOf, type Store } from '@caskade/engine'
 import {
   aheadSince,
   ClockJumps,
@@ -9,23 +8,10 @@ import {
   withAhead,
   withTimeline,
 } from '@caskade/engine/internal'
-import type { MemberNumber } from '../port/identity.js'
-import type { Now } from '../port/now.js'
 import { protocolOf, timelineProtocol } from '../port/protocol.js'
-import type { Topology } from '../port/topology.js'
 import { missingAhead, type TimeReport, timelineStep } from '../strong/commands/history-time-policy.js'
-import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
-
-/** What `HistoryTimes` needs of a `RunningNode`. */
-export interface TimesNode {
-  readonly topology: Topology | undefined
-  readonly now: Now
-  readonly member: MemberNumber
-  readonly strong: Pick<StrongPartitions, 'livingOthers' | 'times'> | undefined
-  ask(to: MemberNumber, question: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined>
-}
-
-type ChangeCatalog = (edit: (catalog: Catalog) => Catalog) => Promise<void>
+import type { ClusterCatalog } from './cluster-catalog.js'
+import type { NodeRequests } from './node-requests.js'
 
 const question = Buffer.from('{"about":"history-times"}')
 const askMs = 1000
@@ -34,9 +20,9 @@ const retryMs = 50
 
 /** Keeps the timelines of a cluster in its catalog, and the spans in which times were ahead of the clocks. */
 export class HistoryTimes {
-  readonly #ownId = newTimelineId()
-  readonly #node: TimesNode
-  readonly #changeCatalog: ChangeCatalog
+  readonly #ownId: string
+  readonly #node: NodeRequests
+  readonly #catalog: ClusterCatalog
   readonly #startedMs: number
   #isInTimeline = false
   #joining: Promise<void> | undefined
@@ -45,9 +31,10 @@ export class HistoryTimes {
   /** Of the last look at the times of the partitions. */
   #lookedAtMs: number | undefined
 
-  constructor(node: TimesNode, records: Pick<Store, 'borrowRange'>, changeCatalog: ChangeCatalog) {
+  constructor(node: NodeRequests, records: Pick<Store, 'borrowRange'>, catalog: ClusterCatalog) {
     this.#node = node
-    this.#changeCatalog = changeCatalog
+    this.#catalog = catalog
+    this.#ownId = newTimelineId(node.runtime)
     this.#startedMs = Math.floor(node.now.wallMs)
     this.#records = records
   }
@@ -58,12 +45,8 @@ export class HistoryTimes {
 
   /** `undefined`: there is nothing to keep. */
   get #history(): CatalogHistory | undefined {
-    const history = this.#node.topology?.catalog?.value.history
+    const history = this.#catalog.value?.history
     return history?.since && this.areKept ? history : undefined
-  }
-
-  get #revision(): number {
-    return this.#node.topology?.catalog?.revision ?? 0
   }
 
   /** Resolves when the catalog here has the timeline in which the cluster runs. Call it before any time is closed. */
@@ -77,8 +60,8 @@ export class HistoryTimes {
   }
 
   async #join(): Promise<void> {
-    for (const deadlineMs = performance.now() + joinMs; performance.now() < deadlineMs; ) {
-      const [revision, history] = [this.#revision, this.#history]
+    for (const deadlineMs = this.#node.runtime.nowMs() + joinMs; this.#node.runtime.nowMs() < deadlineMs; ) {
+      const [revision, history] = [this.#catalog.revision, this.#history]
       if (history === undefined) return
       const newest = history.timelines?.at(-1)
       const reports = await this.#gather()
@@ -88,7 +71,7 @@ export class HistoryTimes {
         this.#isInTimeline = true
         return
       }
-      if (step === 'wait') await sleep(retryMs)
+      if (step === 'wait') await this.#node.runtime.sleep(retryMs)
       else
         await this.#change((found) =>
           found.timelines?.at(-1)?.id === newest?.id ? withTimeline(found, { id: this.#ownId, ...step }) : found,
@@ -124,7 +107,7 @@ export class HistoryTimes {
   /** Both edits may be repeated, so an unknown outcome is only a reason to try again. */
   async #change(edit: (history: CatalogHistory) => CatalogHistory): Promise<void> {
     try {
-      await this.#changeCatalog((catalog) =>
+      await this.#catalog.change((catalog) =>
         catalog.history?.since ? { ...catalog, history: edit(catalog.history) } : catalog,
       )
     } catch (error) {
@@ -157,7 +140,7 @@ export class HistoryTimes {
       // Only a process in the newest timeline lets others note a time.
       isInTimeline: this.#isInTimeline || hasNoted,
       ownId: this.#ownId,
-      revision: this.#revision,
+      revision: this.#catalog.revision,
     }
   }
 }

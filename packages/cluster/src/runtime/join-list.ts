@@ -1,6 +1,5 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { partitionsRefusal } from '../node/node-card.js'
 import type { Answer } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
@@ -60,7 +59,7 @@ export async function askMembers(
     try {
       visit = await transport.visit(address, undefined, { ofAnyCluster: true })
       for (let left = checksMax; left > 0 && visit.card.state === 'member' && visit.card.isChecking; left--) {
-        await sleep(checkMs)
+        await transport.runtime.sleep(checkMs)
         visit = await transport.visit(address, undefined, { ofAnyCluster: true })
       }
     } catch (error) {

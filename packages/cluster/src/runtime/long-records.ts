@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import {
   hiddenPrefix,
   hiddenSpace,
@@ -7,15 +6,12 @@ import {
   isPageKey,
   type KeyRange,
   type Store,
-  valueTag,
 } from '@caskade/engine'
+import { groundOf, type Round, type Steps, tagIs, visiting } from '@caskade/engine/internal'
 import { passedBytesMax } from '../strong/commands/command-format.js'
 
 /** Of a key with its value. The rest is for what commands, replies and entries put around them. */
 export const clusterRecordBytesMax: number = passedBytesMax - 256
-/** Clients wait so long for one step. */
-const stepMs = 4
-const recordsPerLook = 64
 const shownKeyBytesMax = 200
 /** A store alone leaves the history out of a scan of all keys. */
 const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]
@@ -30,7 +26,6 @@ export class LongRecords {
   #search: Promise<void> | undefined
   /** Of the store, when the last search that found nothing began. */
   #cleanSequence: number | undefined
-  #isClosed = false
 
   constructor(store: Store) {
     this.#store = store
@@ -85,47 +80,38 @@ export class LongRecords {
   }
 
   #run(): Promise<void> {
-    this.#search ??= this.#searchAll().finally(() => {
-      this.#search = undefined
-    })
+    this.#search ??= groundOf(this.#store)
+      .tasks.runOnce('long-records', 'full', (round) => this.#searchAll(round))
+      // What cannot be read here cannot be copied either, and is reported there.
+      .catch(() => {})
+      .finally(() => {
+        this.#search = undefined
+      })
     return this.#search
   }
 
-  async #searchAll(): Promise<void> {
-    const { sequence } = this.#store.stats()
+  async #searchAll(round: Round): Promise<void> {
+    const { sequence, keysEstimate } = this.#store.stats()
     this.#cleanSequence = undefined
+    round.total = keysEstimate
     try {
-      while (!this.#isClosed && !this.#store.prepareScan()) await setImmediate()
-      for (const range of searched)
-        for (let after = this.#step(range, undefined); after !== undefined; after = this.#step(range, after))
-          await setImmediate()
-    } catch {
-      // What cannot be read here cannot be copied either, and is reported there.
+      const searching = round.through(this.#steps(round))
+      if (searching !== undefined) await searching
+    } finally {
+      if (this.#found === undefined) this.#cleanSequence = sequence
     }
-    if (this.#found === undefined) this.#cleanSequence = sequence
   }
 
-  /** Returns the key after which the next step begins, if there is one. */
-  #step(range: KeyRange, after: Uint8Array | undefined): Uint8Array | undefined {
-    if (this.#isClosed || this.#found !== undefined) return undefined
-    const untilMs = performance.now() + stepMs
-    let count = 0
-    for (const record of this.#store.borrowRange(after === undefined ? range : { ...range, after })) {
-      const isFound = isLong(record.keyEnd - record.keyStart + record.valueEnd - record.valueStart, record.tag)
-      if (!isFound && (++count % recordsPerLook !== 0 || performance.now() < untilMs)) continue
-      const key = Uint8Array.prototype.slice.call(record.keyBytes, record.keyStart, record.keyEnd)
-      if (!isFound) return key
-      this.#found = key
-      break
-    }
-    return undefined
-  }
-
-  close(): void {
-    this.#isClosed = true
+  *#steps(round: Round): Steps<void> {
+    for (const range of searched)
+      yield* visiting(this.#store, range, ({ key, value, tag }) => {
+        round.done++
+        if (isLong(key.length + value.length, tag)) this.#found ??= key
+        return this.#found === undefined
+      })
   }
 }
 
 /** The history of the longest record is a little longer than that. */
 const isLong = (bytes: number, tag: number): boolean =>
-  bytes > (tag === valueTag.derived ? passedBytesMax : clusterRecordBytesMax)
+  bytes > (tagIs.derived(tag) ? passedBytesMax : clusterRecordBytesMax)

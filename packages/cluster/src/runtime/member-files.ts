@@ -1,4 +1,5 @@
 import type { CaskadeError, Store, StoreEvent } from '@caskade/engine'
+import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { NoteWriter } from './member-note.js'
@@ -23,6 +24,7 @@ export interface MemberDamage {
 
 export interface MemberParts {
   readonly node: CoordinatedNode
+  readonly runtime: Runtime
   readonly disk: StrongDisk
   /** The store with the node's own state and the multi-master buckets. */
   readonly state: Store
@@ -50,9 +52,9 @@ export class MemberFiles {
   readonly #parts: MemberParts
   #isClosed = false
   /** Multi-master records are being replaced, and then their damaged tables are rewritten. */
-  #healing: NodeJS.Timeout | undefined
+  #cancelHealing: Cancel | undefined
   /** Damage in the log of that store is being removed. */
-  #healingLog: NodeJS.Timeout | undefined
+  #cancelHealingLog: Cancel | undefined
 
   constructor(parts: MemberParts) {
     this.#parts = parts
@@ -68,7 +70,8 @@ export class MemberFiles {
     const { strong, node } = this.#parts.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
     // Until the damaged partitions have been found, and the damaged blocks are gone.
-    const isBusy = this.#healing !== undefined || this.#healingLog !== undefined || strong?.isHealing === true
+    const isBusy =
+      this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
       partitions: Math.max(partitions, node?.repair.damagedPartitions ?? 0, Number(isBusy)),
       lasting: ofOnlyCopy ?? this.#lastingDamage ?? this.#manifestDamage,
@@ -109,7 +112,7 @@ export class MemberFiles {
     // The store tells the node of its damage.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
-      if (file.damage !== undefined && this.#healingLog === undefined) this.#healState(file.damage)
+      if (file.damage !== undefined && this.#cancelHealingLog === undefined) this.#healState(file.damage)
       yield file
     }
   }
@@ -143,7 +146,7 @@ export class MemberFiles {
 
   /** A read that is still under way may have called it, so the work begins later. */
   #healLog(where: string, afterMs = 0): void {
-    if (this.#healingLog !== undefined) return
+    if (this.#cancelHealingLog !== undefined) return
     const { node, event, wake, state, rewriteMeta } = this.#parts
     const heal = async () => {
       event('store-damaged', { where })
@@ -152,28 +155,28 @@ export class MemberFiles {
       await state.healing!.discardDamagedLog()
       node.node?.repair.refetchAll()
       wake()
-      this.#healingLog = undefined
+      this.#cancelHealingLog = undefined
       event('damage-healed', {})
     }
     const failed = (error: unknown) => {
       event('damage-not-removed', { message: String(error) })
-      this.#healingLog = undefined
+      this.#cancelHealingLog = undefined
       if (!this.#isClosed) this.#healLog(where, healAgainMs)
     }
-    this.#healingLog = setTimeout(() => heal().catch(failed), afterMs).unref()
+    this.#cancelHealingLog = this.#parts.runtime.after(afterMs, () => heal().catch(failed))
   }
 
   #healState(where: string): void {
     const { node, event, wake } = this.#parts
-    if (this.#healing !== undefined) return
+    if (this.#cancelHealing !== undefined) return
     event('store-damaged', { where })
     node.node?.repair.findDamage()
     wake()
-    this.#healing = setInterval(() => {
+    this.#cancelHealing = every(this.#parts.runtime, lookMs, () => {
       if (node.node?.repair.isHealing === true) return
-      clearInterval(this.#healing)
+      this.#cancelHealing?.()
       void this.#dropDamagedBlocks()
-    }, lookMs).unref()
+    })
   }
 
   /** The keys of the damaged blocks have been deleted, so a compaction leaves these blocks out. */
@@ -187,13 +190,13 @@ export class MemberFiles {
       if ((error as CaskadeError).code === 'CASKADE_CORRUPTION') this.#lastingDamage = (error as Error).message
       event('damage-not-removed', { message: String(error) })
     } finally {
-      this.#healing = undefined
+      this.#cancelHealing = undefined
     }
   }
 
   close(): void {
     this.#isClosed = true
-    clearInterval(this.#healing)
-    clearTimeout(this.#healingLog)
+    this.#cancelHealing?.()
+    this.#cancelHealingLog?.()
   }
 }

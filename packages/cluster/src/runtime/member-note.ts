@@ -2,6 +2,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { Store } from '@caskade/engine'
+import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { NodeId } from '../port/identity.js'
 
 /** What a member knows of itself without the store of its own state: docs/cluster/peer-formats.md#identity-format. */
@@ -43,14 +44,16 @@ export function writeNote(directory: string, note: Note, flush = false): void {
 /** Keeps the note up to date. It needs no sync of its own: an older note only notices less. */
 export class NoteWriter {
   readonly #directory: string
+  readonly #runtime: Runtime
   readonly #store: Store
   readonly #facts: () => Omit<Note, 'sequence'> | undefined
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: Cancel | undefined
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
   /** `facts` returns `undefined` while the node is no member. */
-  constructor(directory: string, store: Store, facts: () => Omit<Note, 'sequence'> | undefined) {
+  constructor(directory: string, store: Store, facts: () => Omit<Note, 'sequence'> | undefined, runtime: Runtime) {
+    this.#runtime = runtime
     this.#directory = directory
     this.#store = store
     this.#facts = facts
@@ -59,7 +62,7 @@ export class NoteWriter {
   /** The store has got something that the member must never forget. */
   changed(): void {
     if (this.#isClosed) return
-    this.#timer ??= setTimeout(() => this.#begin(), delayMs)
+    this.#cancelTimer ??= this.#runtime.after(delayMs, () => this.#begin())
   }
 
   /** Writes the note anew if it is damaged or gone. Returns what was wrong. */
@@ -72,7 +75,7 @@ export class NoteWriter {
   }
 
   #begin(): void {
-    this.#timer = undefined
+    this.#cancelTimer = undefined
     // A failed sync is reported by those who wait for it, and a full disk leaves the older note.
     this.#writing = this.#writing.then(() => this.#write()).catch(() => {})
   }
@@ -86,8 +89,8 @@ export class NoteWriter {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    clearTimeout(this.#timer)
-    if (this.#timer !== undefined) this.#begin()
+    this.#cancelTimer?.()
+    if (this.#cancelTimer !== undefined) this.#begin()
     await this.#writing
   }
 }

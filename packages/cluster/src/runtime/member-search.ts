@@ -1,3 +1,4 @@
+import type { Cancel } from '@caskade/engine/internal'
 import type { MemberCard } from '../node/node-card.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { type Address, addressFrom } from './address.js'
@@ -30,7 +31,7 @@ export class MemberSearch {
   readonly #visiting = new Set<NodeId>()
   /** By entry of `--join`: the member that has answered there last. */
   readonly #answered = new Map<Address, NodeId>()
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: Cancel | undefined
   #round = 0
   #isClosed = false
 
@@ -58,7 +59,7 @@ export class MemberSearch {
     const misses = missing?.find(({ isDead }) => isDead)?.number
     await Promise.all(join.filter((entry) => asksAll || !hasMember(entry)).map((entry) => this.#ask(entry, misses)))
     this.#round++
-    if (!this.#isClosed) this.#timer = setTimeout(() => void this.#search(), searchMs)
+    if (!this.#isClosed) this.#cancelTimer = transport.runtime.after(searchMs, () => void this.#search())
   }
 
   async #ask(entry: Address, misses: MemberNumber | undefined): Promise<void> {
@@ -75,6 +76,6 @@ export class MemberSearch {
 
   close(): void {
     this.#isClosed = true
-    clearTimeout(this.#timer)
+    this.#cancelTimer?.()
   }
 }

@@ -45,7 +45,7 @@ export class MultiMasterRequests {
     return this.#id
   }
 
-  /** For one key. Its deadline is by `performance.now()`. `done` is called later. */
+  /** For one key. Its deadline is on the monotonic clock. `done` is called later. */
   submit(request: ClientRequest, done: OpenRequest['done']): void {
     const open = { request, done, result: undefined, next: undefined }
     if (this.#first === undefined) this.#first = open

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
+import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { NodeCard } from '../node/node-card.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { lowestProtocol } from '../port/protocol.js'
@@ -53,6 +54,8 @@ export const deafSink: PeerTransportSink = {
 }
 
 export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'> {
+  /** For those who use the transport. Its own deadlines are for sockets, and in real time. */
+  readonly runtime?: Runtime | undefined
   readonly secret: PeerSecret
   /** Of the stored topology. See `PeerTransport.protocol`. */
   readonly protocol?: number | undefined
@@ -159,6 +162,10 @@ export class PeerTransport {
   /** The highest protocol that a connected node speaks. */
   highestProtocolOf(id: NodeId): number | undefined {
     return this.#peers.get(id)?.link?.highest
+  }
+
+  get runtime(): Runtime {
+    return this.#options.runtime ?? realRuntime
   }
 
   get port(): number {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type Runtime, realRuntime, sleepUnless } from '@caskade/engine/internal'
 import { type Belonging, isStranger, type NodeCard } from '../node/node-card.js'
 import type { Address } from './address.js'
 import type { Hello } from './handshake-format.js'
@@ -16,6 +16,7 @@ export interface StrangerMark {
 }
 
 export interface StrangerWatchOptions {
+  readonly runtime?: Runtime | undefined
   readonly secret: PeerSecret
   readonly listen: Address
   readonly stranger?: StrangerMark | undefined
@@ -73,11 +74,13 @@ export class StrangerWatch {
 /** For a node that serves alone because its peer port was taken: listens there as soon as it is free, until `signal`. */
 export async function watchPeerPort(options: StrangerWatchOptions, signal: AbortSignal): Promise<void> {
   const watch = new StrangerWatch(options, () => ({ clusterId: '', members: [] }))
+  const { runtime = realRuntime } = options
   let transport: PeerTransport | undefined
   while (!signal.aborted) {
-    await sleep(listenAgainMs, undefined, { signal }).catch(() => {})
+    await sleepUnless(runtime, listenAgainMs, signal)
     if (signal.aborted) break
     transport ??= await PeerTransport.open({
+      runtime,
       clusterId: undefined,
       id: randomBytes(8).toString('hex'),
       run: 0,

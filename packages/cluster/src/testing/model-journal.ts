@@ -9,6 +9,7 @@ import {
   valueTag,
   wallMsOf,
 } from '@caskade/engine'
+import { restoreKey } from '@caskade/engine/internal'
 import { partitionOfSlot } from '../placement/partition.js'
 import { StoreError } from '../store/store-error.js'
 import { BlockCursor, partHeaderBytes, readEntryHeader } from '../strong/journal/block-format.js'
@@ -257,6 +258,9 @@ interface Done {
 const textOf = (bytes: Uint8Array, start = 0, end = bytes.length) =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 
+const isRestoreKey = (key: Uint8Array, start: number, end: number) =>
+  end - start === restoreKey.length && textOf(key, start, end) === restoreKey
+
 /**
  * Records in memory. The end of the machine undoes the newest writes. The first byte of a key is the number of its
  * partition.
@@ -298,7 +302,7 @@ export class ModelStrongStore implements StrongStore {
   }
 
   partitionOf(key: Uint8Array, start: number, end = key.length): number {
-    const isBySlot = key[start] === 0x7b || isHiddenKey(key, start, end)
+    const isBySlot = key[start] === 0x7b || isHiddenKey(key, start, end) || isRestoreKey(key, start, end)
     return isBySlot ? partitionOfSlot(slotOfKey(key, start, end), this.partitions) : key[start]!
   }
 

@@ -1,6 +1,6 @@
 import type { Catalog } from '../catalog.js'
-import { newCatalog } from '../database/history/kept-catalog.js'
 import type { LiveFiles } from '../manifest/live-files.js'
+import { newCatalog } from '../new-ids.js'
 import type { Store } from '../store.js'
 
 /** See `Store.bareCatalog`. `admit` throws unless the store takes changes, and `fail` gets the error of a sync. */

@@ -1,6 +1,5 @@
 import { resolve } from 'node:path'
 import { checkBatchType, checkedStamp, checkKey, checkValue, checkWriteOptions } from '../arguments.js'
-import type { KeptCatalog } from '../database/history/kept-catalog.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import type { Storage, StorageLock } from '../io/storage.js'
@@ -25,6 +24,7 @@ import type {
   VerifyReport,
   WriteOptions,
 } from '../store.js'
+import type { StoreFeatures } from '../store-features.js'
 import { passingEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve } from './disk-space.js'
@@ -101,7 +101,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected readonly supply: SegmentSupply
   protected readonly operations = new LongOperations()
   readonly #space: DiskSpace
-  declare readonly catalog?: KeptCatalog
+  declare readonly catalog?: StoreFeatures
   protected abstract readonly log: SegmentLog<S>
   protected abstract readonly background: Background
   protected abstract readonly throttle: WriteThrottle

@@ -10,9 +10,6 @@ import {
 } from '../arguments.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
-import type { Commits } from '../database/history/commits.js'
-import { KeptCatalog } from '../database/history/kept-catalog.js'
-import { dropsIndex } from '../database/indexes/index-policy.js'
 import { CorruptionError, isPassing } from '../errors.js'
 import { derivedKeys, isDerivedKey } from '../hidden-key-format.js'
 import type { Storage, StorageLock } from '../io/storage.js'
@@ -53,6 +50,7 @@ import type {
   StoreStats,
   VerifyReport,
 } from '../store.js'
+import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
 import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
@@ -87,6 +85,7 @@ export interface LsmOptions extends LogStoreOptions {
   retryMs: number
   damagedTables: 'stop' | 'set-aside'
   wakeLater: WakeLater
+  addFeatures: AddFeatures
   /** Scans remember where they met so many deleted keys in a row. */
   emptyKeysMin: number
   sequenceMax?: number
@@ -133,9 +132,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected readonly feed: LogChanges
   readonly #reads: LsmReads
   readonly healing: LsmHealing
-  override readonly catalog: KeptCatalog
+  override readonly catalog: StoreFeatures
   /** Only while the store has a catalog of its own. */
-  #commits: Commits | undefined
+  #commits: CommitHook | undefined
   readonly loader: LsmLoader
 
   private constructor(
@@ -210,14 +209,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     // A read-only store has nothing to sync.
     const notSynced = options.readOnly ? [] : memtables.filter(({ syncedEnd, end }) => syncedEnd < end)
     this.begin(Math.min(sequence, ...notSynced.map(({ smallestSequence }) => smallestSequence - 1)))
-    this.catalog = new KeptCatalog({
+    this.catalog = options.addFeatures({
       store: this,
       plain: lsmPlainWrites(this, this.log),
       found: manifest.state.catalog,
       isReadOnly: options.readOnly,
       witnesses: storage.witnesses,
       admit: () => this.admitMaintenance('catalog.change'),
-      note: (catalog) => this.#noteCatalog(catalog),
+      note: (catalog, isUrgent) => this.#noteCatalog(catalog, isUrgent),
       use: (commits) => {
         this.#commits = commits
         this.#reads.hidesDerived = commits !== undefined
@@ -233,8 +232,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.catalog.bare
   }
 
-  #noteCatalog(catalog: CatalogState): Promise<void> {
-    const endsIndex = dropsIndex(this.live.manifest.state.catalog?.value, catalog.value)
+  #noteCatalog(catalog: CatalogState, isUrgent: boolean): Promise<void> {
     const append = () => {
       this.live.raiseFormat()
       this.live.manifest.append({ catalog })
@@ -245,8 +243,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       if (!this.canRetry(error)) throw error
       append()
     }
-    // Otherwise a power cut could bring the index back, and keep writes that have not kept it up.
-    if (endsIndex) this.#syncManifest()
+    if (isUrgent) this.#syncManifest()
     return this.live.sync().catch((error: unknown) => {
       this.fail(error)
       throw error

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { MemoryStore } from '../memory/memory-store.js'
+import { MemoryStore } from '../memory-store.js'
 import type { Snapshot, Store } from '../store.js'
 import { openInline } from './inline-store.js'
 import { plain } from './operations.js'

@@ -3,7 +3,6 @@
  * storage that simulates power cuts, and parts of the engine that are measured alone. It is not published.
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
-export { withIndex, withoutIndex } from '../database/indexes/index-policy.js'
 export { canMount } from './can-mount.js'
 export { openInlineBitcask } from './inline-bitcask.js'
 export { openInlineRecordLog } from './inline-record-log.js'
@@ -13,5 +12,6 @@ export { type PowerCutOptions, PowerCutStorage } from './power-cut-storage.js'
 export { beyondCi, cells, rounds } from './rounds.js'
 export { SeededRandom } from './seeded-random.js'
 export { simulatedRewrites } from './simulated-rewrites.js'
+export { SimulatedRuntime } from './simulated-runtime.js'
 export { SlowDisk } from './slow-disk.js'
 export { tableDataEnd } from './table-data-end.js'

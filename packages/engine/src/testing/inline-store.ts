@@ -1,6 +1,7 @@
+import { KeptCatalog } from '../database/kept-catalog.js'
 import type { Storage } from '../io/storage.js'
 import { type LsmOptions, LsmStore, lsmDefaults } from '../lsm/lsm-store.js'
-import type { StoreEvent } from '../store.js'
+import type { OpenOptions, StoreEvent } from '../store.js'
 import { inlineRunners } from './inline-jobs.js'
 import { type PowerCutOptions, PowerCutStorage } from './power-cut-storage.js'
 
@@ -9,7 +10,7 @@ export const storeDirectory = '/store'
 /** Opens an LSM store on any storage. It is deterministic: no thread, no timer, fixed salts and a fixed clock. */
 export function openInline(
   storage: Storage,
-  options: Partial<LsmOptions> = {},
+  options: Partial<LsmOptions> & Pick<OpenOptions, 'runtime'> = {},
   later?: (run: () => void) => void,
   directory = storeDirectory,
 ): Promise<LsmStore> {
@@ -24,6 +25,7 @@ export function openInline(
     salt: () => salt++,
     onEvent: () => {},
     wakeLater: () => () => {},
+    addFeatures: (host) => new KeptCatalog(host, options.runtime),
     ...options,
   }
   return LsmStore.open(storage, directory, whole, inlineRunners(storage, later))

@@ -1,4 +1,4 @@
-import { MemoryStore } from '../memory/memory-store.js'
+import { MemoryStore } from '../memory-store.js'
 import { changesBytes } from './store-places.js'
 import { storeSuite } from './store-suite.js'
 

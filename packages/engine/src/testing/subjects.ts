@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import type { BitcaskOptions } from '../bitcask/bitcask-store.js'
 import type { LsmOptions } from '../lsm/lsm-store.js'
-import { MemoryStore } from '../memory/memory-store.js'
+import { MemoryStore } from '../memory-store.js'
 import type { KeyRange, Store } from '../store.js'
 import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'

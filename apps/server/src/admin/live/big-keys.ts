@@ -1,65 +1,73 @@
-import { CaskadeError, type Store } from '@caskade/engine'
-import { isListedIn } from '@caskade/engine/internal'
+import { CaskadeError } from '@caskade/engine'
+import { type AddedTask, type Ground, isListedIn, paging, type Round } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
 import type { RankedKey } from './update.js'
 
-/** The time for one step, on a busy node and on another. */
+/** The time for the samples of a second, on a busy node and on another. */
 const busyMs = 0.25
 const idleMs = 5
+/** The walk passes about so many small records a second. */
+const workMax = 8192
+const shown = { purpose: 'listed', database: 0 } as const
 
 /** The keys with the longest values: of those that were sampled, and those that a slow walk through the store has met. */
 export class BigKeys {
-  readonly #store: Store
+  readonly stop: () => void
+  readonly #ground: Ground
   #found: RankedKey[] = []
   /** Where the walk goes on. */
   #after: Uint8Array | undefined
+  #walked = 0
+  #isBusy = false
   /** Earlier steps have taken so much longer than they should, for example for one very long value. */
   #owedMs = 0
+  readonly #walking: AddedTask
 
-  constructor(store: Store) {
-    this.#store = store
+  constructor(ground: Ground) {
+    this.#ground = ground
+    this.#walking = ground.tasks.add({
+      name: 'big-keys',
+      isWanted: () => !this.#isBusy && ground.store.capabilities.ordered,
+      run: (round) => this.#walk(round),
+    })
+    this.stop = this.#walking.stop
   }
 
   step(samples: readonly KeySample[], isBusy: boolean): RankedKey[] {
-    const untilMs = performance.now() + (isBusy ? busyMs : idleMs) - this.#owedMs
-    const hasTime = () => performance.now() < untilMs
+    const untilMs = this.#ground.runtime.nowMs() + (isBusy ? busyMs : idleMs) - this.#owedMs
+    const hasTime = () => this.#ground.runtime.nowMs() < untilMs
     try {
       // They may have been changed or deleted.
       if (hasTime()) for (const { key } of this.#found.splice(0)) this.#measure(percentDecode(key))
       for (const { key } of samples) if (hasTime()) this.#measure(key)
-      if (!isBusy && hasTime() && this.#store.capabilities.ordered) this.#walk(hasTime)
     } catch (error) {
       // The page is needed most when the store has failed.
       if (!(error instanceof CaskadeError)) throw error
     }
-    this.#owedMs = Math.max(0, performance.now() - untilMs)
+    this.#owedMs = Math.max(0, this.#ground.runtime.nowMs() - untilMs)
+    this.#isBusy = isBusy
+    this.#walking.wake()
     return [...this.#found]
   }
 
   #measure(key: Uint8Array): void {
-    const record = this.#store.borrow(key, 0, key.length)
+    const record = this.#ground.store.borrow(key, 0, key.length)
     if (record !== undefined) this.#note(key, record.valueEnd - record.valueStart, record.tag)
   }
 
-  #walk(hasTime: () => boolean): void {
-    for (const { key, value, tag } of this.#store.scan({ after: this.#after })) {
-      this.#note(key, value.length, tag)
-      this.#after = key
-      if (!hasTime()) return
-    }
-    this.#after = undefined
+  async #walk(round: Round): Promise<void> {
+    const range = { ...shown, after: this.#after, workMax }
+    const { entries, last } = await round.through(paging(this.#ground.store, range))
+    for (const { key, value, tag } of entries) this.#note(key, value.length, tag)
+    round.done = this.#walked = (this.#after === undefined ? 0 : this.#walked) + entries.length
+    this.#after = last
   }
 
   #note(key: Uint8Array, bytes: number, tag: number): void {
     const smallest = this.#found[rankedKeysMax - 1]?.amount ?? 0
-    if (
-      bytes <= smallest ||
-      !isListedIn({ purpose: 'listed', database: 0 }, { key, tag }) ||
-      key.length > sampledKeyBytesMax
-    )
-      return
+    if (bytes <= smallest || !isListedIn(shown, { key, tag }) || key.length > sampledKeyBytesMax) return
     const sizes = new Map(this.#found.map(({ key, amount }) => [key, amount]))
     this.#found = highest(sizes.set(percentEncode(key), bytes))
   }

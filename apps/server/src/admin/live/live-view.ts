@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Store } from '@caskade/engine'
+import { type Cancel, type Ground, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
@@ -16,6 +16,7 @@ import type { UpdateBuilder } from './update-builder.js'
 export interface LiveSources {
   config: NodeConfig
   store: Store
+  ground: Ground
   partitions: Partitions | undefined
   cluster: ClusterView
   resp: RespFigures
@@ -41,7 +42,7 @@ export class LiveView {
   readonly #viewers = new Map<ServerResponse, { ring?: Ring | undefined; readonly seesKeys: () => boolean }>()
   #isSending = false
   #sampler: NodeSampler | undefined
-  #unwatch: NodeJS.Timeout | undefined
+  #cancelUnwatch: Cancel | undefined
   readonly #closing = new AbortController()
 
   constructor(sources: LiveSources) {
@@ -70,7 +71,7 @@ export class LiveView {
 
   async #sendWhileWatched(): Promise<void> {
     this.#isSending = true
-    const pause = () => sleep(everyMs, undefined, { ref: false, signal: this.#closing.signal }).catch(() => {})
+    const pause = () => sleepUnless(this.#sources.ground.runtime, everyMs, this.#closing.signal)
     try {
       const { UpdateBuilder } = await import('./update-builder.js')
       const builder = new UpdateBuilder(this.#sources)
@@ -117,12 +118,13 @@ export class LiveView {
       this.#sampler ??= new NodeSampler(this.#sources)
       this.#sources.traffic.isWatched = true
     }
-    clearTimeout(this.#unwatch)
-    this.#unwatch = setTimeout(() => this.#stopSampling(), watchedMs)
+    this.#cancelUnwatch?.()
+    this.#cancelUnwatch = this.#sources.ground.runtime.after(watchedMs, () => this.#stopSampling())
   }
 
   #stopSampling(): void {
-    clearTimeout(this.#unwatch)
+    this.#cancelUnwatch?.()
+    this.#sampler?.stop()
     this.#sampler = undefined
     this.#sources.traffic.isWatched = false
     this.#sources.traffic.takeKeys()

@@ -42,13 +42,17 @@ export class NodeSampler {
 
   constructor(sources: LiveSources) {
     this.#sources = sources
-    this.#bigKeys = new BigKeys(sources.store)
+    this.#bigKeys = new BigKeys(sources.ground)
     this.#totals = totalsOf(sources)
+  }
+
+  stop(): void {
+    this.#bigKeys.stop()
   }
 
   sample(): NodeSample {
     const before = this.#totals
-    if (this.#latest !== undefined && performance.now() - before.atMs < sampleMs) return this.#latest
+    if (this.#latest !== undefined && this.#sources.ground.runtime.nowMs() - before.atMs < sampleMs) return this.#latest
     const { traffic, partitions, warnings } = this.#sources
     const now = totalsOf(this.#sources)
     this.#totals = now
@@ -89,14 +93,14 @@ interface Totals {
   errors: number
 }
 
-function totalsOf({ resp, traffic, partitions }: LiveSources): Totals {
+function totalsOf({ ground, resp, traffic, partitions }: LiveSources): Totals {
   const waited = (of: number) => traffic.waits.addBuckets(of, [])
   const runs = [...resp.bucketsByKind(), waited(kind.httpRead), waited(kind.httpWrite)]
   // In a cluster, a Redis client also waits for the leader and for the copies.
   const waits =
     partitions?.areShared === true ? [waited(kind.redisRead), waited(kind.redisWrite), ...runs.slice(2)] : runs
   return {
-    atMs: performance.now(),
+    atMs: ground.runtime.nowMs(),
     idleMs: performance.nodeTiming.idleTime,
     runs,
     waits,

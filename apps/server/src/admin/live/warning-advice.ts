@@ -81,6 +81,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the free space of the data directory, and in a cluster that most nodes are alive.',
   ],
   [
+    /^(index-not-built|pages-not-removed)$/,
+    'A background task has failed. The node tries again.',
+    'See its last error under Storage. Check the free disk space, and in a cluster that most nodes are alive.',
+  ],
+  [
     /^scrub-not-noted$/,
     'The node could not note the progress of the scrub.',
     'Check the free space and the permissions of the data directory.',

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import {
   blockedPartitions,
   type GiveUp,
@@ -74,7 +73,7 @@ export class GivingUp {
   async #survey(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
     const { node } = this.#partitions
     const isFirst = refuse.length === 0
-    const deadlineMs = performance.now() + stepMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + stepMs
     for (;;) {
       const asked = survivorsOf(node.topology!, lost)
       const answers = await Promise.all(asked.map((member) => this.#ask(member, { about: 'give-up', refuse })))
@@ -88,8 +87,9 @@ export class GivingUp {
       })
       if (late.length === 0)
         return { type: 'giveUp', members: lost, copies: answers.flatMap((each) => each?.copies ?? []) }
-      if (performance.now() > deadlineMs) throw unfinished(`check the disk and the log of ${nodeNames(late)}`)
-      await delay(askAgainMs)
+      if (this.#partitions.runtime.nowMs() > deadlineMs)
+        throw unfinished(`check the disk and the log of ${nodeNames(late)}`)
+      await this.#partitions.runtime.sleep(askAgainMs)
     }
   }
 

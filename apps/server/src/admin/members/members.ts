@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
 import type { Store } from '@caskade/engine'
@@ -120,15 +119,15 @@ export class Members {
       throw error instanceof RangeError ? refusal(error.message) : error
     })
     this.#partitions.onJoining?.()
-    const deadlineMs = performance.now() + changeMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + changeMs
     while (node.strong === undefined) {
       if (node.joinRefusal !== undefined) throw refusal(`${node.joinRefusal}, and with --join`)
-      if (performance.now() > deadlineMs)
+      if (this.#partitions.runtime.nowMs() > deadlineMs)
         throw new RequestError(
           'CASKADE_UNCERTAIN',
           `the new node goes on asking to join. Do the others reach it at ${node.address}?`,
         )
-      await sleep(20, undefined, { ref: false })
+      await this.#partitions.runtime.sleep(20)
     }
     return { node: node.strong.self }
   }

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   highestProtocol,
   lowestProtocol,
@@ -140,7 +139,8 @@ export class Upgrade {
   ): Promise<ProtocolFacts | undefined> {
     const partitions = this.#partitions!
     const question: ProtocolQuestion = { about: 'protocol', ...more }
-    for (const untilMs = performance.now() + timeoutMs; performance.now() < untilMs; await sleep(pollMs)) {
+    const { runtime } = this.#partitions!
+    for (const untilMs = runtime.nowMs() + timeoutMs; runtime.nowMs() < untilMs; await runtime.sleep(pollMs)) {
       const isSelf = node === partitions.node.member
       const facts = isSelf ? this.#answer(question) : await partitions.askNode<ProtocolFacts>(node, question, askMs)
       if (facts !== undefined && isAwaited(facts)) return facts

@@ -1,5 +1,6 @@
 import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
 import type { StoreStats } from '@caskade/engine'
+import type { TaskStatus } from '@caskade/engine/internal'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/resp-counters.js'
@@ -9,6 +10,7 @@ import { clusterGauges, damageGauges } from './cluster-gauges.js'
 import { histogramText, type Series } from './histogram-text.js'
 import { type HttpCounters, requestSecondsBounds } from './http-counters.js'
 import type { LoopDelay } from './loop-delay.js'
+import { addTaskMetrics } from './task-metrics.js'
 
 /** Counters of the Redis port with name and help of their metrics. */
 const respTotals = [
@@ -44,6 +46,7 @@ export interface MetricSources {
   damage: () => MemberDamage | undefined
   /** Milliseconds since the epoch. 0: never. */
   scrubbedAt: () => number
+  tasks: () => readonly TaskStatus[]
   clockOffsetMs: () => number
   /** Milliseconds since the epoch. 0: the node has no certificate. */
   certificateExpiresAt: () => number
@@ -169,6 +172,7 @@ export function createMetrics(sources: MetricSources): Metrics {
       const damage = sources.damage()
       return damage === undefined ? 0 : read(damage)
     })
+  addTaskMetrics(registers, sources.tasks)
   gauge(
     'caskade_cluster_scrub_ended_timestamp_seconds',
     'When the last scrub of the cluster has ended. 0: none has.',

@@ -1,10 +1,12 @@
 import { type CopyReading, type CopyVerdict, judgeCopies, type ScrubRange } from '@caskade/cluster'
+import type { Runtime } from '@caskade/engine/internal'
 import { type AskNode, expiryMarginMs, type ScrubQuestions, type Timed } from './scrub-answers.js'
 
 export interface CopyCheckOptions {
   readonly ask: AskNode
   /** By partition, as the topology has them now. */
   readonly rows: () => readonly { readonly leader: number; readonly owners: readonly number[] }[]
+  readonly runtime: Runtime
   readonly clock: () => number
 }
 
@@ -50,7 +52,7 @@ export class CopyCheck {
     const rows = this.#options.rows()
     this.#workedMs = new Map()
     const { range, answers } = await this.#digests(after, [...new Set(rows.flatMap(({ owners }) => owners))])
-    const beganMs = performance.now()
+    const beganMs = this.#options.runtime.nowMs()
     const copies = new Map(
       [...answers].map(([node, { digests, unreadable }]) => [
         node,
@@ -64,7 +66,7 @@ export class CopyCheck {
       if (owners.some((node) => copies.get(node)?.unreadable.has(partition) !== false)) unchecked.push(partition)
       else if (owners.some((node) => digestOf(node) !== digestOf(owners[0]!))) differing.push(partition)
     }
-    const ownMs = performance.now() - beganMs
+    const ownMs = this.#options.runtime.nowMs() - beganMs
     const verdicts = await this.#judge(range, differing)
     return {
       upTo: range.upTo,
@@ -112,7 +114,7 @@ export class CopyCheck {
     const firsts = await this.#readings(range, partitions, rows)
     for (let open = partitions, tries = 0; open.length > 0 && tries < readingsMax; tries++) {
       // A follower hears of the last commit only after a while.
-      if (tries > 0) await new Promise((resolve) => setTimeout(resolve, 10 * tries))
+      if (tries > 0) await this.#options.runtime.sleep(10 * tries)
       const seconds = await this.#readings(range, open, rows)
       open = open.filter((partition) => {
         const { owners, leader } = rows[partition]!

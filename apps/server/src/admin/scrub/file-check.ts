@@ -1,6 +1,6 @@
 import type { CheckedBytes } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
-import type { Pace } from './pace.js'
+import type { Pace, Round, Tasks } from '@caskade/engine/internal'
 
 export interface CheckedFiles {
   readonly bytes: number
@@ -43,9 +43,10 @@ export class FileCheck implements FileProgress {
   isDone = false
   failure: string | undefined
 
-  constructor(files: CheckedFiles, pace: Pace) {
+  constructor(files: CheckedFiles, tasks: Tasks, pace: Pace, signal: AbortSignal) {
     this.bytesTotal = files.bytes
-    this.#run(files, pace)
+    tasks
+      .runOnce('file-check', pace, (round) => this.#run(files, round), signal)
       .catch((error: unknown) => {
         this.failure = error instanceof Error ? error.message : String(error)
       })
@@ -54,15 +55,14 @@ export class FileCheck implements FileProgress {
       })
   }
 
-  async #run(files: CheckedFiles, pace: Pace): Promise<void> {
-    await pace.rest(0)
-    let beganMs = performance.now()
+  async #run(files: CheckedFiles, round: Round): Promise<void> {
+    round.total = files.bytes
+    await round.pause()
     for await (const { bytes, damage, isHealed } of files.check()) {
       if (isHealed === true) this.healed = (this.healed ?? 0) + 1
-      this.bytes += bytes
+      round.done = this.bytes += bytes
       if (damage !== undefined && this.damage.length < damagesMax) this.damage.push(damage)
-      await pace.rest(performance.now() - beganMs)
-      beganMs = performance.now()
+      await round.pause()
     }
   }
 }

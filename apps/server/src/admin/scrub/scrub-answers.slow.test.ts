@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore } from '@caskade/engine'
+import { realRuntime, Tasks } from '@caskade/engine/internal'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Partitions } from '../../routing/partitions.js'
 import { ScrubAnswers } from './scrub-answers.js'
@@ -23,7 +24,7 @@ test('a node whose clock was ahead says up to which time its records may have ex
 
   const strong = { store: { records, partitionOf: () => 0 }, appliedEntry: () => ({ number: 1, time: 0 }) }
   const partitions = { clock, node: { strong }, unlessDamaged: (read: () => unknown) => read() }
-  const answers = new ScrubAnswers(records, partitions as unknown as Partitions)
+  const answers = new ScrubAnswers(records, partitions as unknown as Partitions, new Tasks(realRuntime))
   const marks = answers.marks({ range: { after: '', livesUntilMs: nowMs }, canWait: false, partitions: [0] })
   const [, reading] = marks!.answer!.readings[0]!
   expect(reading.marks).toEqual([])

@@ -1,8 +1,8 @@
 import { type CopyReading, digestRange, markRange, type RangeDigests, type ScrubRange } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
+import type { Cancel, Tasks } from '@caskade/engine/internal'
 import type { Partitions } from '../../routing/partitions.js'
 import { FileCheck, type FileProgress, filesOf } from './file-check.js'
-import { backgroundShare, Pace } from './pace.js'
 
 /** What the node that runs a scrub asks each node, as JSON, and the answers. */
 export interface ScrubQuestions {
@@ -54,9 +54,11 @@ type Answers = { [Topic in ScrubTopic]: (question: ScrubQuestions[Topic][0]) => 
 export class ScrubAnswers implements Omit<Answers, 'ended'> {
   readonly #store: Store
   readonly #partitions: Partitions | undefined
-  readonly #checks = new Map<string, { check: FileCheck; timer: NodeJS.Timeout; stop: () => void }>()
+  readonly #checks = new Map<string, { check: FileCheck; stopping: AbortController; cancelTimer?: Cancel }>()
+  readonly #tasks: Tasks
 
-  constructor(store: Store, partitions: Partitions | undefined) {
+  constructor(store: Store, partitions: Partitions | undefined, tasks: Tasks) {
+    this.#tasks = tasks
     this.#store = store
     this.#partitions = partitions
   }
@@ -66,17 +68,11 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
     if (known === undefined) {
       const stopping = new AbortController()
       const files = this.#partitions?.node.files ?? filesOf(this.#store)
-      const check = new FileCheck(files, new Pace(isPaced ? backgroundShare : 1, stopping.signal))
-      const stop = () => {
-        stopping.abort()
-        clearTimeout(timer)
-        this.#checks.delete(id)
-      }
-      const timer = setTimeout(stop, forgetMs).unref()
-      known = { check, timer, stop }
+      known = { check: new FileCheck(files, this.#tasks, isPaced ? 'slow' : 'full', stopping.signal), stopping }
       this.#checks.set(id, known)
     }
-    known.timer.refresh()
+    known.cancelTimer?.()
+    known.cancelTimer = this.#tasks.runtime.after(forgetMs, () => this.#forget(id))
     return known.check
   }
 
@@ -121,13 +117,20 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
     const partitions = this.#partitions
     const strong = partitions?.node.strong
     if (partitions === undefined || strong === undefined) return undefined
-    const beganMs = performance.now()
-    if (canWait && !this.#store.prepareScan()) return { ms: performance.now() - beganMs }
+    const beganMs = this.#tasks.runtime.nowMs()
+    if (canWait && !this.#store.prepareScan()) return { ms: this.#tasks.runtime.nowMs() - beganMs }
     const answer = partitions.unlessDamaged(() => read(strong, partitions))
-    return answer && { answer, ms: performance.now() - beganMs }
+    return answer && { answer, ms: this.#tasks.runtime.nowMs() - beganMs }
+  }
+
+  #forget(id: string): void {
+    const { stopping, cancelTimer } = this.#checks.get(id)!
+    stopping.abort()
+    cancelTimer?.()
+    this.#checks.delete(id)
   }
 
   close(): void {
-    for (const { stop } of [...this.#checks.values()]) stop()
+    for (const id of this.#checks.keys()) this.#forget(id)
   }
 }

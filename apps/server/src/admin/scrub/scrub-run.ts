@@ -1,8 +1,6 @@
-import { randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type Round, sleepUnless } from '@caskade/engine/internal'
 import { CopyCheck, type CopyCheckOptions } from './copy-check.js'
 import type { FileProgress } from './file-check.js'
-import { backgroundShare, Pace } from './pace.js'
 import type { ScrubReport } from './scrub-schema.js'
 import { scrubSummary } from './scrub-summary.js'
 
@@ -15,7 +13,7 @@ export interface ScrubRunOptions extends CopyCheckOptions {
   readonly after?: string | undefined
   readonly onCompared?: (upTo: string) => void
   readonly onDifference: (difference: ScrubReport['differences'][number]) => void
-  readonly signal: AbortSignal
+  readonly round: Round
 }
 
 /** The wait for healing ends after so long without progress. */
@@ -27,7 +25,6 @@ const pacedTriesMax = 1000
 
 /** One scrub of the whole cluster: checksums first, and when that damage has healed, the comparison of the copies. */
 export class ScrubRun {
-  readonly ended: Promise<void>
   readonly #options: ScrubRunOptions
   /** Between two questions for the same thing. */
   readonly #pollMs: number
@@ -37,36 +34,25 @@ export class ScrubRun {
   readonly #uncheckedNodes = new Set<number>()
   readonly #uncheckedPartitions = new Set<number>()
   #damagedNodes: number[] = []
-  #records = 0
-  #recordsTotal = 0
   #failure: string | undefined
 
-  constructor(options: ScrubRunOptions, pollMs = options.isPaced ? 5000 : 100) {
+  constructor(options: ScrubRunOptions, pollMs: number) {
     this.#options = options
     this.#pollMs = pollMs
-    this.ended = this.#run()
-      .catch((error: unknown) => {
-        this.#failure = error instanceof Error ? error.message : String(error)
-      })
-      .finally(() => {
-        this.#step = 'ended'
-      })
   }
 
   get report(): ScrubReport {
     const files = [...this.#files]
     const sum = (of: (progress: FileProgress) => number) => files.reduce((total, [, each]) => total + of(each), 0)
     const bytes = sum(({ bytes }) => bytes)
-    const part =
-      this.#step === 'files'
-        ? bytes / (sum(({ bytesTotal }) => bytesTotal) || 1)
-        : this.#records / (this.#recordsTotal || 1)
+    const { done: records, total } = this.#options.round
+    const part = this.#step === 'files' ? bytes / (sum(({ bytesTotal }) => bytesTotal) || 1) : records / (total || 1)
     const failure = this.#failure ?? files.find(([, each]) => each.failure !== undefined)?.[1].failure
     const figures = {
       step: this.#step,
       done: this.#step === 'ended' ? 1 : Math.min(0.99, part),
       bytes,
-      records: this.#records,
+      records,
       damage: files.flatMap(([node, { damage }]) => damage.map((message) => ({ node, message }))),
       differences: this.#differences,
       uncheckedNodes: [...this.#uncheckedNodes].sort((a, b) => a - b),
@@ -77,18 +63,28 @@ export class ScrubRun {
     return { summary: scrubSummary(figures), ...figures }
   }
 
-  async #run(): Promise<void> {
-    const { after, nodes, rows } = this.#options
-    const id = randomUUID()
-    if (after === undefined) await Promise.all(nodes().map((node) => this.#checkFiles(node, id)))
-    await this.#awaitHealing()
-    if (rows().length === 0) return
-    await this.#compareCopies(after ?? '')
-    await this.#awaitHealing()
+  /** The report has the error too. */
+  async run(): Promise<void> {
+    const { after, nodes, rows, runtime } = this.#options
+    const id = runtime.uniqueName()
+    try {
+      if (after === undefined) await Promise.all(nodes().map((node) => this.#checkFiles(node, id)))
+      await this.#awaitHealing()
+      if (rows().length === 0) return
+      await this.#compareCopies(after ?? '')
+      await this.#awaitHealing()
+    } catch (error) {
+      this.#failure = (error as Error).message
+      throw error
+    } finally {
+      this.#step = 'ended'
+    }
   }
 
-  #pause(): Promise<void> {
-    return sleep(this.#pollMs, undefined, { signal: this.#options.signal, ref: !this.#options.isPaced })
+  async #pause(): Promise<void> {
+    const { runtime, round } = this.#options
+    await sleepUnless(runtime, this.#pollMs, round.signal)
+    await round.pause(0)
   }
 
   async #checkFiles(node: number, id: string): Promise<void> {
@@ -116,18 +112,17 @@ export class ScrubRun {
       this.#damagedNodes = all
         .filter((each) => each.healing || each.hasLastingDamage || cannotHeal(each.node))
         .map(({ node }) => node)
-      this.#recordsTotal = all.reduce((sum, { records = 0 }) => sum + records, 0)
+      this.#options.round.total = all.reduce((sum, { records = 0 }) => sum + records, 0)
       const left = all.reduce((sum, { healing = 0 }) => sum + healing, 0)
-      if (left !== fewest) [fewest, sinceMs] = [left, performance.now()]
-      if (left === 0 || performance.now() - sinceMs > healingPatienceMs) return
+      if (left !== fewest) [fewest, sinceMs] = [left, this.#options.runtime.nowMs()]
+      if (left === 0 || this.#options.runtime.nowMs() - sinceMs > healingPatienceMs) return
     }
   }
 
   async #compareCopies(start: string): Promise<void> {
-    const { isPaced, signal, onCompared } = this.#options
+    const { isPaced, round, onCompared } = this.#options
     this.#step = 'copies'
     const check = new CopyCheck(this.#options)
-    const pace = new Pace(isPaced ? backgroundShare : 1, signal)
     /** Partitions that are being learned again, or that could not be compared. */
     const skipped = new Set<number>()
     for (let after: string | undefined = start, tries = 1; after !== undefined; tries++) {
@@ -137,7 +132,7 @@ export class ScrubRun {
       await this.#heal(
         found.map(([partition, { wrong, mayLoseWrites }]) => ({ partition, nodes: [...wrong], mayLoseWrites })),
       )
-      await pace.rest(workedMs)
+      await round.pause(workedMs)
       if (unchecked.length > 0 && tries < (isPaced ? pacedTriesMax : triesMax)) {
         await this.#pause()
         continue
@@ -146,7 +141,7 @@ export class ScrubRun {
         skipped.add(partition)
         this.#uncheckedPartitions.add(partition)
       }
-      this.#records += records
+      round.done += records
       ;[after, tries] = [upTo, 0]
       if (upTo !== undefined) onCompared?.(upTo)
     }

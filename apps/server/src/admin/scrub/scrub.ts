@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises'
 import type { Store } from '@caskade/engine'
+import { type AddedTask, type Cancel, every, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { type AskNode, ScrubAnswers, type ScrubQuestions, type ScrubTopic } from './scrub-answers.js'
@@ -12,6 +12,7 @@ export interface ScrubOptions {
   /** False: the plain file with its progress has no key, so a scrub begins again after a restart. */
   readonly notesKeys?: boolean
   readonly store: Store
+  readonly tasks: Tasks
   readonly partitions: Partitions | undefined
   /** From the end of one scrub in the background to the beginning of the next. 0: there are none. */
   readonly intervalMs: number
@@ -21,6 +22,7 @@ export interface ScrubOptions {
 
 type Question = { readonly about: 'scrub'; readonly topic: ScrubTopic; readonly question: never }
 
+const name = 'scrub'
 const lookMsMax = 60_000
 /** A node that reads from a slow disk may need a while. */
 const answerMs = 5000
@@ -30,20 +32,25 @@ export class Scrub {
   readonly #options: ScrubOptions
   readonly #answers: ScrubAnswers
   readonly #schedule: ScrubSchedule
-  readonly #timer: NodeJS.Timeout
-  readonly #stopping = new AbortController()
+  readonly #cancelTimer: Cancel
+  readonly #background: AddedTask
+  #isClosed = false
   #requested: ScrubRun | undefined
-  /** Ends the one in the background. */
-  #background: AbortController | undefined
   #keeping: Promise<void> = Promise.resolve()
 
   constructor(options: ScrubOptions) {
-    const { store, partitions, intervalMs } = options
+    const { store, partitions, tasks, intervalMs } = options
     this.#options = options
-    this.#answers = new ScrubAnswers(store, partitions)
+    this.#answers = new ScrubAnswers(store, partitions, tasks)
     this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.notesKeys)
     partitions?.topics.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
-    this.#timer = setInterval(() => this.#look(), Math.min(intervalMs || lookMsMax, lookMsMax)).unref()
+    const onCompared = (upTo: string) => this.#schedule.compared(upTo)
+    this.#background = tasks.add({
+      name,
+      isWanted: () => this.#isDue,
+      run: (round) => this.#run({ isPaced: true, round, after: this.#schedule.after, onCompared }),
+    })
+    this.#cancelTimer = every(tasks.runtime, Math.min(intervalMs || lookMsMax, lookMsMax), () => this.#look())
     this.#look()
   }
 
@@ -60,8 +67,8 @@ export class Scrub {
   /** Begins one at full speed, unless such a one runs. */
   request(): ScrubReport {
     if (this.#requested === undefined || this.#requested.report.step === 'ended')
-      this.#requested = this.#begin({ isPaced: false, signal: this.#stopping.signal })
-    return this.#requested.report
+      this.#options.tasks.runOnce(name, 'full', (round) => this.#run({ isPaced: false, round })).catch(() => {})
+    return this.#requested!.report
   }
 
   get #cluster(): Partitions | undefined {
@@ -69,29 +76,24 @@ export class Scrub {
     return partitions?.areShared === true ? partitions : undefined
   }
 
+  get #isDue(): boolean {
+    const cluster = this.#cluster
+    const isFirst = cluster?.livingOthers.every((node) => node > cluster.node.member) === true
+    return isFirst && this.#schedule.isDue(this.#options.clock())
+  }
+
   #look(): void {
     const { clock, log } = this.#options
-    const cluster = this.#cluster
-    if (cluster?.node.strong === undefined) return
+    if (this.#cluster?.node.strong === undefined) return
     this.#keeping = this.#keeping
       .then(() => this.#schedule.keep(clock()))
       .catch((error: unknown) => log.warn({ event: 'scrub-not-noted', reason: String(error) }))
-    const isFirst = cluster.livingOthers.every((node) => node > cluster.node.member)
-    if (!isFirst || !this.#schedule.isDue(clock())) {
-      this.#background?.abort()
-      return
-    }
-    if (this.#background !== undefined) return
-    this.#background = new AbortController()
-    const { signal } = this.#background
-    const onCompared = (upTo: string) => this.#schedule.compared(upTo)
-    void this.#begin({ isPaced: true, signal, after: this.#schedule.after, onCompared }).ended.then(() => {
-      this.#background = undefined
-    })
+    // Waking a scrub that runs would cut its rest short.
+    if (this.#options.tasks.status(name).state !== 'running') this.#background.wake()
   }
 
-  #begin(options: Pick<ScrubRunOptions, 'isPaced' | 'signal' | 'after' | 'onCompared'>): ScrubRun {
-    const { clock, log, intervalMs } = this.#options
+  async #run(options: Pick<ScrubRunOptions, 'isPaced' | 'round' | 'after' | 'onCompared'>): Promise<void> {
+    const { clock, log, intervalMs, tasks } = this.#options
     const cluster = this.#cluster
     const topology = () => cluster?.node.topology
     const nodes = () => topology()?.members.flatMap(({ number, state }) => (state === 'removed' ? [] : [number])) ?? [1]
@@ -100,6 +102,7 @@ export class Scrub {
         ...options,
         ask: this.#ask,
         clock,
+        runtime: tasks.runtime,
         nodes,
         rows: () => topology()?.rows.map((rows) => rows.at(-1)!) ?? [],
         onDifference: ({ partition, nodes, mayLoseWrites }) => {
@@ -109,16 +112,16 @@ export class Scrub {
       },
       options.isPaced ? Math.min(intervalMs, 5000) : 100,
     )
-    void run.ended.then(async () => {
+    if (!options.isPaced) this.#requested = run
+    await run.run().finally(() => {
       const { report } = run
-      if (options.signal.aborted) return
+      if (this.#isClosed || (options.isPaced && !this.#isDue)) return
       log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, report.summary.join(' '))
       const endedAt = clock()
       // One that has failed in the background is not repeated at once.
       if (cluster !== undefined && (isComplete(report) || options.isPaced))
-        await Promise.all(nodes().map((node) => this.#ask(node, 'ended', { endedAt })))
+        for (const node of nodes()) void this.#ask(node, 'ended', { endedAt })
     })
-    return run
   }
 
   readonly #ask: AskNode = async (node, topic, question) => {
@@ -128,24 +131,23 @@ export class Scrub {
       return cluster.livingOthers.includes(node) ? cluster.askNode(node, asked, answerMs) : undefined
     }
     // Clients have a turn between two steps.
-    await setImmediate()
-    return this.#stopping.signal.aborted ? undefined : (this.#answer(topic, question as never) as never)
+    await this.#options.tasks.runtime.nextTurn()
+    return this.#answer(topic, question as never) as never
   }
 
   /** A later release may ask for more, and gets no answer. */
   #answer(topic: ScrubTopic, question: never): unknown {
-    if (this.#stopping.signal.aborted) return undefined
+    if (this.#isClosed) return undefined
     if (topic !== 'ended') return this.#answers[topic]?.(question)
     this.#schedule.ended((question as ScrubQuestions['ended'][0]).endedAt)
     this.#look()
     return true
   }
 
-  /** Before the store is closed. */
+  /** Before the tasks and the store are closed. */
   async close(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#stopping.abort()
-    this.#background?.abort()
+    this.#cancelTimer?.()
+    this.#isClosed = true
     this.#answers.close()
     await this.#keeping
   }

@@ -1,4 +1,5 @@
 import { type Change, isChangeUnder, isDerivedChange, isOfCollection, versionMin } from '@caskade/engine'
+import { type Cancel, every } from '@caskade/engine/internal'
 import { keyProblem } from '../../keyspace/keys.js'
 import type { Session } from '../session.js'
 
@@ -20,7 +21,7 @@ export class ChangeCollector {
   readonly prefix: Uint8Array
   readonly #session: Session
   readonly #stop = new AbortController()
-  readonly #timer = setInterval(() => this.#look(), lookEveryMs).unref()
+  readonly #cancelTimer: Cancel
   readonly #terms: number
   /** For each partition that this node leads: the version of its latest write. */
   readonly #versions = new Map<number, number>()
@@ -33,6 +34,7 @@ export class ChangeCollector {
   constructor(session: Session, prefix: Uint8Array) {
     this.#session = session
     this.prefix = prefix
+    this.#cancelTimer = every(session.node.router.runtime, lookEveryMs, () => this.#look())
     this.#latest = session.node.store.catalog?.latest ?? 0
     this.#terms = this.#sumOfTerms()
     const { topology, strong } = session.node.partitions?.node ?? {}
@@ -111,13 +113,13 @@ export class ChangeCollector {
 
   /** Later changes of this turn go into the same reply. */
   #wakeSoon(): void {
-    if (this.#wake !== undefined) setImmediate(this.#wake)
+    if (this.#wake !== undefined) this.#session.node.router.runtime.soon(this.#wake)
     this.#wake = undefined
   }
 
   #end(reason: string): void {
     this.endReason ??= reason
-    clearInterval(this.#timer)
+    this.#cancelTimer?.()
     this.#stop.abort()
     this.#wakeSoon()
   }

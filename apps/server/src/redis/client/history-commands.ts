@@ -10,10 +10,10 @@ const lookEveryMs = 1000
 
 /** As `router.history.read`, but it stops waiting when the connection or the server closes. */
 export async function readHistory(session: Session, { waitMs = 0, ...request }: HistoryRequest): Promise<HistoryPage> {
-  const deadlineMs = performance.now() + waitMs
+  const deadlineMs = session.node.monotonic() + waitMs
   for (let restMs = waitMs; ; ) {
     const page = await session.node.router.history.read({ ...request, waitMs: Math.min(restMs, lookEveryMs) })
-    restMs = Math.ceil(deadlineMs - performance.now())
+    restMs = Math.ceil(deadlineMs - session.node.monotonic())
     const isOver = restMs <= 0 || session.closed || session.link.isClosing === true
     if (page.changes.length > 0 || !page.isNewest || request.since === undefined || isOver) return page
     if (page.end.time <= page.latest) request.since = cursorOf(page.id, page.end)

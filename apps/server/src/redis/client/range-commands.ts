@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { compareBytes, type Entry, keyBytesMax, keysWithin } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { type KeyRange, visibleRanges } from '../../keyspace/keys.js'
@@ -54,7 +53,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
       user.isRestricted && last !== undefined && (isBefore(last, ranges[i]!.gte) || !isBefore(last, ranges[i]!.lt))
     while (endsOutside(page) && page.entries.length === 0) {
       if (session.closed) throw new RangeError('the connection is closed')
-      await nextTurn()
+      await session.node.router.runtime.nextTurn()
       page = await node.router.list({ ...range, after: page.last, bytesMax: pageBytesMax })
     }
     entries.push(...page.entries)

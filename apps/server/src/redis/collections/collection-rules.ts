@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { defaultPageBytes } from '@caskade/engine'
-import { admitCollections } from '../../routing/collections/collection-gate.js'
+import { admitCollections } from '../../routing/collection-gate.js'
 import type { Router } from '../../routing/router.js'
 
 /** What commands over collections need of their node. */

@@ -77,7 +77,7 @@ export class Subscriber {
     }
     inbox.bytes(message)
     if (protocol === 3) inbox.buffer[length] = pushMark
-    if (length === 0) setImmediate(() => link.sendMessages())
+    if (length === 0) this.session.node.router.runtime.soon(() => link.sendMessages())
     node.clientBytes += message.length
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }

@@ -91,7 +91,7 @@ export class ScriptFetches {
     if (answers?.length !== node.partitions!.livingOthers.length || answers.flat().length > 0)
       return void this.#states.delete(sha)
     this.#states.set(sha, 'unknown')
-    setTimeout(() => this.#states.delete(sha), unknownMs).unref()
+    this.#node.router.runtime.after(unknownMs, () => this.#states.delete(sha))
   }
 }
 

@@ -47,7 +47,7 @@ export class OpenScripts implements Asker {
   submit(asker: Asker, place: number, partition: number, command: Uint8Array): void {
     const partitions = this.#partitions
     const token = partitions.lanes.take(partition)
-    const deadlineMs = performance.now() + partitions.timeoutMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + partitions.timeoutMs
     const script: OpenScript = {
       asker,
       place,
@@ -88,7 +88,7 @@ export class OpenScripts implements Asker {
   #goOn(partition: number): void {
     if (this.#missing.get(partition)! > 0) return
     const scripts = this.#scripts.filter((script) => script.partition === partition)
-    const nowMs = performance.now()
+    const nowMs = this.#partitions.runtime.nowMs()
     const hasTime = ({ deadlineMs }: OpenScript) => deadlineMs > nowMs && !this.#partitions.isClosed
     for (const script of scripts) if (script.state === 'uncertain' && !hasTime(script)) this.#end(script, 'uncertain')
     let next = scripts.filter(({ state }) => state === 'uncertain')

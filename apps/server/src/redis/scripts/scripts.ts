@@ -38,7 +38,7 @@ export class Scripts {
         const { user, system } = process.cpuUsage()
         return (user + system) / 1000
       },
-      afterTurn: setImmediate,
+      afterTurn: (task) => node().router.runtime.soon(task),
       firstAttemptMs: () => node().limits.scriptAttemptMs,
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
     })

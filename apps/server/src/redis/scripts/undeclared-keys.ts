@@ -59,8 +59,8 @@ export function submitAsTransaction(
     session.node.router.strong!.submit(request, severalPartitions, bytes, asker, place)
     return
   }
-  const deadlineMs = performance.now() + partitions.timeoutMs
-  const isGivenUp = () => session.closed || performance.now() >= deadlineMs
+  const deadlineMs = partitions.runtime.nowMs() + partitions.timeoutMs
+  const isGivenUp = () => session.closed || partitions.runtime.nowMs() >= deadlineMs
   runOnce(partitions, request.lockedKeys(), bytes, isGivenUp, true).then(
     (reply) => asker.answered(place, 'ok', reply, 0),
     (error: unknown) => asker.answered(place, outcomeOf(error), new Uint8Array(), 0),

@@ -1,3 +1,4 @@
+import type { Runtime } from '@caskade/engine/internal'
 import { type Logger, limitRepeats } from '../../log.js'
 import type { Denial } from './user.js'
 
@@ -31,8 +32,10 @@ export class AccessLog {
   entries: Refusal[] = []
   readonly #log: Logger | undefined
   readonly #limited: ReturnType<typeof limitRepeats> | undefined
+  readonly #runtime: Runtime
 
-  constructor(log: Logger | undefined) {
+  constructor(log: Logger | undefined, runtime: Runtime) {
+    this.#runtime = runtime
     this.#log = log
     this.#limited = log && limitRepeats(log)
   }
@@ -66,7 +69,7 @@ export class AccessLog {
     const [object, username] = [whole, name].map((text) =>
       Buffer.from(text.slice(0, textBytesMax), 'latin1').toString('latin1'),
     ) as [string, string]
-    const atMs = performance.now()
+    const atMs = this.#runtime.nowMs()
     const at = this.entries
       .slice(0, grouped.entries)
       .findIndex(

@@ -133,7 +133,7 @@ function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWr
   const entries = log.entries.slice(0, Math.max(0, count))
   out.array(entries.length)
   for (const { count, reason, context, object, username, atMs, client } of entries) {
-    const age = ((performance.now() - atMs) / 1000).toFixed(3)
+    const age = ((node.monotonic() - atMs) / 1000).toFixed(3)
     out.map(7)
     out.bulkText('count')
     out.integer(count)

@@ -1,6 +1,6 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { CatalogUser } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Logger } from '../../log.js'
 import type { Router } from '../../routing/router.js'
@@ -51,6 +51,7 @@ class HashMissing extends Error {
 /** The users of a node, for all its ports: docs/operations/users.md. */
 export class Users {
   readonly commands: CommandTable
+  readonly runtime: Runtime
   readonly log: AccessLog
   readonly default: User
   /** For a script from another node whose user has all rights. */
@@ -68,7 +69,8 @@ export class Users {
   constructor(router: Router, commands: CommandTable, options: UsersOptions) {
     const { password, hasOwnSecret = false, unlocksDefault = false, log } = options
     this.commands = commands
-    this.log = new AccessLog(log)
+    this.runtime = router.runtime
+    this.log = new AccessLog(log, router.runtime)
     this.default = new User(defaultUser, commands)
     this.unrestricted = new User(defaultUser, commands)
     this.#byName.set('default', this.default)
@@ -166,7 +168,7 @@ export class Users {
     const salts = new Set(user?.stored.passwords.map(saltOf))
     for (const salt of salts.size === 0 ? [unusedSalt] : salts) {
       if (hasher.isFull(lane, salt, digest)) {
-        await sleep(busyDelayMs)
+        await this.runtime.sleep(busyDelayMs)
         throw new RequestError('CASKADE_OVERLOADED', 'too many logins wait for their check: try again')
       }
       const hash = await hasher.hash(lane, salt, digest)

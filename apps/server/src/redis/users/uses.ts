@@ -50,8 +50,8 @@ export const writesAllKeys = (): Use[] => [allKeys(keyRight.write)]
 export const keysMatching = (pattern: Uint8Array): Use => keysUnder(literalStart(pattern).start)
 
 /** An index that this node does not know yet may have any key. */
-export const keysOfIndex = ({ history }: Router, name: string): Use =>
-  keysUnder(Buffer.from(history.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
+export const keysOfIndex = ({ ground }: Router, name: string): Use =>
+  keysUnder(Buffer.from(ground.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
 
 /** The arguments from the first to `last`. */
 export const channelsIn = (args: CommandArguments, kind: 'channel' | 'pattern', last = args.count - 1): Use[] =>

@@ -1,6 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { defaultSettings, type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
-import { firstIn, inTurns } from '@caskade/engine/internal'
+import { type Cancel, firstIn, inTurns } from '@caskade/engine/internal'
 import {
   changingError,
   isMultiMaster,
@@ -35,7 +34,7 @@ export class BucketChanges {
   readonly #partitions: Partitions
   /** By `since`: the changes that this node is ending. */
   readonly #ending = new Map<number, Promise<void>>()
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: Cancel | undefined
   /** With it the latest topology was stored. */
   #adoptedTicket = 0
   #isClosed = false
@@ -78,16 +77,16 @@ export class BucketChanges {
     this.#adoptedTicket = this.#partitions.node?.replicaStore?.ticket ?? 0
     const open = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
     if (open.length === 0 || this.#isClosed) return
-    this.#timer ??= setTimeout(async () => {
+    this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
       await Promise.allSettled(open.map(({ prefix }) => this.#settled(prefix)))
-      this.#timer = undefined
+      this.#cancelTimer = undefined
       this.adopted()
-    }, abandonedMs).unref()
+    })
   }
 
   close(): void {
     this.#isClosed = true
-    clearTimeout(this.#timer)
+    this.#cancelTimer?.()
   }
 
   #named(prefix: string): KeyBucket | undefined {
@@ -258,8 +257,8 @@ export class BucketChanges {
 
   async #until(problem: string, holds: () => boolean | Promise<boolean>): Promise<void> {
     const { deadlineMs } = this.#partitions.multiMaster
-    for (; !(await holds()); await sleep(retryMs))
-      if (this.#isClosed || performance.now() >= deadlineMs)
+    for (; !(await holds()); await this.#partitions.runtime.sleep(retryMs))
+      if (this.#isClosed || this.#partitions.runtime.nowMs() >= deadlineMs)
         throw new RequestError('CASKADE_UNAVAILABLE', `${problem}: try again`)
   }
 }

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { BucketRecords, clientKeyOf, type KeyPage, type PageRange, storedKey } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { comparePrefix, type MultiMasterBucket, nameOf } from '../../keyspace/bucket-table.js'
@@ -119,7 +118,7 @@ export class BucketListing {
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
       // Other clients are served, also if there is no other node to wait for.
-      await sleep(0)
+      await this.#partitions.runtime.sleep(0)
     }
   }
 
@@ -131,7 +130,11 @@ export class BucketListing {
   async #askAll(bucket: MultiMasterBucket, range: Omit<Question, 'about' | 'epoch'>, r: number): Promise<KeyPage> {
     const partitions = this.#partitions
     const { node } = partitions
-    for (const { deadlineMs } = partitions.multiMaster; performance.now() < deadlineMs; await sleep(retryMs)) {
+    for (
+      const { deadlineMs } = partitions.multiMaster;
+      this.#partitions.runtime.nowMs() < deadlineMs;
+      await this.#partitions.runtime.sleep(retryMs)
+    ) {
       const records = this.recordsHere(bucket)
       const question: Question = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
       const others = partitions.livingOthers

@@ -46,7 +46,7 @@ export class MultiMaster {
 
   /** Of a request that begins now. */
   get deadlineMs(): number {
-    return performance.now() + this.#partitions.timeoutMs
+    return this.#partitions.runtime.nowMs() + this.#partitions.timeoutMs
   }
 
   /** `done` is called later. The key must not change until then. */

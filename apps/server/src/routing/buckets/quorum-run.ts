@@ -68,7 +68,7 @@ export class QuorumRun {
     this.#store = store
     const { key } = store.keys[0]!
     const isRefused = partitions.isOverdue && partitions.isDown(partitions.of(key, 0, key.length))
-    this.#deadlineMs = isRefused ? performance.now() : partitions.multiMaster.deadlineMs
+    this.#deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
   }
 
   /** Begins when `earlier` has ended. */

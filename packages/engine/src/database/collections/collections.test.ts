@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
-import { MemoryStore } from '../../memory/memory-store.js'
+import { MemoryStore } from '../../memory-store.js'
 import { rounds, SeededRandom } from '../../testing/index.js'
 import { Collection, type CollectionPlace, type CollectionType } from './collection.js'
 import { Fields, Members, SortedMembers } from './members.js'

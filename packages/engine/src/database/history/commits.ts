@@ -6,16 +6,9 @@ import { slotCount } from '../../bytes/key-slot.js'
 import type { Catalog } from '../../catalog.js'
 import { derivedKeys, isDerivedKey, slotMark } from '../../hidden-key-format.js'
 import type { IngestRecord, StoreClock } from '../../store.js'
-import type { RangeTarget } from '../indexes/index-writes.js'
+import type { CommitHook, PlainWrites } from '../../store-features.js'
 import type { CommitTimes } from './commit-times.js'
-import { type DerivedTarget, DerivedWrites } from './derived-writes.js'
-
-/** A store without what its catalog adds. Its writes check nothing, and a disk that is nearly full takes them. */
-export interface PlainWrites extends DerivedTarget, RangeTarget {
-  atomic<T>(apply: () => T): T
-  /** The same for one write of a user, which fails before it has written anything unless the disk does. */
-  single<T>(apply: () => T): T
-}
+import { DerivedWrites } from './derived-writes.js'
 
 /** The history of a store alone lies in all slots, so that its partitions are of one size if it becomes a cluster. */
 export const markOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
@@ -24,7 +17,7 @@ export const markOfTime = (time: number): number => slotMark(Math.floor(time / 4
  * The writes of a store that has a catalog. Each write, or atomic batch, is a commit: it gets one hybrid time as the version
  * of its records, and is stored together with what is derived from it.
  */
-export class Commits {
+export class Commits implements CommitHook {
   readonly #plain: PlainWrites
   readonly #times: CommitTimes
   readonly #clock: StoreClock
@@ -52,10 +45,6 @@ export class Commits {
 
   set catalog(catalog: Catalog) {
     this.#derived.catalog = catalog
-  }
-
-  get isOpen(): boolean {
-    return this.#depth > 0
   }
 
   isIndexed(source: Uint8Array, start: number, end: number): boolean {

@@ -2,7 +2,8 @@ import { writeU32 } from '../../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
 import type { Catalog } from '../../catalog.js'
 import { isDerivedKey, isTransactionKey } from '../../hidden-key-format.js'
-import { type BorrowedRecord, valueBytesMax } from '../../store.js'
+import { valueBytesMax } from '../../store.js'
+import type { PlainWrites } from '../../store-features.js'
 import { valueTag } from '../../value-tag.js'
 import { IndexWrites } from '../indexes/index-writes.js'
 import {
@@ -18,21 +19,7 @@ import {
 import { commitWritesMax } from './timeline-format.js'
 
 /** The records below a commit. Reads see its writes so far. Nothing is derived from what is written here. */
-export interface DerivedTarget {
-  borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined
-  putFrom(
-    keySource: Uint8Array,
-    keyStart: number,
-    keyEnd: number,
-    valueSource: Uint8Array,
-    valueStart: number,
-    valueEnd: number,
-    expiresAt: number,
-    tag: number,
-    stamp: number,
-  ): number
-  deleteFrom(source: Uint8Array, start: number, end: number): number
-}
+export type DerivedTarget = Pick<PlainWrites, 'borrow' | 'putFrom' | 'deleteFrom'>
 
 /** A longer commit takes several records, so that no reader needs all of it in memory. */
 const recordBytesMax = 256 << 10

@@ -1,4 +1,4 @@
-import { sleep } from '../../real-timers.js'
+import { type Runtime, realRuntime } from '../../runtime.js'
 import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
 import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
@@ -35,6 +35,7 @@ const noBytes = new Uint8Array()
 export async function* followHistory(
   history: Pick<StoreHistory, 'read'>,
   { since, prefix, database, signal, records }: FollowOptions,
+  runtime: Runtime = realRuntime,
 ): AsyncGenerator<StreamEvent[], undefined> {
   const read = async (from: string | number | undefined, waitMs: number): Promise<HistoryPage> => {
     for (;;) {
@@ -42,7 +43,7 @@ export async function* followHistory(
         return await history.read({ since: from, prefix, database, waitMs, signal })
       } catch (error) {
         if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
-        await sleep(retryMs)
+        await runtime.sleep(retryMs)
       }
     }
   }
@@ -67,13 +68,13 @@ export async function* followHistory(
       }
     }
     if (from !== since) yield [progressAt(from as string)]
-    for (let toldAtMs = performance.now(); ; ) {
-      const page = await read(from, Math.max(1, Math.ceil(toldAtMs + progressMs - performance.now())))
+    for (let toldAtMs = runtime.nowMs(); ; ) {
+      const page = await read(from, Math.max(1, Math.ceil(toldAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
       // A moment that has not come yet is no cursor.
       if (page.end.time <= page.latest) from = endOf(page)
-      if (events.length === 0 && performance.now() < toldAtMs + progressMs) continue
-      toldAtMs = performance.now()
+      if (events.length === 0 && runtime.nowMs() < toldAtMs + progressMs) continue
+      toldAtMs = runtime.nowMs()
       if (events.length > 0) yield events
       else if (isBetweenCommits(page.end) && page.end.time <= page.latest) yield [progressAt(from as string)]
     }

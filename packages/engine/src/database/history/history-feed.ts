@@ -1,6 +1,6 @@
 import type { Catalog } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
-import { clearTimeout, nextTurn, setTimeout } from '../../real-timers.js'
+import { type Cancel, type Runtime, realRuntime } from '../../runtime.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
 import {
   CursorTooOldError,
@@ -41,8 +41,8 @@ interface Span extends SourcePage {
 const tailBytesMax = 16 << 20
 /** Roughly what a change takes besides its key and value. */
 const changeBytes = 300
-/** Without readers the newest changes are forgotten after this time. */
-const idleMs = 3000
+/** Without readers the newest changes are forgotten after once or twice this time. */
+const idleMs = 2000
 /** In one turn of the event loop, readers get about so many changes together. Each reader counts as `readerCost` more. */
 const changesPerTurn = 1000
 const readerCost = 30
@@ -66,15 +66,19 @@ export class HistoryFeed {
   #isPolling = false
   /** Readers that wait for the tail to grow. */
   readonly #waiting = new Set<(error?: unknown) => void>()
-  #idleTimer: NodeJS.Timeout | undefined
+  #stopIdleTimer: Cancel | undefined
+  #wasRead = false
   #lastRead: Promise<unknown> = Promise.resolve()
   /** The read for `#newest` that has not begun yet. */
   #nextLook: Promise<SourcePage> | undefined
   #lastLook: Promise<unknown> = Promise.resolve()
-  readonly #turns = new ReaderTurns()
+  readonly #turns: ReaderTurns
+  readonly #runtime: Runtime
   #closed: CaskadeError | undefined
 
-  constructor(source: HistorySource) {
+  constructor(source: HistorySource, runtime: Runtime = realRuntime) {
+    this.#runtime = runtime
+    this.#turns = new ReaderTurns(runtime)
     this.#source = source
   }
 
@@ -108,14 +112,14 @@ export class HistoryFeed {
   /** The span that has a change at this position. `undefined`: there is no such change. */
   async #spanWith(id: string, position: HistoryPosition, signal: AbortSignal | undefined): Promise<Span | undefined> {
     const before = positionBefore(position)
-    for (const deadlineMs = performance.now() + catchUpMs; ; await this.#grown(deadlineMs, signal)) {
+    for (const deadlineMs = this.#runtime.nowMs() + catchUpMs; ; await this.#grown(deadlineMs, signal)) {
       signal?.throwIfAborted()
       const span = await this.#spanAfter(id, before)
       const change = span?.changes[firstAfter(span.changes, before)]
       if (span !== undefined) return change && comparePositions(change, position) === 0 ? span : undefined
       const { end, latest } = await this.#newest()
       if (position.time > latest) return undefined
-      if (position.time > end.time && performance.now() >= deadlineMs)
+      if (position.time > end.time && this.#runtime.nowMs() >= deadlineMs)
         throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node has not reached the cursor yet: try again')
     }
   }
@@ -133,7 +137,7 @@ export class HistoryFeed {
     const { since, waitMs = 0, signal } = request
     const selection = new Selection(request, after)
     const needed = waitMs === 0 ? (await this.#newest()).latest : 0
-    const deadlineMs = performance.now() + (waitMs || catchUpMs)
+    const deadlineMs = this.#runtime.nowMs() + (waitMs || catchUpMs)
     let latest = needed
     let isNewest = false
     for (let passed = 0; ; fetched = undefined) {
@@ -142,7 +146,7 @@ export class HistoryFeed {
       if (span === undefined) {
         isNewest = true
         const isDone = waitMs === 0 && selection.end.time >= needed
-        if (isDone || performance.now() >= deadlineMs) break
+        if (isDone || this.#runtime.nowMs() >= deadlineMs) break
         await this.#grown(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
         if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
@@ -203,7 +207,7 @@ export class HistoryFeed {
     const tail = this.#tail
     if (comparePositions(after, tail[0]!.from) >= 0)
       return tail[firstWhere(tail, ({ end }) => comparePositions(end, after) > 0)]
-    const read = this.#lastRead.then(nextTurn).then(() => this.#source.read(after, pageBytes))
+    const read = this.#lastRead.then(() => this.#runtime.nextTurn()).then(() => this.#source.read(after, pageBytes))
     this.#lastRead = read.catch(() => {})
     const page = await read
     return comparePositions(page.end, after) > 0 ? spanOf(after, page) : undefined
@@ -229,8 +233,12 @@ export class HistoryFeed {
   }
 
   #keepTail(): void {
-    this.#idleTimer ??= setTimeout(() => (this.#isPolling ? this.#keepTail() : this.#dropTail()), idleMs).unref()
-    this.#idleTimer.refresh()
+    this.#wasRead = this.#stopIdleTimer !== undefined
+    this.#stopIdleTimer ??= this.#runtime.after(idleMs, () => {
+      this.#stopIdleTimer = undefined
+      if (this.#isPolling || this.#wasRead) this.#keepTail()
+      else this.#dropTail()
+    })
   }
 
   #dropTail(): void {
@@ -243,13 +251,13 @@ export class HistoryFeed {
     return new Promise((resolve, reject) => {
       const end = (error?: unknown) => {
         this.#waiting.delete(end)
-        clearTimeout(timer)
+        cancel()
         signal?.removeEventListener('abort', stop)
         if (error === undefined) resolve()
         else reject(error)
       }
       const stop = () => end()
-      const timer = setTimeout(stop, Math.min(Math.ceil(deadlineMs - performance.now()), 2 ** 31 - 1))
+      const cancel = this.#runtime.after(Math.ceil(deadlineMs - this.#runtime.nowMs()), stop, true)
       signal?.addEventListener('abort', stop)
       this.#waiting.add(end)
       if (this.#closed !== undefined || signal?.aborted) stop()
@@ -261,7 +269,7 @@ export class HistoryFeed {
     this.#isPolling = true
     let failure: unknown
     try {
-      await (this.#tail.at(-1)?.isNewest === false ? nextTurn() : this.#source.pause())
+      await (this.#tail.at(-1)?.isNewest === false ? this.#runtime.nextTurn() : this.#source.pause())
       const from = this.#tail.at(-1)?.end
       const page = from && (await this.#source.read(from, pageBytes))
       if (page !== undefined && this.#tail.at(-1)?.end === from)
@@ -278,7 +286,7 @@ export class HistoryFeed {
   /** Readers get `CASKADE_CLOSED`. */
   close(): void {
     this.#closed ??= new CaskadeError('CASKADE_CLOSED', 'this database is closed: open it again')
-    clearTimeout(this.#idleTimer)
+    this.#stopIdleTimer?.()
     this.#dropTail()
     for (const end of [...this.#waiting]) end(this.#closed)
   }
@@ -311,11 +319,16 @@ const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): 
 /** Lets readers go on in the order of their calls, and only a few in each turn of the event loop. */
 class ReaderTurns {
   readonly #waiting: [cost: number, go: () => void][] = []
+  readonly #runtime: Runtime
   #spent = 0
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
 
   take(cost: number): Promise<void> | undefined {
     if (this.#spent >= changesPerTurn) return new Promise((go) => this.#waiting.push([cost, go]))
-    if (this.#spent === 0) void nextTurn().then(this.#next)
+    if (this.#spent === 0) void this.#runtime.nextTurn().then(this.#next)
     this.#spent += cost
     return undefined
   }
@@ -327,6 +340,6 @@ class ReaderTurns {
       this.#spent += cost
       go()
     }
-    if (this.#spent > 0) void nextTurn().then(this.#next)
+    if (this.#spent > 0) void this.#runtime.nextTurn().then(this.#next)
   }
 }

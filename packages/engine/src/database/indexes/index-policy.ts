@@ -1,7 +1,9 @@
 import { checkOptionsObject, kindOf } from '../../argument-types.js'
+import { compareBytes } from '../../bytes/bytes.js'
 import type { Catalog, CatalogIndex } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
 import type { IndexDefinition } from '../../store-indexes.js'
+import { IndexShape } from './index-shape.js'
 
 const indexesMax = 32
 const pathsMax = 4
@@ -88,8 +90,12 @@ export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
   indexes: catalog.indexes?.filter((index) => index.name !== name),
 })
 
-/** These indexes begin again with new numbers, and so without entries. */
-export function withRebuilt(catalog: Catalog, isStale: (index: CatalogIndex) => boolean, random: number): Catalog {
+/** The indexes that are for some key from `first` to `last`, or all, begin again with new numbers, and so without entries. */
+export function withStale(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
+  const isStale = (index: CatalogIndex) => {
+    const { gte, lt } = IndexShape.of(index).keys
+    return !first || !last || (compareBytes(gte, last) <= 0 && (lt === undefined || compareBytes(first, lt) < 0))
+  }
   if (catalog.indexes?.some(isStale) !== true) return catalog
   let indexCount = catalog.indexCount!
   const indexes = catalog.indexes.map((index) =>

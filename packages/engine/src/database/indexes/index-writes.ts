@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto'
 import { compareBytes, prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
-import type { Catalog, CatalogIndex } from '../../catalog.js'
+import type { Catalog } from '../../catalog.js'
 import { databaseKeys } from '../../database-key-format.js'
-import type { BorrowedEntry, BorrowedRecord, KeyRange, Store } from '../../store.js'
+import type { BorrowedRecord, Store } from '../../store.js'
+import type { PlainWrites } from '../../store-features.js'
 import { valueTag } from '../../value-tag.js'
+import type { IndexWork } from '../ground.js'
 import {
   bufferOf,
   bytesOf,
@@ -21,10 +23,7 @@ import { IndexShape } from './index-shape.js'
 export type IndexTarget = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
 
 /** Only a store alone deletes ranges. */
-export interface RangeTarget {
-  borrowRange(range: KeyRange): Iterable<BorrowedEntry>
-  deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
-}
+type RangeTarget = Pick<PlainWrites, 'borrowRange' | 'deleteRange'>
 
 const entryKey = newIndexKey()
 const none: readonly string[] = []
@@ -153,20 +152,6 @@ function without(all: readonly string[], others: readonly string[]): readonly st
   const set = new Set(others)
   return all.filter((each) => !set.has(each))
 }
-
-/**
- * - `add`: writes the entries of these records.
- * - `find-missing`: tells which of these records lack an entry.
- * - `find-extra`: tells the records of those entries that should not exist.
- * - `remove`: deletes these entries.
- */
-export type IndexWork =
-  | {
-      readonly action: 'add' | 'find-missing' | 'find-extra'
-      readonly index: CatalogIndex
-      readonly keys: readonly Uint8Array[]
-    }
-  | { readonly action: 'remove'; readonly index?: undefined; readonly keys: readonly Uint8Array[] }
 
 export interface IndexWorkDone {
   /** So many of the keys, at least one. */

@@ -1,6 +1,7 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
+import { realRuntime } from '../../runtime.js'
 import type { Entry, Store } from '../../store.js'
 import type {
   IndexCheck,
@@ -10,11 +11,14 @@ import type {
   IndexStatus,
   StoreIndexes,
 } from '../../store-indexes.js'
+import { type Ground, pagesOf } from '../ground.js'
 import { bytesOf, recordKeyOf, skipNote } from './index-key-format.js'
 import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
 import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index-query.js'
 import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
+
+type Source = Omit<IndexSource, 'pause'> & Partial<Ground>
 
 const pageRecordsMax = 1000
 /** A page is given as it is after so many listings, or with so many bytes. */
@@ -24,33 +28,46 @@ const countedMax = 10_000
 
 /** The indexes of a database: the same code for a store alone and for a cluster. */
 export class Indexes implements StoreIndexes {
-  readonly #source: IndexSource
+  readonly #source: Source
   readonly #problem: () => IndexStatus['problem']
 
-  constructor(source: IndexSource, problem: () => IndexStatus['problem']) {
+  constructor(source: IndexSource | Ground, problem: () => IndexStatus['problem']) {
     this.#problem = problem
     this.#source = source
   }
 
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
     checkIndexDefinition(name, definition)
-    this.#source.admit()
-    if (hasIndex(this.#source.catalog, name, definition)) return false
-    await this.#source.change((catalog) => withIndex(catalog, name, definition, Math.random()))
-    return true
+    const source = this.#source
+    const behind = this.#admit()
+    if (behind !== undefined) await behind
+    const isNew = !hasIndex(source.catalog, name, definition)
+    const random = (source.runtime ?? realRuntime).random()
+    if (isNew) await source.change((catalog) => withIndex(catalog, name, definition, random))
+    await source.spread?.()
+    return isNew
   }
 
   async drop(name: string): Promise<boolean> {
     checkIndexName(name)
+    const source = this.#source
+    const behind = this.#admit()
+    if (behind !== undefined) await behind
+    const wasThere = indexNamed(source.catalog, name) !== undefined
+    if (wasThere) await source.change((catalog) => withoutIndex(catalog, name))
+    await source.spread?.()
+    return wasThere
+  }
+
+  /** The client may know of a change that another node has made a moment ago. */
+  #admit(): Promise<void> | undefined {
     this.#source.admit()
-    if (indexNamed(this.#source.catalog, name) === undefined) return false
-    await this.#source.change((catalog) => withoutIndex(catalog, name))
-    return true
+    return this.#source.catchUp?.()
   }
 
   async list(): Promise<IndexStatus[]> {
+    await this.#admit()
     const indexes = this.#source.catalog?.indexes ?? []
-    this.#source.admit()
     const problem = this.#problem()
     return Promise.all(
       indexes.map(async (index) => {
@@ -75,13 +92,16 @@ export class Indexes implements StoreIndexes {
   async #count(prefix: string): Promise<number> {
     const gte = bytesOf(prefix)
     let count = 0
-    let after: Uint8Array | undefined
-    do {
-      const { entries, last } = await this.#source.list({ gte, lt: prefixSuccessor(gte), after })
+    for await (const { entries } of pagesOf(this.#source, { gte, lt: prefixSuccessor(gte) })) {
       count += entries.length
-      after = last
-    } while (after !== undefined && count < countedMax)
-    return Math.min(count, countedMax)
+      if (count >= countedMax) return countedMax
+    }
+    return count
+  }
+
+  #isReady(name: string): boolean {
+    const index = indexNamed(this.#source.catalog, name)
+    return index !== undefined && index.building === undefined
   }
 
   #ready(name: string): CatalogIndex {
@@ -111,6 +131,7 @@ export class Indexes implements StoreIndexes {
 
   async query(name: string, query: IndexQuery = {}): Promise<IndexPage> {
     checkIndexQuery(query)
+    if (!this.#isReady(name)) await this.#admit()
     const index = this.#ready(name)
     const range = new IndexRange(index, query)
     const { gte, lt } = range
@@ -145,6 +166,7 @@ export class Indexes implements StoreIndexes {
 
   /** First through the records, then through the entries. The place in a cursor is 0 or 1 for these, and the last key. */
   async check(name: string, cursor?: string): Promise<IndexCheck> {
+    if (!this.#isReady(name)) await this.#admit()
     const index = this.#ready(name)
     const shape = IndexShape.of(index)
     const purpose = `check ${index.number}`

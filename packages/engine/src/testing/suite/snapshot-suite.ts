@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryStore } from '../../memory/memory-store.js'
+import { MemoryStore } from '../../memory-store.js'
 import type { Snapshot } from '../../store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'

@@ -1,6 +1,5 @@
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { databaseOfKey } from '@caskade/engine'
-import { inTurns, visiting } from '@caskade/engine/internal'
+import { type AddedTask, type Round, visiting } from '@caskade/engine/internal'
 import type { RespNode } from '../../session.js'
 import { latin1 } from '../channels.js'
 import { ExpirySchedule, groupMs } from './expiry-schedule.js'
@@ -9,6 +8,8 @@ import { ExpirySchedule, groupMs } from './expiry-schedule.js'
 const keysInARowMax = 1000
 /** Between two scans of the store. */
 const pauseMsMin = 1000
+/** After a scan that has failed. */
+const retryMs = 60_000
 
 /**
  * Tells when keys expire, which the store does not: it only stops showing them. Every owner of a partition keeps the
@@ -18,24 +19,29 @@ export class ExpiryWatch {
   readonly #node: RespNode
   readonly #expired: (key: string) => void
   readonly #schedule: ExpirySchedule
-  readonly #stopping = new AbortController()
-  /** When the latest scan ended. */
+  readonly #tasks: AddedTask[]
+  /** When the latest scan ended. `undefined`: none has, it has failed, or it is running. */
   #scannedAt: number | undefined
 
   constructor(node: RespNode, expired: (key: string) => void) {
     this.#node = node
     this.#expired = expired
     this.#schedule = new ExpirySchedule(node.limits.expiriesBytesMax)
-    void this.#repeat(() => this.#scan())
-    void this.#repeat(() => this.#tellDue())
+    const onError = (error: Error) => node.onEvent('warn', 'expired keys may be missed', { reason: String(error) })
+    this.#tasks = [
+      {
+        name: 'expiry-scan',
+        isWanted: () => this.#isScanDue,
+        run: (round: Round) => this.#scan(round),
+        everyMs: () => (this.#scannedAt === undefined ? retryMs : groupMs),
+      },
+      { name: 'expiry-events', run: (round: Round) => this.#tellDue(round), everyMs: () => groupMs },
+    ].map((task) => node.router.ground.tasks.add({ ...task, onError }))
+    for (const task of this.#tasks) task.wake()
   }
 
   stop(): void {
-    this.#stopping.abort()
-  }
-
-  get #isStopped(): boolean {
-    return this.#stopping.signal.aborted
+    for (const task of this.#tasks) task.stop()
   }
 
   /** Call it for each write that has reached the store. `expiresAt` is 0 for a deletion. */
@@ -51,46 +57,41 @@ export class ExpiryWatch {
       if (database === undefined || databaseOfKey(Buffer.from(key, 'latin1')) === database) this.#schedule.delete(key)
   }
 
-  async #repeat(work: () => Promise<void>): Promise<void> {
-    const pause = () => sleep(groupMs, undefined, { ref: false, signal: this.#stopping.signal }).catch(() => {})
-    // The watch may begin inside a transaction.
-    for (await setImmediate(); !this.#isStopped; await pause())
-      await work().catch((error: unknown) => {
-        if (!this.#isStopped) this.#node.onEvent('warn', 'expired keys may be missed', { reason: String(error) })
-      })
+  /** The first scan finds the keys that were written before. Later ones find those that had no room, halfway to the first of them. */
+  get #isScanDue(): boolean {
+    const last = this.#scannedAt
+    return (
+      last === undefined || this.#node.clock() - last >= Math.max(pauseMsMin, (this.#schedule.completeUntil - last) / 2)
+    )
   }
 
-  /** Finds the keys that were written before. Later, it finds those that had no room, halfway to the first of them. */
-  async #scan(): Promise<void> {
+  async #scan(round: Round): Promise<void> {
     const { store, clock, onEvent } = this.#node
     const schedule = this.#schedule
     const { completeUntil } = schedule
-    const last = this.#scannedAt
-    if (last !== undefined && clock() - last < Math.max(pauseMsMin, (completeUntil - last) / 2)) return
     schedule.completeUntil = Number.POSITIVE_INFINITY
-    try {
-      await inTurns(
-        this.#node.router.runtime,
-        visiting(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
-          if (expiresAt !== 0 && expiresAt <= schedule.completeUntil) {
-            // It may have been written since the scan began.
-            const record = store.borrow(key, 0, key.length)
-            if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
-          }
-          return !this.#isStopped
-        }),
-      )
-    } finally {
-      this.#scannedAt = clock()
-    }
+    this.#scannedAt = undefined
+    // A key that expires before the scan reaches it causes no event.
+    round.pace = 'full'
+    const steps = visiting(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
+      round.done++
+      if (expiresAt === 0 || expiresAt > schedule.completeUntil) return
+      // It may have been written since the scan began.
+      const record = store.borrow(key, 0, key.length)
+      if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
+    })
+    await round.through(steps)
+    this.#scannedAt = clock()
     if (clock() > completeUntil) onEvent('warn', 'expired keys may be missed', { reason: 'too many expire together' })
   }
 
-  async #tellDue(): Promise<void> {
+  async #tellDue(round: Round): Promise<void> {
     const due = this.#schedule.due(this.#node.clock())
-    for (let at = 0; at < due.length && !this.#isStopped; at += keysInARowMax) {
-      await Promise.all(due.slice(at, at + keysInARowMax).map((key) => this.#tell(key)))
-      await setImmediate()
+    Object.assign(round, { pace: 'full', total: due.length })
+    for (; round.done < due.length; await round.pause()) {
+      const keys = due.slice(round.done, round.done + keysInARowMax)
+      await Promise.all(keys.map((key) => this.#tell(key)))
+      round.done += keys.length
     }
   }
 

@@ -19,8 +19,6 @@ import {
 } from '../arguments.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { writtenAtOf } from '../bytes/hybrid-time.js'
-import type { Commits } from '../database/history/commits.js'
-import { KeptCatalog } from '../database/history/kept-catalog.js'
 import { CaskadeError } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import { derivedKeys } from '../hidden-key-format.js'
@@ -44,6 +42,7 @@ import type {
   Entry,
   IngestRecord,
   KeyRange,
+  OpenOptions,
   ReadOptions,
   Scan,
   ScanOptions,
@@ -55,6 +54,7 @@ import type {
   VerifyReport,
   WriteOptions,
 } from '../store.js'
+import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
 import { KeptChanges } from './kept-changes.js'
 
 interface Stored {
@@ -72,10 +72,8 @@ const toText = (bytes: Uint8Array, start = 0, end = bytes.length) =>
 const toBytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
 const derivedTexts = { gte: toText(derivedKeys.gte), lt: toText(derivedKeys.lt) }
 
-/**
- * A store in memory only. The tests compare the other backends with it, and programs can use it in their own tests.
- */
-export class MemoryStore implements Store {
+/** The records of a `MemoryStore`. */
+export class MemoryBackend implements Store {
   readonly capabilities: StoreCapabilities = { ordered: true, snapshots: true }
   readonly directory = ':memory:'
   // Keys as latin1 strings: their order is the bytewise order.
@@ -91,11 +89,11 @@ export class MemoryStore implements Store {
   #atomicDepth = 0
   readonly clock: StoreClock
   #marks: PutMarks | undefined
-  readonly catalog: KeptCatalog
+  readonly catalog: StoreFeatures
   /** Only while the store has a catalog of its own. */
-  #commits: Commits | undefined
+  #commits: CommitHook | undefined
 
-  constructor(options: { clock?: () => number; changesBytes?: number } = {}) {
+  constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {
     checkKnownOptions('MemoryStore', options)
     const changes = new KeptChanges(options.changesBytes ?? 1 << 20)
     this.#changes = changes
@@ -108,7 +106,7 @@ export class MemoryStore implements Store {
       watch: () => {},
     })
     this.clock = new ExpiryClock(options.clock ?? systemClock)
-    this.catalog = new KeptCatalog({
+    this.catalog = addFeatures({
       store: this,
       plain: {
         borrow: (source, start, end) => this.borrow(source, start, end),

@@ -1,6 +1,6 @@
 import { protocolOf } from '@caskade/cluster'
-import { RequestError } from '../../keyspace/request-error.js'
-import type { Router } from '../router.js'
+import { RequestError } from '../keyspace/request-error.js'
+import type { Router } from './router.js'
 
 /**
  * Call it before a collection is created. Earlier releases would take a head for a value, and rename it without its pages. So

@@ -1,0 +1,38 @@
+import type { TaskStatus } from '@caskade/engine/internal'
+import { Counter, Gauge, type Registry } from 'prom-client'
+
+const metrics: readonly (readonly [name: string, help: string, read: (task: TaskStatus) => number])[] = [
+  ['running', '1 while a round of the background task runs.', ({ state }) => Number(state === 'running')],
+  [
+    'failing',
+    '1 while the task has made no progress since its last error.',
+    ({ state }) => Number(state === 'failing'),
+  ],
+  ['progress', 'Records or bytes that the present round of the task, or the last, has done.', ({ done }) => done],
+  ['failures_total', 'Rounds of the task that have ended with an error.', ({ failures }) => failures],
+  [
+    'last_success_timestamp_seconds',
+    'When a round last ended well. 0: never.',
+    ({ succeededAt }) => succeededAt / 1000,
+  ],
+  [
+    'last_error_timestamp_seconds',
+    'When a round last failed. 0: never.',
+    ({ lastError }) => (lastError?.at ?? 0) / 1000,
+  ],
+]
+
+export function addTaskMetrics(registers: Registry[], tasks: () => readonly TaskStatus[]): void {
+  for (const [name, help, read] of metrics) {
+    const metric: Counter<'task'> | Gauge<'task'> = new (name.endsWith('_total') ? Counter : Gauge)({
+      name: `caskade_task_${name}`,
+      help,
+      labelNames: ['task'],
+      registers,
+      collect() {
+        metric.reset()
+        for (const task of tasks()) metric.inc({ task: task.name }, read(task))
+      },
+    })
+  }
+}

@@ -1,0 +1,182 @@
+import { type ClusterHistory, WriteCursor } from '@caskade/cluster'
+import type { Catalog, Entry, IndexWork, Store } from '@caskade/engine'
+import {
+  type CatalogEdit,
+  type GarbageStep,
+  type Ground,
+  type Page,
+  type PageRange,
+  pagesOf,
+  type Round,
+  type Runtime,
+  type Tasks,
+} from '@caskade/engine/internal'
+import { encodeGarbageStep } from '../keyspace/garbage-step.js'
+import {
+  decodeIndexWorkDone,
+  decodeVersions,
+  encodeIndexWork,
+  encodeStoredVersionsRequest,
+  entryAt,
+} from '../keyspace/passed-command-format.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { indexesByPartition, type Partitions } from './partitions.js'
+import { answerAboutCopies, WriteCopies } from './write-copies.js'
+import { WriteSteps } from './write-steps.js'
+
+/** Of all partitions together, in one step of the background. */
+const keysPerStep = 4000
+const syncMs = 30_000
+
+/** The ground of a cluster, at one member. Reads are listings, and steps are commands at the leaders. */
+export class ClusterGround implements Ground {
+  readonly runtime: Runtime
+  readonly tasks: Tasks
+  readonly store: Store
+  readonly #partitions: Partitions
+  /** Of the index that was built last. */
+  #build: { readonly number: number; readonly steps: WriteSteps } | undefined
+
+  constructor(store: Store, partitions: Partitions, tasks: Tasks) {
+    this.store = store
+    this.#partitions = partitions
+    this.runtime = partitions.runtime
+    this.tasks = tasks
+    answerAboutCopies(partitions)
+  }
+
+  get history(): ClusterHistory {
+    this.admit()
+    return this.#partitions.node.history!
+  }
+
+  leads(key: Uint8Array): boolean {
+    return this.#partitions.node.strong?.status(this.#partitionOf(key))?.leads === true
+  }
+
+  admit(): void {
+    if (this.#partitions.node.strong === undefined)
+      throw new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
+  }
+
+  get catalog(): Catalog | undefined {
+    return this.#partitions.node.topology?.catalog?.value
+  }
+
+  async change(edit: CatalogEdit): Promise<void> {
+    await this.history.sharedCatalog.change(edit)
+  }
+
+  /** It is called with each topology. */
+  onChange(listener: (catalog: Catalog | undefined) => void): void {
+    this.#partitions.catalogListeners.push(listener)
+  }
+
+  announce(): Promise<void> {
+    return this.#partitions.bucketChanges.fenceLeaders(this.#partitions.node.topology!.epoch)
+  }
+
+  /** A node without a topology has no others yet, and they will get its catalog when they join. */
+  async spread(): Promise<void> {
+    await this.#partitions.node.history?.sharedCatalog.spread()
+  }
+
+  async catchUp(): Promise<void> {
+    await this.history.sharedCatalog.catchUp()
+  }
+
+  async list({
+    gte,
+    lt,
+    after,
+    reverse = false,
+    limit = keysPerStep,
+    withRecords,
+    isInOneSlot,
+  }: PageRange): Promise<Page> {
+    const range = {
+      ...(gte.length > 0 && { gte }),
+      lt,
+      ...(after && { after }),
+      ...(isInOneSlot && { partitions: new Set([this.#partitionOf(gte)]) }),
+      reverse,
+      limit,
+      keysOnly: withRecords !== true,
+    }
+    const { records, last } = await this.#partitions.list(range)
+    const entries: Entry[] = []
+    for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
+    return { entries, last }
+  }
+
+  async has(key: Uint8Array): Promise<boolean> {
+    const { reply } = await this.#partitions.ask(this.#partitionOf(key), encodeStoredVersionsRequest([key]), false)
+    return decodeVersions(reply)[0] !== 0
+  }
+
+  async work(work: IndexWork): Promise<Uint8Array[]> {
+    if (work.action !== 'add') return this.#work(work)
+    if (this.#build?.number !== work.index.number)
+      this.#build = { number: work.index.number, steps: new WriteSteps(this.runtime) }
+    await this.#build.steps.run(work.keys, (keys) => this.#work({ ...work, keys }))
+    return []
+  }
+
+  async #work(work: IndexWork): Promise<Uint8Array[]> {
+    const partitions = this.#partitions
+    const { keys, action } = work
+    const found: Uint8Array[] = []
+    const inPartition = async (partition: number, all: readonly Uint8Array[]) => {
+      for (let left = all; left.length > 0; ) {
+        const command = encodeIndexWork({ ...work, keys: left })
+        const done = decodeIndexWorkDone(
+          (await partitions.ask(partition, command, action === 'add' || action === 'remove')).reply,
+        )
+        found.push(...done.found)
+        left = left.slice(done.count)
+      }
+    }
+    const parts = indexesByPartition(keys.keys(), (i) => this.#partitionOf(keys[i]!))
+    await Promise.all(
+      Array.from(parts, ([partition, chosen]) =>
+        inPartition(
+          partition,
+          chosen.map((i) => keys[i]!),
+        ),
+      ),
+    )
+    return found
+  }
+
+  async collect(step: GarbageStep): Promise<number> {
+    const { reply } = await this.#partitions.ask(this.#partitionOf(step.ownerKey), encodeGarbageStep(step), true)
+    return decodeVersions(reply)[0]!
+  }
+
+  /** By entries of the journals, so that all owners of a partition keep the same records. */
+  async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: Round): Promise<void> {
+    for await (const { entries } of pagesOf(this, range, round))
+      await this.work({ action: 'remove', keys: entries.map(({ key }) => key) })
+  }
+
+  /** The topology is on disk before it counts. So must be what it says has been done, at a majority of each partition. */
+  async sync(): Promise<void> {
+    const partitions = this.#partitions
+    const copies = new WriteCopies(partitions, Array(partitions.count).keys(), true)
+    const cancelTimer = this.runtime.after(syncMs, () => (copies.isEnded = true))
+    try {
+      for (; !copies.isEnded && !partitions.isClosed; await this.runtime.sleep(20)) {
+        await copies.update()
+        const [leaders, others] = copies.counts
+        if (leaders === 1 && others >= partitions.otherCopies) return
+      }
+    } finally {
+      cancelTimer()
+    }
+    throw new RequestError('CASKADE_UNAVAILABLE', 'the owners of a partition have not synced their journals')
+  }
+
+  #partitionOf(key: Uint8Array): number {
+    return this.#partitions.of(key, 0, key.length)
+  }
+}

@@ -1,0 +1,64 @@
+import {
+  IndexBuilder,
+  type IndexCheck,
+  type IndexDefinition,
+  Indexes,
+  type IndexPage,
+  type IndexQuery,
+  type IndexStatus,
+  indexesOf,
+  type StoreIndexes,
+} from '@caskade/engine'
+import { buildProblem } from '@caskade/engine/internal'
+import { nameOf, prefixesOverlap } from '../keyspace/bucket-table.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { asRequestError, type NodeGround } from './node-ground.js'
+import type { Partitions } from './partitions.js'
+
+/** Each note of progress is a new topology. */
+const noteEveryMs = 5000
+
+/** The indexes, for all ports. */
+export class NodeIndexes implements StoreIndexes {
+  readonly #partitions: Partitions | undefined
+  readonly #indexes: StoreIndexes
+
+  constructor(ground: NodeGround, partitions: Partitions | undefined, onError: (error: Error) => void) {
+    this.#partitions = partitions
+    this.#indexes = partitions ? new Indexes(ground, () => buildProblem(ground.tasks)) : indexesOf(ground.store)
+    if (partitions === undefined) return
+    // While the node is alone, its store builds. Then the leader of the first partition builds for all.
+    const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
+    const builder = new IndexBuilder(ground.cluster!, { isWanted, onError, noteEveryMs })
+    ground.onChange(() => queueMicrotask(() => builder.wake()))
+    builder.wake()
+  }
+
+  async create(name: string, definition: IndexDefinition): Promise<boolean> {
+    const bucket = this.#partitions?.buckets?.multiMaster.find(({ prefix }) =>
+      prefixesOverlap(prefix, definition.prefix ?? ''),
+    )
+    if (bucket !== undefined)
+      throw new RequestError(
+        'CASKADE_WRONG_BUCKET_KIND',
+        `an index needs strong buckets, and its prefix has keys of the multi-master ${nameOf(bucket)}`,
+      )
+    return this.#indexes.create(name, definition).catch(asRequestError)
+  }
+
+  drop(name: string): Promise<boolean> {
+    return this.#indexes.drop(name).catch(asRequestError)
+  }
+
+  list(): Promise<IndexStatus[]> {
+    return this.#indexes.list().catch(asRequestError)
+  }
+
+  query(name: string, query?: IndexQuery): Promise<IndexPage> {
+    return this.#indexes.query(name, query).catch(asRequestError)
+  }
+
+  check(name: string, cursor?: string): Promise<IndexCheck> {
+    return this.#indexes.check(name, cursor).catch(asRequestError)
+  }
+}

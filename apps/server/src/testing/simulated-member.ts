@@ -1,0 +1,101 @@
+import type { Now } from '@caskade/cluster'
+import {
+  type ClusterHistory,
+  type CoordinatedNode,
+  type ModelStrongStore,
+  NodeRequests,
+} from '@caskade/cluster/testing'
+import type { KeyRange, ScanOptions, Store } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
+
+/** What the simulator gives a process. Its tasks wait while it is paused, and are dropped when it has ended. */
+export interface ProcessHost {
+  now(): Now
+  act(task: () => void): void
+  after(ms: number, task: () => void): void
+  /** A violation. */
+  failed(error: unknown): void
+}
+
+/** In place of a `RunningNode`: the same requests, over the simulator's disk, network and time. */
+export class SimulatedMember extends NodeRequests {
+  readonly isAlone = false
+  readonly records: Store
+  history: ClusterHistory | undefined
+  declare core: CoordinatedNode | undefined
+  declare readonly progress: NodeRequests['progress']
+  protected readonly wake: () => void
+  readonly #store: ModelStrongStore
+
+  constructor(host: ProcessHost, store: ModelStrongStore, random: () => number) {
+    super(runtimeOf(host, random))
+    this.#store = store
+    this.records = engineOver(store, this.runtime)
+    this.onCollection = undefined
+    this.wake = () => {
+      this.submittedAt = undefined
+      host.act(() => {})
+    }
+  }
+
+  heldUpMs(): number {
+    return 0
+  }
+
+  set onCollection(listener: ModelStrongStore['onCollection']) {
+    this.#store.onCollection = listener
+  }
+
+  /** Short pages, so that a fault can come between two steps of a task, and the history is cut at many places. */
+  override readonly list: NodeRequests['list'] = (range, timeoutMs) => {
+    const chance = this.runtime.random()
+    const short =
+      range.history === undefined
+        ? { limit: Math.min(range.limit, 10 + Math.floor(chance * 40)) }
+        : chance < 1 / 3 && { bytesMax: Math.min(range.bytesMax, 300) }
+    return super.list({ ...range, ...short }, timeoutMs)
+  }
+}
+
+function runtimeOf(host: ProcessHost, random: () => number): Runtime {
+  const digits = () => Math.floor(random() * 2 ** 24)
+  return {
+    nowMs: () => host.now().monotonicMs,
+    wallMs: () => host.now().wallMs,
+    after(ms, task) {
+      let isCancelled = false
+      host.after(Math.max(ms, 1), () => isCancelled || task())
+      return () => {
+        isCancelled = true
+      }
+    },
+    soon: (task) => host.after(0, task),
+    sleep: (ms) => new Promise((resolve) => host.after(Math.max(ms, 1), resolve)),
+    nextTurn: () => new Promise((resolve) => host.after(0, resolve)),
+    random,
+    uniqueName: () => `${digits()}-${digits()}`,
+  }
+}
+
+/** What the features use of the engine. */
+function engineOver({ records }: ModelStrongStore, runtime: Runtime): Store {
+  // With `keysOnly` the model does not count the records as work of the protocols.
+  const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
+  const parts = {
+    isFormatRaised: true,
+    capabilities: { ordered: true },
+    clock: { now: runtime.wallMs },
+    borrow(source: Uint8Array, start: number, end: number) {
+      const record = records.borrow(source, start, end)
+      return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
+    },
+    borrowRange,
+    scan: (range: ScanOptions) => Array.from(borrowRange(range), ({ keyBytes }) => records.getEntry(keyBytes)),
+    approximateSize: (range: KeyRange) => [...borrowRange(range)].reduce((sum, { bytes }) => sum + bytes.length, 0),
+    prepareScan: () => true,
+    stats: () => ({}),
+    backpressure() {},
+    async compactRange() {},
+  }
+  return parts as unknown as Store
+}

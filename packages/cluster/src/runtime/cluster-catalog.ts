@@ -1,0 +1,106 @@
+import { CaskadeError, type Catalog, newCatalog } from '@caskade/engine'
+import { type CatalogEdit, until } from '@caskade/engine/internal'
+import type { MemberNumber } from '../port/identity.js'
+import { catalogProtocol, protocolOf } from '../port/protocol.js'
+import type { NodeRequests } from './node-requests.js'
+
+const question = Buffer.from('{"about":"catalog-revision"}')
+const askMs = 1000
+const changeMs = 5000
+/** So long a node waits for a catalog that another one has. */
+const catchUpMs = 2000
+/** So long a change waits for a node that is considered alive and does not confirm it. */
+const spreadMs = 15_000
+const everyMs = 10
+
+export const unavailable = (why: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', why)
+
+/** The catalog of a cluster, at one member. `Ground` says what the calls promise. */
+export class ClusterCatalog {
+  readonly #node: NodeRequests
+
+  constructor(node: NodeRequests) {
+    this.#node = node
+  }
+
+  get value(): Catalog | undefined {
+    return this.#node.topology?.catalog?.value
+  }
+
+  get revision(): number {
+    return this.#node.topology?.catalog?.revision ?? 0
+  }
+
+  /** Resolves when this node has the result. */
+  async change(edit: CatalogEdit): Promise<void> {
+    const node = this.#node
+    const { runtime } = node
+    for (const deadlineMs = runtime.nowMs() + 2 * changeMs; runtime.nowMs() < deadlineMs && !node.isClosed; ) {
+      const { revision, value: before = newCatalog(runtime) } = this
+      const value = edit(before)
+      if (revision > 0 && JSON.stringify(value) === JSON.stringify(before)) return
+      const result = await node.change({ type: 'setCatalog', revision, value }, changeMs)
+      if (result.status === 'ok') return this.#confirmed(() => node.topology!.epoch >= result.epoch)
+      const { code, message } = result
+      if (code === 'CASKADE_UPGRADE_NEEDED' || code === 'CASKADE_UNCERTAIN') throw new CaskadeError(code, message)
+      if (code !== 'CASKADE_MOVE_CONFLICT')
+        throw code === 'CASKADE_TOO_MANY' ? new RangeError(message) : unavailable(message)
+      await runtime.sleep(20 * runtime.random())
+    }
+    throw unavailable('the catalog was not changed in time: try again')
+  }
+
+  async spread(): Promise<void> {
+    const { revision } = this
+    if (revision === 0) return
+    const confirmed = new Set<MemberNumber>()
+    const missing = () => this.#livingOthers.filter((member) => !confirmed.has(member))
+    const ask = async (member: MemberNumber) => {
+      if (((await this.#revisionAt(member)) ?? 0) >= revision) confirmed.add(member)
+    }
+    await this.#confirmed(async () => {
+      await Promise.all(missing().map(ask))
+      return missing().length === 0
+    })
+  }
+
+  async catchUp(): Promise<void> {
+    const node = this.#node
+    const answers = await Promise.all(this.#livingOthers.map((member) => this.#revisionAt(member)))
+    const others = answers.filter((revision) => revision !== undefined)
+    const hasNewest = await this.#until(catchUpMs, () => this.revision >= Math.max(0, ...others))
+    const { topology } = node
+    const members = topology?.members.filter(({ state }) => state !== 'removed').length ?? 0
+    // Before that protocol there is no catalog, and nodes do not know the question.
+    const needsMajority = protocolOf(topology ?? {}) >= catalogProtocol
+    if (!hasNewest || (needsMajority && 2 * (others.length + 1) <= members))
+      throw unavailable('this node cannot tell which indexes and history there are now: try again')
+  }
+
+  /** `undefined`: the question of the other member is about something else. */
+  answer(asked: Uint8Array): Uint8Array | undefined {
+    return question.equals(asked) ? Buffer.from(String(this.revision)) : undefined
+  }
+
+  get #livingOthers(): MemberNumber[] {
+    return this.#node.strong?.livingOthers ?? []
+  }
+
+  async #revisionAt(member: MemberNumber): Promise<number | undefined> {
+    const answer = await this.#node.ask(member, question, askMs)
+    return answer?.length ? Number(Buffer.from(answer).toString()) : undefined
+  }
+
+  async #confirmed(holds: () => boolean | Promise<boolean>): Promise<void> {
+    if (await this.#until(spreadMs, holds)) return
+    throw new CaskadeError(
+      'CASKADE_UNCERTAIN',
+      'the change is stored, but not all living nodes have confirmed it: repeat it to be sure',
+    )
+  }
+
+  async #until(timeoutMs: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
+    const node = this.#node
+    return (await until(node.runtime, { timeoutMs, everyMs }, () => node.isClosed || holds())) && !node.isClosed
+  }
+}

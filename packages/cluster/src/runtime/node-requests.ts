@@ -1,0 +1,191 @@
+import { type Runtime, until } from '@caskade/engine/internal'
+import type { TopologyChange } from '../coordination/topology-change.js'
+import type { ChangeResult } from '../coordination/topology-change-request.js'
+import type { CoordinatedNode } from '../node/coordinated-node.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Now } from '../port/now.js'
+import type { Topology } from '../port/topology.js'
+import { type Asker, Command, type EncodedCommand, type HereOutcome } from '../strong/commands/command.js'
+import { waitingBytesMax } from '../strong/commands/command-router.js'
+import type { ListedPage } from '../strong/commands/listing.js'
+import type { PageRange } from '../strong/commands/page-format.js'
+import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
+import { type Transaction, transactionMemory } from '../strong/commands/transactions.js'
+
+/** How often a node that is not a member yet looks at the deadlines of its commands. */
+const earlyMs = 50
+const nothing = new Uint8Array()
+
+/**
+ * What a program asks of its node: commands, listings, questions to other nodes, and changes of the topology. A
+ * `RunningNode` adds disks and sockets, and the simulator adds its own.
+ */
+export abstract class NodeRequests {
+  readonly runtime: Runtime
+  isClosed = false
+  /** `undefined` until this node takes part in a cluster. */
+  protected core: CoordinatedNode | undefined
+  /** There is something to do: a turn follows soon. */
+  protected abstract readonly wake: () => void
+  /** When the first command was submitted. Clear it with each turn of the event loop, and with each frame. */
+  protected submittedAt: Now | undefined
+  readonly #clock: () => number
+  /** From before this node takes part in the partitions. */
+  #earlyCommands: (Command | Transaction)[] = []
+  /** The memory that they take. */
+  #earlyBytes = 0
+  /** By id: questions to other nodes. */
+  readonly #questions = new Map<number, { to: MemberNumber; end: (answer: Uint8Array | undefined) => void }>()
+  /** A late answer to an earlier process must answer no other question. */
+  #questionId: number
+  /** By id: who waits for a change of the topology. */
+  readonly #changes = new Map<number, (result: ChangeResult) => void>()
+
+  constructor(runtime: Runtime, clock: () => number = () => runtime.wallMs()) {
+    this.runtime = runtime
+    this.#clock = clock
+    this.#questionId = Math.floor(runtime.random() * 2 ** 48)
+  }
+
+  get now(): Now {
+    return { monotonicMs: this.runtime.nowMs(), wallMs: this.#clock() }
+  }
+
+  get topology(): Topology | undefined {
+    return this.core?.topology
+  }
+
+  /** `undefined` until this node takes part in them. */
+  get strong(): StrongPartitions | undefined {
+    return this.core?.strong
+  }
+
+  /** Its number. 0 while it is alone. */
+  get member(): MemberNumber {
+    return this.core?.member ?? 0
+  }
+
+  /** Changes the topology. A node that is alone has none. */
+  change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult> {
+    const { now } = this
+    const id = ++this.#questionId
+    return new Promise<ChangeResult>((resolve) => {
+      this.#changes.set(id, resolve)
+      if (this.core === undefined || this.isClosed)
+        resolve({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: 'this node is not a member of a cluster' })
+      else this.core.change({ id, change, deadlineMs: now.monotonicMs + timeoutMs }, now)
+      this.wake()
+    }).finally(() => this.#changes.delete(id))
+  }
+
+  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. A timeout of 0 refuses them. */
+  submit(asker: Asker, place: number, partition: number, bytes: Uint8Array, writes: boolean, timeoutMs: number): void {
+    const { strong } = this
+    // Reading the clocks for each command would take longer than passing it on.
+    this.submittedAt ??= this.now
+    const now = this.submittedAt
+    const command = new Command(asker, place, partition, bytes, writes, now.monotonicMs + timeoutMs)
+    if (timeoutMs === 0) asker.answered(place, 'unavailable', nothing, 0)
+    else if (strong !== undefined) strong.submit(command, now)
+    else this.#keepEarly(command)
+    this.wake()
+  }
+
+  /** See `StrongPartitions.endHere`. */
+  endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
+    this.wake()
+    return this.strong!.endHere(asker, place, command, writes, timeoutMs)
+  }
+
+  /** See `StrongPartitions.transact`. */
+  transact(transaction: Omit<Transaction, 'deadlineMs'>, timeoutMs: number): void {
+    const { strong, now } = this
+    const whole = { ...transaction, deadlineMs: now.monotonicMs + timeoutMs }
+    if (timeoutMs === 0) whole.asker.answered(whole.place, 'unavailable', nothing, 0)
+    else if (strong === undefined) this.#keepEarly(whole)
+    else strong.transact(whole, now)
+    this.wake()
+  }
+
+  /** What the member `to` answers; `undefined` if it does not answer in time, or is considered dead before. */
+  ask(to: MemberNumber, question: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
+    if (this.isClosed) return Promise.resolve(undefined)
+    const id = ++this.#questionId
+    return new Promise((resolve) => {
+      const end = (answer: Uint8Array | undefined) => {
+        cancelTimer()
+        this.#questions.delete(id)
+        resolve(answer)
+      }
+      const cancelTimer = this.runtime.after(timeoutMs, () => end(undefined))
+      this.#questions.set(id, { to, end })
+      this.strong?.ask(id, to, question)
+      this.wake()
+    })
+  }
+
+  /** Only these members may still answer. */
+  #endQuestions(living: readonly MemberNumber[]): void {
+    for (const { to, end } of this.#questions.values()) if (!living.includes(to)) end(undefined)
+  }
+
+  /** See `StrongPartitions.list`. */
+  async list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined> {
+    const deadlineMs = this.now.monotonicMs + timeoutMs
+    if (this.strong === undefined)
+      await until(this.runtime, { timeoutMs, everyMs: 20 }, () => this.isClosed || this.strong !== undefined)
+    if (this.strong === undefined) return undefined
+    return new Promise((resolve) => {
+      this.strong!.list(range, deadlineMs, resolve, this.now)
+      this.wake()
+    })
+  }
+
+  #keepEarly(command: Command | Transaction): void {
+    const memory = command instanceof Command ? command.memory : transactionMemory(command)
+    if (this.#earlyBytes + memory > waitingBytesMax) {
+      command.asker.answered(command.place, 'unavailable', nothing, 0)
+      return
+    }
+    this.#earlyCommands.push(command)
+    this.#earlyBytes += memory
+  }
+
+  #submitEarly(now: Now): void {
+    const { strong } = this
+    const commands = this.#earlyCommands
+    this.#earlyCommands = []
+    this.#earlyBytes = 0
+    for (const command of commands) {
+      const { asker, place, deadlineMs } = command
+      if (deadlineMs <= now.monotonicMs) asker.answered(place, 'unavailable', nothing, 0)
+      else if (strong === undefined) this.#keepEarly(command)
+      else if (command instanceof Command) strong.submit(command, now)
+      else strong.transact(command, now)
+    }
+  }
+
+  /** The subclass tells what `core` has done. */
+  protected readonly progress = {
+    told: (id: number, answer: Uint8Array): void => this.#questions.get(id)?.end(Uint8Array.from(answer)),
+    /** False: nobody has asked for this change here. */
+    changed: (id: number, result: ChangeResult): boolean => {
+      this.#changes.get(id)?.(result)
+      return this.#changes.has(id)
+    },
+    /** Returns when the next turn is needed at the latest. */
+    turned: (now: Now): number => {
+      if (this.#questions.size > 0) this.#endQuestions(this.strong?.livingOthers ?? [])
+      if (this.#earlyCommands.length > 0) this.#submitEarly(now)
+      return this.#earlyCommands.length > 0 ? now.monotonicMs + earlyMs : Number.POSITIVE_INFINITY
+    },
+    staysAlone: (): void => {
+      this.#earlyBytes = 0
+      for (const { asker, place } of this.#earlyCommands.splice(0)) asker.answered(place, 'unavailable', nothing, 0)
+    },
+    closed: (): void => {
+      this.isClosed = true
+      this.#endQuestions([])
+    },
+  }
+}

@@ -1,0 +1,281 @@
+import type { Catalog, HistorySettings, StoreCatalog } from '../../catalog.js'
+import { newTimelineId } from '../../new-ids.js'
+import { prepareScan } from '../../slice-iterator.js'
+import type { FeatureHost } from '../../store-features.js'
+import type { HistoryPage, HistoryPosition, HistoryRequest, HistoryStatus, StoreHistory } from '../../store-history.js'
+import type { Ground } from '../ground.js'
+import type { AddedTask, Round } from '../tasks.js'
+import { markOfTime } from './commits.js'
+import { CursorTooOldError, comparePositions, endOfTime, isBetweenCommits } from './cursor-format.js'
+import { HistoryFeed, type SourcePage } from './history-feed.js'
+import { endOfHistoryKey, historyKeyAfter, historyKeyBytes, newHistoryKey, writeHistoryKey } from './history-format.js'
+import { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './history-policy.js'
+import { ChangeList, HistorySpace } from './history-records.js'
+import { RecentCommits } from './recent-commits.js'
+import { cursorAfter } from './timeline-format.js'
+import { begunAt } from './timeline-policy.js'
+import { Trimmer } from './trimmer.js'
+
+/** What the history needs of the catalog of its store. Times are hybrid times. */
+export interface HistoryKeeper {
+  /** Whether the store derives its history itself. */
+  isActive(): boolean
+  /** Throws if the store is closed, or a cluster has taken it over. `isReading`: a reader is in the middle of a call. */
+  admit(isReading?: boolean): void
+  /** Call it before a reader gets a cursor. */
+  beginReading(): void
+  noteClockLead(): void
+  /** No later commit has the result or a lower time. With `forReaders` that also holds after a crash, once `stored` resolves. */
+  closeTime(forReaders?: boolean): number
+  /** Resolves when the catalog is on disk. */
+  stored(): Promise<void>
+  /** A reader is about to get this commit, and all up to this time. */
+  noteRead(commit: number, closed: number): void
+}
+
+/** While commits follow each other closely, readers get those of this time together. */
+const gatherMs = 5
+/** Bytes of a history record besides its value. */
+const recordBytes = historyKeyBytes + 8
+const changesPerPageMax = 2000
+
+/** The history of a store alone: docs/engine/history.md. */
+export class StoredHistory implements StoreHistory {
+  readonly #host: FeatureHost
+  readonly #ground: Ground
+  readonly #keeper: HistoryKeeper
+  readonly #feed: HistoryFeed
+  readonly #space: HistorySpace
+  readonly #trimmer: Trimmer
+  readonly #trimming: AddedTask
+  readonly #key = newHistoryKey()
+  #recent = new RecentCommits(0)
+  /** The time of the newest history record, as far as it is known. */
+  #lastCommit = 0
+  /** Readers must not pass these times yet. */
+  readonly #holds = new Set<number>()
+  /** Ends the pause of the feed. */
+  #wake: (() => void) | undefined
+  #hasNews = false
+  #readAtMs = 0
+  #trimsAtMs = 0
+  #lastTrim: Promise<unknown> = Promise.resolve()
+  /** History is off, and its records have been removed. */
+  #isEmptied = false
+
+  constructor(host: FeatureHost, ground: Ground, keeper: HistoryKeeper) {
+    this.#host = host
+    this.#ground = ground
+    this.#keeper = keeper
+    const { store } = host
+    this.#feed = new HistoryFeed(
+      {
+        get catalog(): Catalog | undefined {
+          keeper.admit(true)
+          return ground.catalog
+        },
+        read: (after, pageBytes) => this.#read(after, pageBytes),
+        pause: () => this.#pause(),
+      },
+      ground.runtime,
+    )
+    this.#space = new HistorySpace(store, (lower, upper) => {
+      if (!keeper.isActive()) return
+      host.admit()
+      host.plain.deleteRange(lower, upper)
+    })
+    this.#trimmer = new Trimmer({
+      get catalog() {
+        return keeper.isActive() ? ground.catalog : undefined
+      },
+      change: async (edit) => (keeper.isActive() ? ground.change(edit) : undefined),
+      space: this.#space,
+      clockMs: () => store.clock.now(),
+      isDiskFull: host.isDiskFull,
+      async closedMs() {
+        const nowMs = store.clock.now()
+        keeper.closeTime()
+        return nowMs
+      },
+      stored: keeper.stored,
+      leftUpTo: () => store.catalog!.latest,
+    })
+    this.#trimming = ground.tasks.add({
+      name: this.#trimmer.name,
+      isWanted: () => keeper.isActive() && (ground.catalog!.history !== undefined || !this.#isEmptied),
+      run: this.#trim,
+      onError: ({ message }) =>
+        host.onEvent?.({ level: 'warn', name: 'history-not-trimmed', details: { reason: message } }),
+    })
+  }
+
+  readonly set = async (settings: Partial<HistorySettings> | false): Promise<void> => {
+    checkHistorySettings(settings)
+    this.#keeper.admit()
+    const ground = this.#ground
+    if (settings === false && ground.catalog?.history === undefined) return
+    await ground.change((catalog) => {
+      const changed = withHistory(catalog, settings, this.#keeper.closeTime())
+      const { history } = changed
+      return history && !catalog.history
+        ? { ...changed, history: begunAt(history, history.since, newTimelineId(ground.runtime)) }
+        : changed
+    })
+    await ground.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
+  }
+
+  readonly status = async (): Promise<HistoryStatus> => {
+    this.#keeper.admit()
+    if (this.#ground.catalog?.history === undefined) return { isOn: false }
+    this.#keeper.beginReading()
+    const { end } = await this.#read(undefined, 0)
+    return historyStatusOf(this.#ground.catalog, end.time, this.#space.bytes)
+  }
+
+  readonly read = async (request: HistoryRequest): Promise<HistoryPage> => {
+    this.#keeper.admit()
+    this.#keeper.beginReading()
+    return this.#feed.read(request)
+  }
+
+  get figures(): StoreCatalog['figures'] {
+    return { bytes: this.#ground.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
+  }
+
+  // For the catalog
+
+  /** Commits go on after `latest`. */
+  begin(latest: number, lastCommit: number): void {
+    this.#recent = new RecentCommits(latest)
+    this.#lastCommit = lastCommit
+  }
+
+  committed(time: number, records: number, bytes: number): void {
+    this.#lastCommit = time
+    if (records === 1) this.#recent.add(time)
+    else this.#recent.skip(time)
+    this.#space.writtenBytes += bytes + records * recordBytes
+    this.#isEmptied = false
+    this.wakeReaders()
+    if (this.#host.store.clock.latestMs >= this.#trimsAtMs) this.trimSoon()
+  }
+
+  /** Readers do not pass this time until the result is called. */
+  hold(time: number): () => void {
+    this.#holds.add(time)
+    return () => {
+      this.#holds.delete(time)
+      this.wakeReaders()
+    }
+  }
+
+  wakeReaders(): void {
+    this.#hasNews = true
+    this.#wake?.()
+  }
+
+  trimSoon(): void {
+    this.#trimsAtMs = this.#host.store.clock.latestMs + 1000
+    this.#trimming.wake()
+  }
+
+  close(): void {
+    this.#feed.close()
+    this.wakeReaders()
+  }
+
+  /** One at a time, so that `set` resolves when the disk space is free. */
+  readonly #trim = (round: Round): Promise<void> => {
+    const trimmed = this.#lastTrim.then(async () => {
+      const [wasOff, lastCommit] = [this.#ground.catalog?.history === undefined, this.#lastCommit]
+      this.#keeper.noteClockLead()
+      await this.#trimmer.run(round)
+      this.#isEmptied = wasOff && lastCommit === this.#lastCommit
+    })
+    this.#lastTrim = trimmed.catch(() => {})
+    return trimmed
+  }
+
+  // Reading
+
+  async #pause(): Promise<void> {
+    const { runtime } = this.#ground
+    if (!this.#hasNews)
+      await new Promise<void>((resolve) => {
+        const cancel = runtime.after(1000, () => this.#wake?.())
+        this.#wake = () => {
+          this.#wake = undefined
+          cancel()
+          resolve()
+        }
+      })
+    const restMs = this.#readAtMs + gatherMs - runtime.nowMs()
+    await (restMs > 1 ? runtime.sleep(restMs) : runtime.nextTurn())
+    this.#hasNews = false
+    this.#readAtMs = runtime.nowMs()
+  }
+
+  async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
+    const { store, isReadOnly } = this.#host
+    const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
+    // The caller may be inside an atomic batch.
+    await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
+    this.#keeper.admit(true)
+    const catalog = this.#ground.catalog!
+    const { history } = catalog
+    if (history === undefined) throw historyOff()
+    const oldest = endOfTime(history.since)
+    if (after !== undefined && comparePositions(after, oldest) < 0)
+      throw new CursorTooOldError(cursorAfter(catalog, oldest.time))
+    const latest = this.#keeper.closeTime(true)
+    const closed = endOfTime(Math.min(latest, ...[...this.#holds].map((time) => time - 1)))
+    const list = new ChangeList()
+    const isFull = () => list.bytes >= pageBytes || list.changes.length >= changesPerPageMax
+    const known = after && this.#recent.from(firstTime!)
+    const end = after && (known ? this.#fetch(known, closed, list, isFull) : this.#scan(after, closed, list, isFull))
+    const lastCommit = this.#lastCommit
+    await Promise.all([this.#keeper.stored(), isReadOnly ? undefined : store.durable()])
+    this.#keeper.noteRead(lastCommit, latest)
+    // The caller may wait until the feed has come up to this time.
+    if (after === undefined) this.wakeReaders()
+    return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
+  }
+
+  /** These two return where they have stopped, unless they have come up to `closed`. */
+  #fetch(
+    times: Iterable<number>,
+    closed: HistoryPosition,
+    list: ChangeList,
+    isFull: () => boolean,
+  ): HistoryPosition | undefined {
+    const key = this.#key
+    for (const time of times) {
+      if (time > closed.time) break
+      if (isFull()) return endOfTime(time - 1)
+      const { bytes, valueStart, valueEnd } = this.#host.store.borrow(
+        key,
+        0,
+        writeHistoryKey(key, time, markOfTime(time), -1),
+      )!
+      list.add(key, 0, bytes, valueStart, valueEnd)
+    }
+    return undefined
+  }
+
+  #scan(
+    after: HistoryPosition,
+    closed: HistoryPosition,
+    list: ChangeList,
+    isFull: () => boolean,
+  ): HistoryPosition | undefined {
+    const range = { gt: historyKeyAfter(after), lte: historyKeyAfter(closed) }
+    for (const { keyBytes, keyStart, bytes, valueStart, valueEnd } of this.#host.store.borrowRange(range)) {
+      list.add(keyBytes, keyStart, bytes, valueStart, valueEnd)
+      if (!isFull()) continue
+      const end = endOfHistoryKey(keyBytes, keyStart)
+      // A store alone has one commit at each time.
+      return isBetweenCommits(end) ? endOfTime(end.time) : end
+    }
+    return undefined
+  }
+}

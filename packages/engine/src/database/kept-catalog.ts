@@ -1,0 +1,379 @@
+import { hybridTimeOf } from '../bytes/hybrid-time.js'
+import type { Catalog, CatalogHistory, StoreCatalog } from '../catalog.js'
+import { CaskadeError } from '../errors.js'
+import { derivedKeys } from '../hidden-key-format.js'
+import type { CatalogState } from '../manifest/manifest-state.js'
+import { newCatalog, newTimelineId } from '../new-ids.js'
+import { type Runtime, realRuntime } from '../runtime.js'
+import { tagIs } from '../spaces.js'
+import type { Store } from '../store.js'
+import type { FeatureHost, StoreFeatures } from '../store-features.js'
+import { ClockJumps, withAhead } from './history/clock-lead-policy.js'
+import { CommitTimes } from './history/commit-times.js'
+import { Commits } from './history/commits.js'
+import { HistoryWitness } from './history/history-witness.js'
+import { StoredHistory } from './history/stored-history.js'
+import { recoveredTimes, unnotedAhead } from './history/stored-times.js'
+import { begunAt, withLastId, withOpen } from './history/timeline-policy.js'
+import { IndexBuilder } from './indexes/index-builder.js'
+import { dropsIndex, withStale } from './indexes/index-policy.js'
+import { Indexes } from './indexes/indexes.js'
+import { StoreGround } from './store-ground.js'
+
+/** While a program writes, background tasks take at most this part of the time. */
+const busyShare = 0.25
+const unbuildable = {
+  code: 'CASKADE_READ_ONLY',
+  message: 'an index cannot be built in a store that was opened with readOnly',
+} as const
+
+/** The catalog of a store in its manifest, with the times of its commits. It gives the store its history and indexes. */
+export class KeptCatalog implements StoreFeatures {
+  readonly ground: StoreGround
+  readonly history: StoredHistory
+  readonly indexes: Indexes
+  readonly #host: FeatureHost
+  readonly #runtime: Runtime
+  #state: CatalogState | undefined
+  /** Only while this store derives hidden writes itself. */
+  #active: { readonly commits: Commits; readonly times: CommitTimes } | undefined
+  #isHandedOver = false
+  #isStopped = false
+  /** What the open has found and not written yet: see `#begin`. */
+  #start: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
+  readonly #jumps = new ClockJumps()
+  #witness: HistoryWitness | undefined
+  #noted: Promise<void> = Promise.resolve()
+  #stopLooking: (() => void) | undefined
+
+  constructor(host: FeatureHost, runtime: Runtime = realRuntime) {
+    this.#host = host
+    this.#runtime = runtime
+    this.#state = host.found
+    const ground = new StoreGround(host.store, runtime, {
+      plain: host.plain,
+      // Until `#begin` has noted it.
+      catalog: () => (this.#state?.hasStaleIndexes === true ? withStale(this.value!, runtime.random()) : this.value),
+      admit: () => {
+        this.#checkOpen()
+        this.#checkOwn('indexes')
+      },
+      admitWrite: () => {
+        host.admit()
+        this.#begin()
+      },
+      isDiskFull: host.isDiskFull,
+    })
+    this.ground = ground
+    let seen = 0
+    ground.tasks.share = () => {
+      const isIdle = seen === this.latest
+      seen = this.latest
+      return this.#active && (isIdle ? 1 : busyShare)
+    }
+    this.history = new StoredHistory(host, ground, {
+      isActive: () => this.#mayNote,
+      admit: (isReading) => (isReading ? this.#admitReader() : this.#checkOwn('history')),
+      beginReading: () => this.#beginReading(),
+      noteClockLead: () => this.#noteClockLead(),
+      closeTime: (forReaders) => (forReaders ? this.#closeForReaders() : (this.#active?.times.close() ?? 0)),
+      stored: () => this.#noted,
+      noteRead: (commit, closed) => {
+        this.#witness?.noteCommit(commit)
+        this.#witness?.noteClosed(closed)
+      },
+    })
+    const builder = new IndexBuilder(ground, {
+      isWanted: () => this.#mayNote,
+      onError: ({ message }) =>
+        host.onEvent?.({ level: 'warn', name: 'index-not-built', details: { reason: message } }),
+      noteEveryMs: 1000,
+    })
+    ground.onChange(() => builder.wake())
+    this.indexes = new Indexes(ground, () => (host.isReadOnly ? unbuildable : builder.problem))
+  }
+
+  open(): void {
+    this.#isHandedOver = this.#state?.handedOverAt !== undefined
+    if (this.#state === undefined || this.#state.isBare === true || this.#isHandedOver) return
+    const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
+    this.#activate(latest, lastCommit)
+    const { isReadOnly, store } = this.#host
+    // Below the first time that is closed, and the one before it.
+    const began = hybridTimeOf(store.clock.now()) - 2
+    if (!isReadOnly) this.#start = { from: this.latest, began, mayHaveLost }
+    this.#trying(() => this.#begin())
+    this.#noteClockLead()
+    this.ground.changed()
+  }
+
+  get value(): Catalog | undefined {
+    return this.#state?.value
+  }
+
+  get figures(): StoreCatalog['figures'] {
+    return this.history.figures
+  }
+
+  get latest(): number {
+    return this.#active?.times.latest ?? 0
+  }
+
+  #activate(latest: number, lastCommit: number): void {
+    const { store, plain, everySecond, isReadOnly } = this.#host
+    const times = new CommitTimes(latest, store.clock.now)
+    const commits = new Commits(plain, times, store.clock, (time, records, bytes) =>
+      this.#committed(time, records, bytes),
+    )
+    commits.catalog = this.#state!.value
+    this.#active = { commits, times }
+    this.history.begin(times.latest, lastCommit)
+    this.#host.use(commits)
+    if (!isReadOnly) this.#stopLooking = everySecond?.(() => this.history.trimSoon())
+  }
+
+  /**
+   * Tells readers what may have happened since the last close. On a full disk the store opens without that, and no reader
+   * gets a change until it has been done.
+   */
+  #begin(): void {
+    if (this.#start === undefined) return
+    const { mayHaveLost, ...start } = this.#start
+    const { commits, times } = this.#active!
+    const { past, openIn, hasStaleIndexes, ...state } = this.#state!
+    let value = hasStaleIndexes === true ? withStale(state.value, this.#runtime.random()) : state.value
+    const { history } = value
+    if (past === 'copied')
+      value = {
+        ...value,
+        ...newCatalog(this.#runtime),
+        ...(history && { history: begunAt(history, times.close(), newTimelineId(this.#runtime)) }),
+      }
+    else if (history !== undefined) {
+      if (mayHaveLost) commits.reset()
+      value = { ...value, history: withOpen(history, start, () => newTimelineId(this.#runtime)) }
+    }
+    this.#note({ ...state, value })
+    this.#start = undefined
+    // Until the new witness is in the manifest, the next open needs the old one.
+    this.#noted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
+  }
+
+  /** A shared timeline gets its id before its first cursor. */
+  #beginReading(): void {
+    this.#begin()
+    this.#noteClockLead()
+    const history = this.value?.history
+    if (history?.timelines?.at(-1)?.id === '' && this.#mayNote)
+      this.#noteHistory(withLastId(history, newTimelineId(this.#runtime)))
+  }
+
+  /** Notes it for backups if commits get times ahead of the clock. */
+  #noteClockLead(): void {
+    const history = this.value?.history
+    if (history === undefined || !this.#mayNote) return
+    this.#trying(() => {
+      const span = unnotedAhead(this.#host.store, history, this.latest, this.#jumps)
+      if (span !== undefined) this.#noteHistory(withAhead(history, span))
+    })
+  }
+
+  get #mayNote(): boolean {
+    return this.#active !== undefined && !this.#host.isReadOnly && !this.#isStopped
+  }
+
+  #noteHistory(history: CatalogHistory): void {
+    this.#note({ ...this.#state!, value: { ...this.value!, history } })
+  }
+
+  /** If it throws, nothing has changed. */
+  #note(state: CatalogState): void {
+    const { witnesses, note } = this.#host
+    const active = this.#active
+    const reserved = Math.max(state.reserved, this.latest)
+    const needsWitness = active !== undefined && state.value.history !== undefined && state.openIn === undefined
+    const witness = needsWitness ? new HistoryWitness(witnesses) : undefined
+    witness?.noteCommit(0)
+    if (active !== undefined) (witness ?? this.#witness)?.noteClosed(this.latest)
+    const next = { ...state, reserved, ...(witness && { openIn: witness.id }) }
+    try {
+      // Otherwise a power cut could bring an index back, and keep writes that have not kept it up.
+      this.#noted = note(next, dropsIndex(this.value, next.value))
+    } catch (error) {
+      witness?.close()
+      HistoryWitness.remove(witnesses, witness?.id)
+      throw error
+    }
+    if (witness !== undefined) {
+      this.#witness?.close()
+      this.#witness = witness
+    }
+    // The store has noted the failure, and readers get it.
+    this.#noted.catch(() => {})
+    const isChanged = next.value !== this.value
+    this.#state = next
+    if (active !== undefined) {
+      active.times.reserved = reserved
+      active.commits.catalog = next.value
+    }
+    if (isChanged) this.ground.changed()
+  }
+
+  /** For work that no caller waits for. It is tried again later. */
+  #trying(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      if (!(error instanceof CaskadeError)) throw error
+    }
+  }
+
+  // Changes of the catalog
+
+  async change(edit: (catalog: Catalog) => Catalog): Promise<void> {
+    this.#host.admit()
+    this.#begin()
+    const isFirst = this.#state === undefined || this.#state.isBare === true
+    if (isFirst && !this.#isHandedOver) this.#refuseForeignRecords()
+    const state = isFirst ? { ...this.#firstState(), ...(this.#isHandedOver && { handedOverAt: -1 }) } : this.#state!
+    if (isFirst && !this.#isHandedOver) {
+      this.#note(state)
+      this.#activate(0, 0)
+    }
+    this.#note({ ...state, value: edit(state.value) })
+    this.history.wakeReaders()
+    await this.#noted
+  }
+
+  /** It takes over a bare catalog. A copy of a store must not have the id of the original. */
+  #firstState(): CatalogState {
+    const { value, past } = this.#state ?? {}
+    return {
+      value: value === undefined || past === 'copied' ? { ...value, ...newCatalog(this.#runtime) } : value,
+      reserved: 0,
+    }
+  }
+
+  get bare(): Store['bareCatalog'] {
+    return { value: this.value, change: (edit) => this.#changeBare(edit) }
+  }
+
+  async #changeBare(edit: (catalog: Catalog) => Catalog): Promise<void> {
+    if (this.#active !== undefined || this.#isHandedOver) return this.change(edit)
+    this.#host.admit()
+    this.#note({ ...this.#state, value: edit(this.value ?? newCatalog(this.#runtime)), reserved: 0, isBare: true })
+    await this.#noted
+  }
+
+  #refuseForeignRecords(): void {
+    for (const { tag } of this.#host.store.borrowRange({ ...derivedKeys, limit: 1, keysOnly: true }))
+      if (!tagIs.derived(tag))
+        throw new RangeError(
+          'this database has keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from 32 to 47. ' +
+            'History and indexes need those: give the records other keys first',
+        )
+  }
+
+  #checkOwn(feature: string): void {
+    if (this.#isHandedOver)
+      throw new CaskadeError(
+        'CASKADE_WRONG_STORE',
+        `this directory has a part of the records of a cluster: connect to a node to use its ${feature}`,
+      )
+  }
+
+  #checkOpen(): void {
+    if (this.#isStopped) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
+  }
+
+  #admitReader(): void {
+    if (this.#isHandedOver) throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node is becoming a cluster: try again')
+    this.#checkOpen()
+  }
+
+  rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void {
+    if (this.#active === undefined) return
+    const value = withStale(this.value!, this.#runtime.random(), first, last)
+    if (value !== this.value) this.#note({ ...this.#state!, value })
+  }
+
+  handOver(): number {
+    const state = this.#state
+    if (state !== undefined && state.isBare !== true && !this.#isHandedOver) {
+      this.#beginReading()
+      // Without the rest of the reservation, or the cluster would begin ahead of the clock.
+      const reserved = this.#active!.times.close()
+      this.#note({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
+      this.#stopLooking?.()
+      this.#active = undefined
+      this.#host.use(undefined)
+      this.history.wakeReaders()
+    }
+    this.#isHandedOver = true
+    return this.#state?.reserved ?? 0
+  }
+
+  takeBack(): void {
+    this.#isHandedOver = false
+    if (this.#state?.handedOverAt === undefined) return
+    const { handedOverAt, ...state } = this.#state
+    this.#state =
+      handedOverAt === this.#host.store.stats().sequence ? state : { ...state, past: 'copied', hasStaleIndexes: true }
+    this.open()
+  }
+
+  // Commits
+
+  #committed(time: number, records: number, bytes: number): void {
+    const { times } = this.#active!
+    const nowMs = this.#host.store.clock.latestMs
+    if (times.due(nowMs) !== 0) this.#reserve(nowMs)
+    if (records > 0) this.history.committed(time, records, bytes)
+    else if (this.value!.history !== undefined) this.#witness?.noteClosed(times.latest)
+  }
+
+  /** A commit does not wait for the sync, but its readers do. */
+  #reserve(nowMs: number): void {
+    const reserved = this.#active!.times.due(nowMs)
+    if (reserved !== 0) this.#trying(() => this.#note({ ...this.#state!, reserved }))
+  }
+
+  /** Without a reservation, as on a full disk, time passes only with commits. */
+  #closeForReaders(): number {
+    const { store, isReadOnly } = this.#host
+    const { times } = this.#active!
+    const nowMs = store.clock.now()
+    if (!isReadOnly) this.#reserve(nowMs)
+    return isReadOnly || times.due(nowMs) !== 0 ? times.latest : times.close()
+  }
+
+  resetSoon(): () => void {
+    if (this.#active === undefined || this.value!.history === undefined) return () => {}
+    return this.history.hold(this.#active.commits.reset())
+  }
+
+  // Closing
+
+  stop(): void {
+    this.#noteClockLead()
+    this.#isStopped = true
+    this.#stopLooking?.()
+    this.ground.tasks.close()
+    this.history.close()
+  }
+
+  close(isOnDisk: boolean): void {
+    const times = this.#active?.times
+    this.#active = undefined
+    this.#witness?.close()
+    if (this.#state === undefined || this.#host.isReadOnly) return
+    const { openIn, ...state } = this.#state
+    if (times !== undefined && isOnDisk && this.#start === undefined)
+      this.#trying(() => this.#note({ ...state, reserved: times.latest }))
+    this.distrust(openIn)
+  }
+
+  distrust(openIn = this.#state?.openIn): void {
+    HistoryWitness.remove(this.#host.witnesses, openIn)
+  }
+}

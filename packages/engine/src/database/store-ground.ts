@@ -1,0 +1,160 @@
+import type { Catalog } from '../catalog.js'
+import { CaskadeError } from '../errors.js'
+import { inTurns, paging } from '../listing.js'
+import { type Runtime, realRuntime } from '../runtime.js'
+import type { Entry, Store } from '../store.js'
+import type { PlainWrites } from '../store-features.js'
+import { runGarbageStep } from './collections/collector.js'
+import type { CatalogEdit, GarbageStep, Ground, IndexWork, Page, PageRange } from './ground.js'
+import { recordKeyOf } from './indexes/index-key-format.js'
+import { workOnIndex } from './indexes/index-writes.js'
+import { Tasks } from './tasks.js'
+
+/** What a store with derived records gives its ground. */
+export interface DerivingHost {
+  readonly plain: PlainWrites
+  catalog(): Catalog | undefined
+  /** Throws unless the store has all records of its database. */
+  admit(): void
+  /** Throws unless the store takes writes now. */
+  admitWrite(): void
+  isDiskFull(): boolean
+}
+
+/** A step of the background takes a millisecond or two. */
+const keysPerStep = 256
+const pageBytesMax = 1 << 20
+
+/** A store with a catalog has its ground, which ends with it. Any other gets a new one, whose tasks the caller closes. */
+export const groundOf = (store: Store, runtime: Runtime = realRuntime): Ground =>
+  (store.catalog as { ground?: Ground } | undefined)?.ground ?? new StoreGround(store, runtime)
+
+/** The ground of a database that is one store. */
+export class StoreGround implements Ground {
+  readonly runtime: Runtime
+  readonly tasks: Tasks
+  readonly store: Store
+  readonly #host: DerivingHost | undefined
+  readonly #listeners: Parameters<Ground['onChange']>[0][] = []
+
+  /** Without `host` it has no indexes. */
+  constructor(store: Store, runtime: Runtime, host?: DerivingHost) {
+    this.store = store
+    this.runtime = runtime
+    this.tasks = new Tasks(runtime)
+    this.#host = host
+  }
+
+  leads(): boolean {
+    return true
+  }
+
+  admit(): void {
+    this.#host?.admit()
+  }
+
+  get catalog(): Catalog | undefined {
+    return this.#host === undefined ? this.store.bareCatalog?.value : this.#host.catalog()
+  }
+
+  async change(edit: CatalogEdit, isBare = false): Promise<void> {
+    const catalog = (isBare ? this.store.bareCatalog : undefined) ?? this.store.catalog
+    if (catalog === undefined) throw new CaskadeError('CASKADE_WRONG_STORE', 'this store keeps no catalog')
+    const stored = catalog.change(edit)
+    if (this.#host === undefined) this.changed()
+    await stored
+  }
+
+  onChange(listener: (catalog: Catalog | undefined) => void): void {
+    this.#listeners.push(listener)
+  }
+
+  /** For the host: a new catalog is in force. */
+  changed(): void {
+    for (const listener of this.#listeners) listener(this.catalog)
+  }
+
+  /** Writes follow a catalog at once, if the store takes any. */
+  async announce(): Promise<void> {
+    this.#host?.admitWrite()
+  }
+
+  async spread(): Promise<void> {}
+
+  catchUp(): undefined {}
+
+  async list({ gte, lt, after, reverse, limit = keysPerStep, withRecords }: PageRange): Promise<Page> {
+    this.admit()
+    const { store } = this
+    const listed = inTurns(this.runtime, paging(store, { gte, lt, after, reverse, limit, keysOnly: true }))
+    if (withRecords !== true) return listed
+    let isOfOneMoment = !(listed instanceof Promise)
+    const page = listed instanceof Promise ? await listed : listed
+    const entries: Entry[] = []
+    let bytes = 0
+    for (const { key } of page.entries) {
+      const recordKey = recordKeyOf(key)
+      for (let loading = this.#load(recordKey); loading !== undefined; loading = this.#load(recordKey)) {
+        isOfOneMoment = false
+        await loading
+      }
+      if (!isOfOneMoment) this.admit()
+      const record = store.getEntry(recordKey)
+      if (record === undefined) continue
+      record.key = key
+      entries.push(record)
+      bytes += record.value.length
+      if (bytes >= pageBytesMax) return { entries, last: key, isOfOneMoment }
+    }
+    return { entries, last: page.last, isOfOneMoment }
+  }
+
+  #load(key: Uint8Array): Promise<void> | undefined {
+    return this.store.loader?.load(key, 0, key.length)
+  }
+
+  async has(key: Uint8Array): Promise<boolean> {
+    return this.store.borrow(key, 0, key.length) !== undefined
+  }
+
+  async work(work: IndexWork): Promise<Uint8Array[]> {
+    const { plain } = this.#host!
+    const found: Uint8Array[] = []
+    for (let { keys } = work; keys.length > 0; ) {
+      if (work.action === 'add') await this.store.backpressure()
+      this.admit()
+      const step = () => workOnIndex(plain, { ...work, keys })
+      if (work.action === 'add') this.#admitEntries()
+      const done = work.action === 'add' ? plain.atomic(step) : step()
+      found.push(...done.found)
+      keys = keys.slice(done.count)
+      await this.runtime.nextTurn()
+    }
+    return found
+  }
+
+  #admitEntries(): void {
+    this.#host!.admitWrite()
+    if (this.#host!.isDiskFull())
+      throw new CaskadeError(
+        'CASKADE_DISK_FULL',
+        'an index cannot be built while the disk is nearly full: free space, or drop the index',
+      )
+  }
+
+  async collect(step: GarbageStep): Promise<number> {
+    this.admit()
+    return runGarbageStep(this.store, step)
+  }
+
+  async remove({ gte, lt }: { readonly gte: Uint8Array; readonly lt: Uint8Array }): Promise<void> {
+    if ((await this.list({ gte, lt, limit: 1 })).entries.length === 0) return
+    this.admit()
+    this.#host!.admitWrite()
+    this.#host!.plain.deleteRange(gte, lt)
+  }
+
+  sync(): Promise<void> {
+    return this.store.sync()
+  }
+}

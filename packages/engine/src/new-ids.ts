@@ -1,0 +1,9 @@
+import { createHash } from 'node:crypto'
+import type { Catalog } from './catalog.js'
+import { type Runtime, realRuntime } from './runtime.js'
+
+const uniqueDigits = (runtime: Runtime, count: number): string =>
+  createHash('sha256').update(runtime.uniqueName()).digest('hex').slice(0, count)
+
+export const newCatalog = (runtime: Runtime = realRuntime): Catalog => ({ id: uniqueDigits(runtime, 32) })
+export const newTimelineId = (runtime: Runtime): string => uniqueDigits(runtime, 12)
