@@ -1,7 +1,7 @@
 import type { Scan, Store } from '@caskade/engine'
 import { preparingWork } from '@caskade/engine/internal'
 import { rounds } from '@caskade/engine/testing'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
@@ -98,6 +98,18 @@ test('inside MULTI, a listing does all its work in one turn', async () => {
   const { work, ask } = await filledNode('alone')
   expect(await ask('MULTI; DBSIZE; EXEC')).toBe(`*1 :${liveKeys}`)
   expect(work.mostInTurn).toBeGreaterThan(5 * workMax)
+})
+
+test('the store of a multi-master bucket is sorted in steps for a listing', async () => {
+  const { node, url } = await testNode({ peerPort: 0, partitions: 2, requestTimeoutMs: 60_000 })
+  const redis = await redisClient(node)
+  await redis.last('CASKADE.BACKUP BUCKET m {"kind":"multi-master"}')
+  await redis.last('SET m1 v')
+  const store = node.partitions!.node.replicaStore!
+  for (let i = 0; i < 50_000; i++) store.putMeta(`unsorted/${i}`, Buffer.from('v'))
+  const steps = vi.spyOn(store, 'prepareScan')
+  expect(await (await fetch(`${url}/api/v1/kv?prefix=m`)).json()).toMatchObject({ items: [{ key: 'm1' }] })
+  expect(steps).toHaveReturnedWith(false)
 })
 
 test.each(['lsm', 'bitcask'] as const)('the status of %s counts a collection as one key', async (store) => {
