@@ -224,6 +224,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await page.getByText('There is no record with this key.').waitFor()
     await showView(page, 'Storage')
     expect(await card(page, 'Data files').textContent()).not.toContain('NaN')
+    expect(await card(page, 'Background tasks').textContent()).toMatch(/Last success.*collector.*scrub/)
     const setHidden = (value: boolean) =>
       page.evaluate(
         `Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true }).dispatchEvent(new Event('visibilitychange'))`,

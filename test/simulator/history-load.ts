@@ -17,12 +17,12 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from './random-stream.js'
 import type { World } from './world.js'
 
-const dayMs = 86_400_000
+const foreverMs = 2 ** 50
 
 /** Of a cluster whose history is on from its beginning. */
 export const firstCatalog: NonNullable<Topology['catalog']> = {
   revision: 1,
-  value: { id: 'ab'.repeat(16), history: { keepMs: dayMs, bytesMax: 2 ** 32, since: versionMin } },
+  value: { id: 'ab'.repeat(16), history: { keepMs: foreverMs, bytesMax: 2 ** 32, since: versionMin } },
 }
 
 /** What a reader was told: these are all changes after `after`, up to `end`. */
@@ -130,7 +130,7 @@ export class HistoryLoad {
     world.after(random.next() * 3000, () => {
       if (this.#isStopped) return
       const { time } = random.pick(this.#places).position
-      const keepMs = random.pick([1000, dayMs])
+      const keepMs = random.pick([1000, foreverMs])
       this.#trims++
       this.#change(({ since }) => ({ keepMs, since: Math.max(since, time) }))
       this.#trimLater()
@@ -146,8 +146,8 @@ export class HistoryLoad {
   async check(): Promise<string[]> {
     const world = this.#world
     const kept = () => world.topology!.catalog!.value.history!
-    for (let tries = 0; tries < 20 && kept().keepMs !== dayMs; tries++) {
-      this.#change(() => ({ keepMs: dayMs }))
+    for (let tries = 0; tries < 20 && kept().keepMs !== foreverMs; tries++) {
+      this.#change(() => ({ keepMs: foreverMs }))
       await world.run(world.nowMs + 3000)
     }
     // With a clock that was far ahead, the last changes are read only when the others have got there.
@@ -164,6 +164,8 @@ export class HistoryLoad {
     readAll(beginning)
     await world.run(world.nowMs + 60_000, () => isWhole)
     isOver = true
+    // A clock that stays wrong is noted every 10 s, and the last checks need a topology that is at rest.
+    for (const { process } of world.nodes) process?.server?.member.history!.close()
     const failures = isWhole ? [] : ['after the faults, the history cannot be read to its end']
     const { lost, history, uncertain } = world.strongLog
     const isComplete = isWhole && canEnd && kept().since === versionMin
