@@ -29,6 +29,7 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     setupFiles: [
       'test/dist/failures/kept-failures.js',
       'test/dist/property-seed.js',
+      'test/dist/patient-waits.js',
       'test/dist/equal-bytes.js',
       'test/dist/overwritten-reads.js',
     ],
@@ -40,6 +41,7 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     // Files share processes, because loading and optimizing the code again takes longer than most of them run.
     isolate: false,
     testTimeout: 150_000,
+    expect: { poll: { timeout: 140_000 } },
     hookTimeout: 60_000,
     ...options,
   },

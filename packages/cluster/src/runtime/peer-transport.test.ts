@@ -1,4 +1,3 @@
-import { EventEmitter, once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
@@ -11,26 +10,6 @@ const clusterId = '00000000000000c1'
 const open: TestNode[] = []
 /** The last ones. */
 const addresses = new Map<string, Address>()
-
-const sinks = new EventEmitter()
-
-/** Checks again whenever a transport has told its node something. */
-async function until(check: () => void): Promise<void> {
-  for (;;)
-    try {
-      return check()
-    } catch {
-      await once(sinks, 'told')
-    }
-}
-
-const announcing = <Sink extends object>(sink: Sink): Sink =>
-  new Proxy(sink, {
-    get(target, name) {
-      sinks.emit('told')
-      return Reflect.get(target, name)
-    },
-  })
 
 class TestNode {
   readonly id: string
@@ -52,7 +31,7 @@ class TestNode {
       listen: { host: '127.0.0.1', port: 0 },
       addressOf: (id) => addresses.get(id),
       peerBytesMax: 1 << 20,
-      sink: announcing<PeerTransportOptions['sink']>({
+      sink: {
         received: (from, frame) => node.heard.push(`${Number(from)}: ${Buffer.from(frame)}`),
         disconnected(from, hasLeft) {
           node.lost.push(from)
@@ -63,7 +42,7 @@ class TestNode {
         givenUp: () => node.events.push(['given up', {}]),
         writable: () => {},
         event: (name, details) => node.events.push([name, details]),
-      }),
+      },
       ...options,
     })
     open.push(node)
@@ -99,9 +78,9 @@ test('frames arrive whole and in order, in both directions of one connection', a
   a.say(b, 'first')
   a.say(b, long)
   a.say(b, 'third')
-  await until(() => expect(b.heard).toEqual(['1: first', `1: ${long}`, '1: third']))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: first', `1: ${long}`, '1: third']))
   b.say(a, 'answer')
-  await until(() => expect(a.heard).toEqual(['2: answer']))
+  await vi.waitFor(() => expect(a.heard).toEqual(['2: answer']))
   expect(a.events).toEqual([])
   expect(b.events).toEqual([])
 })
@@ -110,26 +89,26 @@ test('two nodes that call each other at the same moment lose nothing, and keep o
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   a.say(b, 'to b')
   b.say(a, 'to a')
-  await until(() => expect([...a.heard, ...b.heard].sort()).toEqual(['1: to b', '2: to a']))
+  await vi.waitFor(() => expect([...a.heard, ...b.heard].sort()).toEqual(['1: to b', '2: to a']))
   a.say(b, 'again')
   b.say(a, 'again')
-  await until(() => expect([a.heard.length, b.heard.length]).toEqual([2, 2]))
+  await vi.waitFor(() => expect([a.heard.length, b.heard.length]).toEqual([2, 2]))
   expect([a.lost, b.lost]).toEqual([[], []])
 })
 
 test('a node hears when another one has ended, and reaches it again after its start', async () => {
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   a.say(b, 'hello')
-  await until(() => expect(b.heard).toHaveLength(1))
+  await vi.waitFor(() => expect(b.heard).toHaveLength(1))
   await b.stop()
-  await until(() => expect(a.lost).toEqual([b.id]))
-  await until(() => expect(a.absent).toContain(b.id))
+  await vi.waitFor(() => expect(a.lost).toEqual([b.id]))
+  await vi.waitFor(() => expect(a.absent).toContain(b.id))
   a.say(b, 'lost')
-  await until(() => expect(a.lost).toEqual([b.id, b.id]))
+  await vi.waitFor(() => expect(a.lost).toEqual([b.id, b.id]))
   expect(a.left).toEqual([true, false])
   const again = await TestNode.start(2)
   a.say(again, 'hello again')
-  await until(() => expect(again.heard).toEqual(['1: hello again']))
+  await vi.waitFor(() => expect(again.heard).toEqual(['1: hello again']))
   expect(a.absent).not.toContain(b.id)
 })
 
@@ -139,7 +118,7 @@ test.each([
 ])('a node with %s is refused, and both sides say why', async (_, options, reason) => {
   const [a, b] = [await TestNode.start(1), await TestNode.start(2, options)]
   b.say(a, 'let me in')
-  await until(() => expect(b.lost).toEqual([a.id]))
+  await vi.waitFor(() => expect(b.lost).toEqual([a.id]))
   expect(b.events).toEqual([['peer-not-reached', { peer: a.id, reason }]])
   expect(a.events).toEqual([['peer-refused', { address: '127.0.0.1', reason }]])
   expect(a.heard).toEqual([])
@@ -211,7 +190,7 @@ test('a node of the next release is let in if it still speaks this version', asy
   ]
   expect([next.verdict, later.verdict]).toEqual(['welcome', 'no common version'])
   next.socket.write(Buffer.from('\x02\0\0\0hi'))
-  await until(() => expect(a.heard).toEqual(['9: hi']))
+  await vi.waitFor(() => expect(a.heard).toEqual(['9: hi']))
   for (const { socket } of [next, later]) socket.destroy()
 })
 
@@ -220,19 +199,19 @@ test('a node that speaks only protocol 5 is let in until the cluster has protoco
   b.say(a, 'before')
   const before = await callWithVersions(a, 5, 5)
   expect(before.verdict).toBe('welcome')
-  await until(() => expect(a.heard).toEqual(['2: before']))
+  await vi.waitFor(() => expect(a.heard).toEqual(['2: before']))
   const ended = new Promise((resolve) => before.socket.on('close', resolve).resume())
   a.transport.protocol = 6
   await ended
   expect((await callWithVersions(a, 5, 5)).verdict).toBe('no common version')
   const reason = 'the cluster has protocol 6, and the other node speaks at most 5: run a newer release there'
-  await until(() => expect(a.events).toContainEqual(['peer-refused', { address: '127.0.0.1', reason }]))
+  await vi.waitFor(() => expect(a.events).toContainEqual(['peer-refused', { address: '127.0.0.1', reason }]))
   expect(b.lost).toEqual([])
   const restarted = await TestNode.start(3, { protocol: 6 })
   expect((await callWithVersions(restarted, 5, 5)).verdict).toBe('no common version')
   // This one has not heard of the new protocol yet.
   b.say(restarted, 'after')
-  await until(() => expect(restarted.heard).toEqual(['2: after']))
+  await vi.waitFor(() => expect(restarted.heard).toEqual(['2: after']))
 })
 
 test('a frame that is announced too long ends the connection before it takes memory', async () => {
@@ -263,7 +242,7 @@ test('whoever sends garbage, or nothing, gets no connection', async () => {
   ])
   connect(a.address).end()
   const closedAtOnce = { address: '127.0.0.1', reason: 'the other side has closed the connection' }
-  await until(() => expect(a.events[1]).toEqual(['peer-refused', closedAtOnce]))
+  await vi.waitFor(() => expect(a.events[1]).toEqual(['peer-refused', closedAtOnce]))
   const silent = Array.from({ length: 70 }, () => connect(a.address))
   await Promise.race(silent.map(closed))
   for (const socket of silent) socket.destroy()
@@ -320,7 +299,7 @@ test('a node whose machine does not answer is called again, and reached when it 
   expect(a.events).toEqual([['peer-not-reached', { peer: b.id, reason: 'it does not answer' }]])
   addresses.set(b.id, b.address)
   a.say(b, 'hello')
-  await until(() => expect(b.heard).toEqual(['1: hello']))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: hello']))
   await stopped.end()
 })
 
@@ -330,7 +309,7 @@ test('connections from strangers keep no node away', async () => {
   const strangers = Array.from({ length: 200 }, () => connect(a.address).on('error', () => {}))
   await Promise.all(strangers.map((socket) => new Promise((resolve) => socket.once('connect', resolve))))
   b.say(a, 'hello')
-  await until(() => expect([a.heard, b.lost]).toEqual([['2: hello'], []]))
+  await vi.waitFor(() => expect([a.heard, b.lost]).toEqual([['2: hello'], []]))
   for (const socket of strangers) socket.destroy()
 })
 
@@ -352,13 +331,13 @@ test('bulk has its own connection, which may stall or end without an effect on o
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   const { network, ends } = await proxyFor(b)
   a.transport.sendBulk(b.id, Buffer.from('piece'))
-  await until(() => expect(b.heard).toEqual(['1: piece']))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece']))
   const bulk = ends.splice(0)
   for (const socket of bulk) socket.unpipe().pause()
   a.transport.sendBulk(b.id, Buffer.alloc(30 << 20))
   expect(a.transport.isFull(b.id)).toBe(false)
   a.say(b, 'command')
-  await until(() => expect(b.heard).toEqual(['1: piece', '1: command']))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: piece', '1: command']))
   for (const socket of bulk) socket.destroy()
   await vi.waitFor(() => {
     a.transport.sendBulk(b.id, Buffer.from('again'))
@@ -381,7 +360,7 @@ test('a connection on which nothing comes back is replaced by a new one', async 
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   const { network, ends } = await proxyFor(b)
   a.say(b, 'first')
-  await until(() => expect(b.heard).toEqual(['1: first']))
+  await vi.waitFor(() => expect(b.heard).toEqual(['1: first']))
   for (const socket of ends.splice(0)) socket.unpipe().pause()
   let nowMs = performance.now()
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
@@ -390,9 +369,9 @@ test('a connection on which nothing comes back is replaced by a new one', async 
       a.say(b, 'lost')
       nowMs += 500
     }
-    await until(() => expect(a.lost).toEqual([b.id]))
+    await vi.waitFor(() => expect(a.lost).toEqual([b.id]))
     a.say(b, 'second')
-    await until(() => expect(b.heard).toEqual(['1: first', '1: second']))
+    await vi.waitFor(() => expect(b.heard).toEqual(['1: first', '1: second']))
   } finally {
     clock.mockRestore()
     network.close()
