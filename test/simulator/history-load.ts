@@ -165,7 +165,7 @@ export class HistoryLoad {
     await world.run(world.nowMs + 60_000, () => isWhole)
     isOver = true
     // A clock that stays wrong is noted every 10 s, and the last checks need a topology that is at rest.
-    for (const { process } of world.nodes) process?.server?.member.history!.close()
+    for (const { process } of world.nodes) process?.server?.member.history?.close()
     const failures = isWhole ? [] : ['after the faults, the history cannot be read to its end']
     const { lost, history, uncertain } = world.strongLog
     const isComplete = isWhole && canEnd && kept().since === versionMin

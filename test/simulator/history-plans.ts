@@ -18,12 +18,12 @@ export function historyPlan(seed: number, faults: readonly string[]): Plan {
 
 /** The search begins with `seed`, which has found the bug before. */
 export const historyBugCases: Record<keyof typeof historyBugs, { seed: number; faults: readonly string[] }> = {
-  'time is closed beyond an entry that is not committed': { seed: 9, faults: ['loss'] },
+  'time is closed beyond an entry that is not committed': { seed: 12, faults: ['loss'] },
   'a page ends where the last answer ends': { seed: 1, faults: [] },
   'the home does not wait for the times of the locks': { seed: 3, faults: [] },
   'the history lacks the writes to other partitions': { seed: 1, faults: [] },
   'unlock has history of its own': { seed: 1, faults: [] },
   'unlock gives the records its own time': { seed: 1, faults: [] },
-  'a leader does not tell where its history begins': { seed: 2, faults: [] },
+  'a leader does not tell where its history begins': { seed: 13, faults: [] },
   'a loss is no reset': { seed: 3, faults: ['power-cut'] },
 }

@@ -50,11 +50,10 @@ export const tagIs: Readonly<Record<Purpose, (tag: number) => boolean>> = {
 /** As `tagIs`, for a directory of any program. One that uses the engine itself may give its values the tags 13 and 14. */
 export function recordIs(purpose: Purpose, { key, tag }: { readonly key: Uint8Array; readonly tag: number }): boolean {
   const kind = kindOf(tag)
-  if (kind === 'note') return recordKinds.note[purpose]
-  // The key decides, so that it also works for a deletion, which has no tag.
-  return recordKinds[isPageKey(key) ? 'page' : isDerivedKey(key) ? 'derived' : kind === 'head' ? kind : 'value'][
-    purpose
-  ]
+  // By the key, so that it also works for a deletion, which has no tag.
+  if (isPageKey(key)) return recordKinds.page[purpose]
+  const isOfProgram = kind === 'page' || (kind === 'derived' && !isDerivedKey(key))
+  return recordKinds[isOfProgram ? 'value' : kind][purpose]
 }
 
 /** Whether a record with this tag is a head, a page or an owner record. */

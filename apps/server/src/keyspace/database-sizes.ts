@@ -1,4 +1,13 @@
-import { CorruptionError, databaseKeys, databaseOfKey, databasePrefixes, pageKeys, type Store } from '@caskade/engine'
+import {
+  CorruptionError,
+  databaseKeys,
+  databaseOfKey,
+  databasePrefixes,
+  hiddenPrefix,
+  hiddenSpace,
+  pageKeys,
+  type Store,
+} from '@caskade/engine'
 import { type ListRange, paging, type Steps, tagIs, visiting } from '@caskade/engine/internal'
 
 /**
@@ -18,8 +27,20 @@ export function* databaseSizes(store: Store, countedMax = 1000): Steps<number[]>
 
 /** About how many keys all databases have. The estimate of the store also counts the pages of collections. */
 export function* estimatedKeys(store: Store): Steps<number> {
-  if (store.isFormatRaised !== true) return store.stats().keysEstimate
+  if (store.isFormatRaised !== true || !(yield* mayHavePages(store))) return store.stats().keysEstimate
   return Math.round(sum(yield* databaseSizes(store, 20_000)))
+}
+
+/** A look at one hidden space does not sort a memtable that has none of its records. */
+function* mayHavePages(store: Store): Steps<boolean> {
+  try {
+    return (
+      !store.capabilities.ordered || (yield* countIn(store, { prefix: hiddenPrefix(hiddenSpace.owner), limit: 1 })) > 0
+    )
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+    return false
+  }
 }
 
 export function* countIn(store: Store, range: ListRange): Steps<number> {

@@ -238,7 +238,7 @@ function runInView(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
-  node.mayHaveDatabases ||= database !== 0
+  if (database !== 0) node.databaseUses++
   const { clock, now, valueBytesMax, counters, scripts, collections, partition, partitionCount } = context
   const run = (whole: CommandContext['store']) =>
     command.runOnKeys!(

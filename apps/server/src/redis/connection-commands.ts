@@ -25,7 +25,7 @@ function select(session: Session, args: CommandArguments, out: ReplyWriter): voi
   const database = databaseArgument(args, 1, out)
   if (database === undefined) return
   session.database = database
-  session.node.mayHaveDatabases ||= database !== 0
+  if (database !== 0) session.node.databaseUses++
   out.ok()
 }
 

@@ -144,12 +144,14 @@ const onlyOnRequest = ['commandstats']
 
 /** Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable. */
 function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
-  const { keysEstimate, sequence } = node.store.stats()
-  if (!isNamed && !node.mayHaveDatabases && keysEstimate >= fewKeys) return [keysEstimate]
+  const { keysEstimate } = node.store.stats()
+  const { databaseUses } = node
+  if (!isNamed && databaseUses === 0 && keysEstimate >= fewKeys) return [keysEstimate]
   const sizes = yield* databaseSizes(node.store)
   const hasDatabases = sizes.some((size, database) => database > 0 && size > 0)
-  // A client may have written to another database meanwhile.
-  if (hasDatabases || node.store.stats().sequence === sequence) node.mayHaveDatabases = hasDatabases
+  if (hasDatabases) node.databaseUses++
+  // Unless a client has used another database meanwhile.
+  else if (node.databaseUses === databaseUses) node.databaseUses = 0
   return sizes
 }
 

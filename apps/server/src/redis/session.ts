@@ -74,8 +74,8 @@ export interface RespNode extends CommandContext {
   readonly counting: Map<number, Promise<number>>
   /** By database: the latest count, and the sequence for which it is correct. */
   readonly counted: Map<number, { sequence: number; keys: number }>
-  /** False: INFO has found only keys of database 0, and no command has used another one since. */
-  mayHaveDatabases: boolean
+  /** Grows with each use of another database than 0. 0: INFO has found no keys there, and none was used since. */
+  databaseUses: number
 }
 
 /** What CLIENT LIST shows of a connection. */

@@ -164,7 +164,7 @@ export class RespServer {
       slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
       counting: new Map(),
       counted: new Map(),
-      mayHaveDatabases: true,
+      databaseUses: 1,
     }
     router.serve({ run: commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
     if (partitions !== undefined) this.#serveOtherNodes(partitions)
