@@ -12,7 +12,7 @@ const ratioText = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(2) 
 /** The name of a field tells its unit. */
 function cellOf(field: string, value: unknown): string {
   if (typeof value !== 'number') return String(value).replace(/-p(\d+)(.*)/, '$2, pipeline $1')
-  if (/ratio$|^1\//i.test(field)) return `**${ratioText(value)}**`
+  if (/^(ratio|cpuRatio|1\/)/.test(field)) return `**${ratioText(value)}**`
   if (field.includes('Us')) return value < 1000 ? `${digits(value)} µs` : `${digits(value / 1000)} ms`
   if (field.includes('Bytes')) return value < 1e5 ? `${Math.round(value)} bytes` : `${digits(value / 2 ** 20)} MiB`
   return digits(value) + (field.includes('Ms') ? ' ms' : field.includes('Seconds') ? ' s' : '')

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
+import { hasTemporaryHistory } from '@caskade/engine/internal'
 import type { BackupOptions, Timing } from './backup-options.js'
 import { type ListedBase, listBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isKeptByAnother } from './chain-policy.js'
@@ -77,9 +78,10 @@ export class BackupRun {
     const isDescribed = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
     if (!isDescribed) this.#report.restorableAt = 0
     const status = await history.status()
+    const isTemporary = async () => hasTemporaryHistory((await this.#source.settings()).catalog)
     if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
     // The first time in any case, which refuses a read-only store: its time stands still.
-    else if (!status.isOn || repository.databaseId === '') await history.set({})
+    else if (!status.isOn || repository.databaseId === '' || (await isTemporary())) await history.set({})
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
     const newest = restorableSpans(contents).at(-1)

@@ -82,6 +82,8 @@ export interface Catalog {
   /** In a cluster: how often the history was set, and up to which time it was last on (0: that is not known yet). */
   readonly switched?: number
   readonly historyEnd?: number
+  /** Whether only backups want the history. It counts while `number` equals `switched`. */
+  readonly lastSwitch?: { readonly number: number; readonly isTemporary: boolean }
   readonly users?: readonly CatalogUser[]
   /** How often they were changed. */
   readonly userChanges?: number

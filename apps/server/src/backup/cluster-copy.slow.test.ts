@@ -1,10 +1,11 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { temporaryKeepMs } from '@caskade/backup/node-side'
 import { foundTogether } from '@caskade/cluster'
 import { openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
 
 type Founder = Parameters<typeof foundTogether>[0][number]
@@ -73,4 +74,31 @@ test.for([false, true])('a member that cannot reach all leaders makes no backup;
   const node = cluster[0]!
   expect((await backUp(node)).error?.code).toMatch(/^CASKADE_(UNAVAILABLE|UNCERTAIN)$/)
   expect(await readdir(node.node.config.backupDir!).catch(() => [])).toEqual([])
+})
+
+test('a backup switches off only a history that nobody else has asked for', async () => {
+  const member = (await clusterOf(3, true))[0]!
+  const partitions = member.node.partitions!
+  const history = partitions.node.history!
+  const isOnAfterBackup = async (): Promise<boolean> => {
+    expect((await backUp(member)).error).toBeUndefined()
+    return (await history.status()).isOn
+  }
+  expect(await isOnAfterBackup()).toBe(false)
+
+  const askOthers = partitions.askOthers.bind(partitions)
+  const asking = vi.spyOn(partitions, 'askOthers').mockImplementation(async (question, ...rest) => {
+    if (question.about === 'backup-needs-history') await history.set({})
+    return askOthers(question, ...rest)
+  })
+  expect(await isOnAfterBackup(), 'switched on during the backup').toBe(true)
+  expect(await history.status()).toMatchObject({ keepMs: 86_400_000 })
+  asking.mockRestore()
+
+  await history.set({ keepMs: temporaryKeepMs })
+  expect(await isOnAfterBackup(), 'with any keepMs').toBe(true)
+
+  // A node of the release before counts its switch, and keeps the fields that it does not know.
+  await history.changeCatalog((catalog) => ({ ...catalog, switched: catalog.switched! + 1 }))
+  expect(await isOnAfterBackup(), 'left by a backup of the release before').toBe(false)
 })

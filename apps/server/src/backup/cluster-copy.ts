@@ -1,6 +1,5 @@
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { temporaryKeepMs } from '@caskade/backup/node-side'
 import { presentMembers } from '@caskade/cluster'
 import {
   type AbortOptions,
@@ -16,9 +15,10 @@ import {
   type Store,
   wallMsOf,
 } from '@caskade/engine'
-import { copyCatalog } from '@caskade/engine/internal'
+import { copyCatalog, hasTemporaryHistory } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCollections } from '../routing/collection-gate.js'
+import { asRequestError } from '../routing/node-ground.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 import { catchUpWithLeaders, checkOwnsAll } from './own-copy.js'
@@ -75,24 +75,22 @@ export class ClusterCopy {
 
   /** History stays on while any node makes a backup. */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
-    const { history, ground } = this.#router
-    const isTemporary = () => ground.catalog?.history?.keepMs === temporaryKeepMs
-    const switchOn = () =>
-      history.set(ground.catalog?.history === undefined || isTemporary() ? { keepMs: temporaryKeepMs } : {})
+    const { ground } = this.#router
+    const set = async (isOn: boolean) => ground.cluster!.history.set(isOn && {}, true).catch(asRequestError)
     this.#needsHistory = true
     try {
-      await switchOn()
+      await set(true)
       await copy().catch(async (error: unknown) => {
         // Another node has ended its backup just before it heard of this one.
         if (codeOf(error) !== 'CASKADE_HISTORY_OFF' && codeOf(error) !== 'CASKADE_TOO_OLD') throw error
-        await switchOn()
+        await set(true)
         await copy()
       })
     } finally {
       this.#needsHistory = false
       const isNeeded = async () => (await this.#partitions.askOthers({ about: 'backup-needs-history' })).includes(true)
       // If this fails, the next backup switches it off.
-      if (isTemporary() && !(await isNeeded()) && isTemporary()) await history.set(false).catch(() => {})
+      if (hasTemporaryHistory(ground.catalog) && !(await isNeeded())) await set(false).catch(() => {})
     }
   }
 
@@ -108,8 +106,7 @@ export class ClusterCopy {
       await this.#fill(store, options)
       await store.flush(options)
       const { catalog } = this.#router.ground
-      const isTemporary = catalog?.history?.keepMs === temporaryKeepMs
-      await copyCatalog('cluster', isTemporary ? { ...catalog, history: undefined } : catalog, store)
+      await copyCatalog('cluster', hasTemporaryHistory(catalog) ? { ...catalog!, history: undefined } : catalog, store)
       await store.checkpoint(path, options)
     } finally {
       await destroyStore(work).catch(() => {})

@@ -17,7 +17,6 @@ import {
   type StoreHistory,
   timeOfHistoryKey,
   wallMsOf,
-  withHistory,
 } from '@caskade/engine'
 import {
   type AddedTask,
@@ -28,6 +27,7 @@ import {
   type Tasks,
   Trimmer,
   until,
+  withSwitch,
 } from '@caskade/engine/internal'
 import { catalogProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
@@ -122,15 +122,11 @@ export class ClusterHistory implements StoreHistory {
     return (await this.#list(undefined, 0, changeMs)).history!.latest
   }
 
-  async set(settings: Partial<HistorySettings> | false): Promise<void> {
+  async set(settings: Partial<HistorySettings> | false, isForBackup = false): Promise<void> {
     checkHistorySettings(settings)
     if (settings === false && (this.#node.topology?.protocol ?? 0) < catalogProtocol) return
     // Always a change: another node may have made one a moment ago, so the copy of this one decides nothing.
-    await this.changeCatalog((catalog) => {
-      const changed = withHistory(catalog, settings, 0)
-      const isSwitched = settings === false && catalog.history !== undefined
-      return { ...changed, switched: (catalog.switched ?? 0) + 1, ...(isSwitched && { historyEnd: 0 }) }
-    })
+    await this.changeCatalog((catalog) => withSwitch(catalog, settings, isForBackup))
     await this.#finishSwitch()
     if (settings !== false) await this.#untilReadable()
   }

@@ -17,6 +17,7 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   history: 'history',
   switched: 'history',
   historyEnd: 'history',
+  lastSwitch: 'history',
   users: 'users',
   userChanges: 'users',
 }

@@ -67,7 +67,7 @@ export function historyChange(
 ): Use[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // A runner takes one millisecond off a temporary history, to make it stay.
+  // A runner takes one millisecond off the temporary history of an earlier release, to make it stay.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needs('caskade.history|off')]
     : []

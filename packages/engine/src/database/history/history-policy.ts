@@ -23,7 +23,7 @@ export function checkHistorySettings(given: Partial<HistorySettings> | false): v
 
 /** Settings that are not given stay as they are. `since` counts only if history was off. */
 export function withHistory(catalog: Catalog, given: Partial<HistorySettings> | false, since: number): Catalog {
-  const { history: before = { ...defaults, since }, ...rest } = catalog
+  const { history: before = { ...defaults, since }, lastSwitch: _, ...rest } = catalog
   if (given === false) return rest
   const { keepMs = before.keepMs, bytesMax = before.bytesMax } = given
   return { ...rest, history: { ...before, keepMs, bytesMax } }
