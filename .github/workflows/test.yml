@@ -4,7 +4,7 @@ on:
   push:
   pull_request:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: "17 2 * * *"
 
 permissions:
   contents: read
@@ -30,7 +30,7 @@ jobs:
           # The checkout belongs to another user than the container's.
           GIT_CONFIG_COUNT: 1
           GIT_CONFIG_KEY_0: safe.directory
-          GIT_CONFIG_VALUE_0: '*'
+          GIT_CONFIG_VALUE_0: "*"
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
