@@ -561,7 +561,8 @@ export const serverCommands: readonly CommandSpec[] = [
     since: '2.2.12',
     complexity: 'Depends on subcommand.',
     summary: 'Show slow commands',
-    differs: 'the time of `KEYS`, `DBSIZE`, `FLUSHALL` and `WAIT` includes the time in which other clients were served',
+    differs:
+      'the time of `KEYS`, `DBSIZE`, `RANDOMKEY`, `INFO`, `FLUSHALL` and `WAIT` includes the time in which other clients were served',
     subcommands: slowlogSubcommands,
   },
   {
