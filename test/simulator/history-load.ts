@@ -11,9 +11,11 @@ import {
   type HistoryPosition,
   slotOfKey,
   versionMin,
+  wallMsOf,
 } from '@caskade/engine'
 import { cursorAfter, isEndOfTime, untagged } from '@caskade/engine/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
+import { hasExpired } from './index-model.js'
 import { randomStream } from './random-stream.js'
 import type { World } from './world.js'
 
@@ -197,19 +199,22 @@ export class HistoryLoad {
 
   /** Applying the history must give the records, and keep the sum of the accounts. */
   #wrongStates(committed: readonly HistoryChange[]): string[] {
-    const records = new Map<string, { value: string; version: number }>()
+    const records = new Map<string, { value: string; version: number; expiresAt: number }>()
     const accounts = new Map<string, number>()
-    for (const { type, key: bytes, value, version, last, time } of committed) {
+    for (const { type, key: bytes, value, version, expiresAt, last, time } of committed) {
       const key = textOf(bytes)
       if (version !== time)
         return [`the history has a write of ${JSON.stringify(key)} at ${time} that was made at ${version}`]
-      if (type === 'put') records.set(key, { value: textOf(value), version })
+      if (type === 'put') records.set(key, { value: textOf(value), version, expiresAt })
       else records.delete(key)
       if (key.includes('money')) accounts.set(key, Number(textOf(value)))
       const sum = [...accounts.values()].reduce((a, b) => a + b, 0)
       if (last && sum !== 0) return [`after the commit of ${time} in the history, the sum of all accounts is ${sum}`]
     }
-    const stored = this.#world.strongLog.records
+    const { records: stored, deletedAt } = this.#world.strongLog
+    // A transaction stores a deletion in place of a put that has expired before its key is unlocked.
+    for (const [key, record] of records)
+      if (!stored.has(key) && hasExpired(record, wallMsOf(deletedAt.get(key) ?? 0))) records.delete(key)
     const wrong = [...records.keys(), ...stored.keys()].find(
       (key) =>
         records.get(key)?.value !== stored.get(key)?.value || records.get(key)?.version !== stored.get(key)?.version,

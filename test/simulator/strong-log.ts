@@ -26,6 +26,8 @@ export class StrongLog {
   readonly history: HistoryChange[] = []
   /** Those of clients, after the last entries. */
   readonly records = new Map<string, { value: string; version: number }>()
+  /** By key: the time of the last entry that has deleted it. */
+  readonly deletedAt = new Map<string, number>()
   /** Entries with writes. */
   writes = 0
   writtenBytes = 0
@@ -57,8 +59,10 @@ export class StrongLog {
       const key = Buffer.from(bytes.subarray(keyStart, keyEnd)).toString('latin1')
       const value = isDelete ? null : Buffer.from(bytes.subarray(valueStart, valueEnd)).toString('latin1')
       this.#statesOf(key).push({ time: entry.time, value })
-      if (value === null) this.records.delete(key)
-      else if (tag !== valueTag.hidden) this.records.set(key, { value, version: stamp || entry.time })
+      if (value === null) {
+        this.records.delete(key)
+        this.deletedAt.set(key, entry.time)
+      } else if (tag !== valueTag.hidden) this.records.set(key, { value, version: stamp || entry.time })
     }
   }
 
