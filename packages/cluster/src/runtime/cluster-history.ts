@@ -171,6 +171,8 @@ export class ClusterHistory implements StoreHistory {
   async read(request: HistoryRequest): Promise<HistoryPage> {
     // The client may know more than this node: history may have been switched on through another one a moment ago.
     if (!this.catalog?.history?.since) await this.sharedCatalog.catchUp()
+    // A switch may be between its two changes.
+    await until(this.#node.runtime, { timeoutMs: 500, everyMs: pollMs }, () => this.catalog?.history?.since !== 0)
     if (!this.#node.isClosed) await this.#times.join()
     return this.#feed.read(request)
   }

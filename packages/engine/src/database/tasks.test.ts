@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { CaskadeError } from '../errors.js'
 import { SimulatedRuntime } from '../testing/simulated-runtime.js'
 import { type Pace, type Round, Tasks } from './tasks.js'
@@ -9,12 +9,12 @@ function scheduler() {
   /** Works for ever, in steps of 5 ms. Its progress is the time that it has worked. */
   const endless = (name: string, pace: Pace, isWanted = () => true) => {
     const run = async (round: Round) => {
-      for (round.pace = pace; ; await round.pause()) {
+      for (; ; await round.pause()) {
         runtime.work(5)
         round.done += 5
       }
     }
-    const task = tasks.add({ name, isWanted, run })
+    const task = tasks.add({ name, pace, isWanted, run })
     task.wake()
     return task
   }
@@ -45,6 +45,23 @@ test('slow work takes 1 %, and waking it ends its rest', async () => {
   task.wake()
   await runtime.advance(100)
   expect(worked('slow')).toBeGreaterThan(5000)
+})
+
+test('a task that ends with the process waits for a timer that does not hold it, also when it has all the time', async () => {
+  const { runtime, tasks } = scheduler()
+  tasks.share = () => 1
+  let steps = 0
+  const run = async (round: Round) => {
+    vi.spyOn(tasks.runtime, 'after').mockImplementation((_ms, task, holdsProcess) => {
+      if (holdsProcess) task()
+      return () => {}
+    })
+    for (const name of ['sleep', 'nextTurn'] as const) vi.spyOn(runtime, name).mockResolvedValue()
+    while (++steps < 10) await round.pause()
+  }
+  tasks.add({ name: 'collector', endsWithProcess: true, run }).wake()
+  await runtime.advance(1000)
+  expect(steps).toBe(1)
 })
 
 test.each(['not wanted', 'stopped', 'closed'])(

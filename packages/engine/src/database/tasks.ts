@@ -28,6 +28,10 @@ export interface Task {
   readonly name: string
   /** Asked before each round, and at each pause. Absent: always. */
   isWanted?(): boolean
+  /** With which each round begins. Default: `shared`. */
+  readonly pace?: Pace
+  /** Its pauses do not keep the process alive. */
+  readonly endsWithProcess?: boolean
   run(round: Round): Promise<void>
   /** From the end of a round to the next. Absent: the task runs when it is woken, and again after a failure. */
   everyMs?(): number
@@ -143,7 +147,7 @@ export class Tasks {
     const stop = () => this.#stop(stopping)
     signal?.addEventListener('abort', stop)
     try {
-      await this.#round({ name, run }, stopping.signal, pace)
+      await this.#round({ name, pace, run }, stopping.signal)
     } finally {
       signal?.removeEventListener('abort', stop)
       this.#stops.delete(stopping)
@@ -156,14 +160,14 @@ export class Tasks {
     for (const stopping of this.#stops) this.#stop(stopping)
   }
 
-  async #round(task: Task, signal: AbortSignal, pace: Pace = 'shared'): Promise<void> {
+  async #round(task: Task, signal: AbortSignal): Promise<void> {
     const { runtime } = this
     const figures = this.#figuresOf(task.name)
     const mustEnd = () => signal.aborted || task.isWanted?.() === false
     let beganMs = runtime.nowMs()
     let burstWorkMs = 0
     const round: Round = {
-      pace,
+      pace: task.pace ?? 'shared',
       done: 0,
       total: 0,
       signal,
@@ -175,7 +179,8 @@ export class Tasks {
         if (burstWorkMs >= burstMs && !signal.aborted) {
           await this.#rest(task.name, burstWorkMs / slowShare - burstWorkMs, signal)
           burstWorkMs = 0
-        } else if (pauseMs >= 1) await runtime.sleep(pauseMs)
+        } else if (task.endsWithProcess === true) await this.#rest(task.name, pauseMs, signal)
+        else if (pauseMs >= 1) await runtime.sleep(pauseMs)
         // Also after a timer: those of two tasks can take turns without a look at the sockets.
         await runtime.nextTurn()
         if (mustEnd()) throw new CaskadeError('CASKADE_CLOSED', `the task ${task.name} was stopped`)

@@ -1,7 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, openSync, readdirSync, readFileSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { Tasks } from '@caskade/engine/internal'
+import { describe, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster, type TestClusterNode } from '../../test-cluster/index.js'
 import type { TestNodeConfig } from '../../test-cluster/options.js'
 import { clientOf } from '../../testing/api-client.js'
@@ -264,7 +265,13 @@ test('a check without an answer of each node does not end with 0', async () => {
 })
 
 test('the scrub in the background finds damage in a running node that no client reads', async () => {
+  // On a slow machine the scrub would rest for minutes. tasks.test.ts has the rests, in simulated time.
+  const realAdd = Tasks.prototype.add
+  using add = vi.spyOn(Tasks.prototype, 'add').mockImplementation(function (this: Tasks, task) {
+    return realAdd.call(this, { ...task, pace: 'shared' })
+  })
   await using cluster = await filled(3, { scrubIntervalSeconds: 1 })
+  expect(add).toHaveBeenCalledWith(expect.objectContaining({ name: 'scrub', pace: 'slow' }))
   const { store } = cluster.node(2).server
   await store.flush()
   flip(store.directory)

@@ -47,6 +47,7 @@ export class Scrub {
     const onCompared = (upTo: string) => this.#schedule.compared(upTo)
     this.#background = tasks.add({
       name,
+      pace: 'slow',
       isWanted: () => this.#isDue,
       run: (round) => this.#run({ isPaced: true, round, after: this.#schedule.after, onCompared }),
     })

@@ -34,11 +34,12 @@ export class Collector {
   #round: Round | undefined
   #waitMs = idleMs
 
-  /** `getsNoMore`: nobody creates collections here, so the task ends when none has pages. */
-  constructor(ground: Ground, onError: (error: Error) => void, getsNoMore = false) {
+  /** `isEmbedded`: nobody creates collections here, so the task ends when none has pages, or with the program. */
+  constructor(ground: Ground, onError: (error: Error) => void, isEmbedded = false) {
     this.#ground = ground
     this.#task = ground.tasks.add({
       name,
+      endsWithProcess: isEmbedded,
       // Otherwise the store has never had a collection.
       isWanted: () => ground.store.isFormatRaised !== false,
       everyMs: () => (this.#waitMs = Math.min(4 * this.#waitMs, idleMs)),
@@ -46,7 +47,7 @@ export class Collector {
         this.#round = round
         if (this.#waitMs > wakeMs) round.pace = 'slow'
         await this.#collectHere(round)
-        if (getsNoMore && round.done === 0) this.#task.stop()
+        if (isEmbedded && round.done === 0) this.#task.stop()
       },
       onError,
     })
