@@ -17,7 +17,7 @@ const targets = [
   ['server with history', historyTarget(), rounds(4, 2)],
 ] as const
 
-test.each(cells(targets, 0, 1, -1))(
+test.each(cells(targets, 0, 1, 2, -1))(
   'kill -9 of the %s under load loses no acknowledged write',
   { timeout: 180_000 },
   async (_name, target, rounds) => {

@@ -70,6 +70,9 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
     await expect
       .poll(async () => (await ask<{ copies: [] }>(1, `explain/set:${key}`)).body.copies, patiently)
       .toHaveLength(3)
+  // While partitions still move, writes need their first owner.
+  for (const node of [1, 2])
+    await expect.poll(async () => (await ask(node, 'cluster')).body, patiently).toMatchObject({ spareNodes: 1 })
   await servers[0]!.signal('SIGKILL')
   await moreWrites()
   await killAll()

@@ -50,7 +50,7 @@ async function filledNode(place: string) {
   })
   if (place === 'leader') await node.partitions!.node.beginCluster()
   const redis = await redisClient(node)
-  await redis.all('SELECT 1', 'HSET one field value', 'SELECT 0')
+  await redis.all('SELECT 1', `RPUSH one ${'member '.repeat(2000).trim()}`, 'SELECT 0')
   const value = Buffer.from('v')
   for (let i = 0; i < expiredKeys; i++) node.store.putSync(Buffer.from(`a${i}`), value, { expiresAt: 1 })
   for (let i = 0; i < liveKeys; i++) node.store.putSync(Buffer.from(`k${i}`), value)

@@ -117,7 +117,7 @@ test('the longest key and the longest record reach all nodes, and each node read
 })
 
 test('the longest siblings of three owners that were cut off reach each other', async () => {
-  const cluster = await createTestCluster({ nodes: 3 })
+  const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 30_000 } })
   onTestFinished(() => cluster.close())
   const nodes = cluster.nodes.map(({ server }) => server)
   const words = 'bucket put cart: --kind multi-master --rule siblings --siblings-max 1'.split(' ')

@@ -58,7 +58,13 @@ test('a plan lets another node sort in steps, and has its size even if it never 
 }, 60_000)
 
 test('a node with records grows to four nodes and shrinks again, and no request fails', async () => {
-  const [a, b, c, d, e] = await Promise.all([start('a'), start('b'), start('c'), start('d'), start('e')])
+  const [a, b, c, d, e] = await Promise.all([
+    start('a'),
+    start('b'),
+    start('c', { drainMs: 30_000 }),
+    start('d'),
+    start('e'),
+  ])
   await fill(a.redis, 2000)
   const endCounting = countUp(a.redis)
 
