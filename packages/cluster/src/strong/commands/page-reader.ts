@@ -7,7 +7,6 @@ import {
   isWithinDerived,
   ownedCopy,
   recordKeyOf,
-  type Scan,
   scanRange,
   wallMsOf,
 } from '@caskade/engine'
@@ -15,7 +14,7 @@ import { kindOf, tagIs } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
-import type { StrongStore } from '../journal/journal-storage.js'
+import type { BorrowingScan, StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteListBuilder } from '../journal/write-list.js'
 import {
@@ -33,8 +32,6 @@ interface Question {
   readonly askedAtMs: number
   readonly deadlineMs: number
 }
-
-type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 
 /** A page that takes several turns, until all of it has been read. */
 interface OpenPage {

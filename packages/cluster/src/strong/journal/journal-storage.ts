@@ -1,4 +1,4 @@
-import type { Store } from '@caskade/engine'
+import type { BorrowedEntry, Scan, Store } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { PartitionJournal } from './partition-journal.js'
 import type { ResumePoint } from './resume-point.js'
@@ -97,6 +97,8 @@ export interface StoredPartition {
 }
 
 export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'>
+
+export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 
 /** A scan waits so long for `prepareScan`. Then it sorts the rest at once. */
 export const prepareScanMs = 1000

@@ -1,4 +1,5 @@
 import { type BorrowedEntry, MemoryStore } from '@caskade/engine'
+import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import type { StrongStore } from './journal-storage.js'
 import { Eraser, type PassReader, StorePass } from './store-pass.js'
@@ -44,6 +45,22 @@ test('one pass over the store serves all partitions, with so many records and by
   expect(readers.every(({ hasEnded }) => hasEnded)).toBe(true)
   expect(readers.slice(0, 3).flatMap(({ keys }) => keys)).toHaveLength(30)
   expect(readers[3]!.keys).toEqual(readers[2]!.keys)
+})
+
+test('many deleted keys take several turns, and no record between them is left out', async () => {
+  await using records = await openInline(new PowerCutStorage({ seed: 1 }), { memtableBytes: 8 << 20 })
+  const keys = Array.from({ length: 20_000 }, (_, i) => `${100_000 + i}`)
+  const kept = keys.filter((_, i) => i % 3000 < 2)
+  for (const key of keys) records.deleteSync(Buffer.from(key))
+  for (const key of kept) records.putSync(Buffer.from(key), Buffer.alloc(1))
+  while (!records.prepareScan());
+  const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
+  const reader = new Reader(0)
+  pass.join(reader)
+  let turns = 0
+  for (; !reader.hasEnded; turns++) pass.work(1000, 1e6, turns)
+  expect(reader.keys).toEqual(kept)
+  expect(turns).toBeGreaterThan(5)
 })
 
 /** 100 records of partition 0, each of which counts as 100 bytes. */

@@ -1,5 +1,5 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
-import { prepareScanMs, type StrongStore } from './journal-storage.js'
+import { type BorrowingScan, prepareScanMs, type StrongStore } from './journal-storage.js'
 
 /** Somebody who needs all records of a partition. */
 export interface PassReader {
@@ -29,6 +29,23 @@ const recordOverheadBytes = 32
 const stepMs = 4
 /** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
 const sentPerWritten = 15
+
+/** The records of a scan. Whenever it has passed many deleted keys: the last of those. */
+function* withPauses(scan: BorrowingScan): Generator<BorrowedEntry | Uint8Array> {
+  try {
+    for (;;) {
+      while (scan.prepareStep?.() === false) {
+        const passed = scan.passedKey?.()
+        if (passed !== undefined) yield passed
+      }
+      const { done, value } = scan.next()
+      if (done) return
+      yield value
+    }
+  } finally {
+    scan.return?.()
+  }
+}
 
 /**
  * Goes round the records of the store, some of them in each turn, for all who need a partition. A reader begins wherever
@@ -116,7 +133,12 @@ export class StorePass {
     let visited = 0
     let bytes = 0
     let spentMs = 0
-    for (const record of this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })) {
+    const scan = this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })
+    for (const record of withPauses(scan[Symbol.iterator]())) {
+      if (record instanceof Uint8Array) {
+        next = { round, after: record }
+        break
+      }
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
       const readers = this.#byPartition[this.#store.partitionOf(keyBytes, keyStart, keyEnd)]
       if (readers !== undefined) for (const reader of readers) reader.visit(record)
