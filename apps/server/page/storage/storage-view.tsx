@@ -40,7 +40,7 @@ function Disk({ storage: { keys, diskBytes, disk } }: { storage: Storage }) {
   return (
     <Card title="Disk" hint="If it gets full, the node refuses writes. Reads and deletes still work.">
       <p>
-        <span class="figure">{bytesText(diskBytes)}</span> for about {countText(keys)} keys, with space set aside for
+        <span class="figure">{bytesText(diskBytes)}</span> for about {countText(keys)} records, with space set aside for
         the log
       </p>
       {disk && (
