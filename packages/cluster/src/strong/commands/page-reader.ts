@@ -1,5 +1,4 @@
 import {
-  type BorrowedEntry,
   derivedKeys,
   hiddenPrefix,
   isDerivedKey,

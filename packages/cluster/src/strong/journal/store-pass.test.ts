@@ -48,7 +48,7 @@ test('one pass over the store serves all partitions, with so many records and by
 })
 
 test('many deleted keys take several turns, and no record between them is left out', async () => {
-  await using records = await openInline(new PowerCutStorage({ seed: 1 }), { memtableBytes: 8 << 20 })
+  await using records = await openInline(new PowerCutStorage({ mapped: true }), { memtableBytes: 8 << 20 })
   const keys = Array.from({ length: 20_000 }, (_, i) => `${100_000 + i}`)
   const kept = keys.filter((_, i) => i % 3000 < 2)
   for (const key of keys) records.deleteSync(Buffer.from(key))
