@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { Owner } from './owner.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
 function writesOf(list: Uint8Array): object[] {
@@ -25,4 +26,12 @@ test('the writes of an entry keep their expiry and type in a snapshot, and get t
     { key: 'b' },
     { key: 'c', value: '', expiresAt: 0, tag: 3, stamp: 17 },
   ])
+})
+
+// Entries that follow each other are applied together. A simulated run must not depend on the runs before it.
+test('where an entry lies does not depend on the entries of other nodes in the process', () => {
+  const owner = { partition: 0, journal: { last: 0 }, commit: 0 } as Owner
+  const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]
+  const [first, between, second] = [one, other, one].map((builder) => builder.entry(owner, 1, 1, false))
+  expect([first!.from, between!.from, second!.follows(first!)]).toEqual([0, 0, true])
 })

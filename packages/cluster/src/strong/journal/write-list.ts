@@ -17,12 +17,11 @@ const flagStamp = 4
 
 export const noWrites = new Uint8Array()
 
-/** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
-const entryMemory = new OwnedMemory(64 << 10)
-
 /** Collects the writes of a command. */
 export class WriteListBuilder {
   readonly #writer = new ByteWriter()
+  /** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
+  readonly #entryMemory = new OwnedMemory(64 << 10)
   /** Number of writes. */
   count = 0
 
@@ -92,9 +91,9 @@ export class WriteListBuilder {
     const { length } = this.#writer
     const size = paddedBytes(entryHeaderBytes + length)
     const isShort = size <= ownedTogetherMax
-    const start = entryHeaderBytes + (isShort ? entryMemory.reserve(size) : 0)
-    const bytes = isShort ? entryMemory.bytes : Buffer.allocUnsafeSlow(size)
-    const view = isShort ? entryMemory.view : viewOf(bytes)
+    const start = entryHeaderBytes + (isShort ? this.#entryMemory.reserve(size) : 0)
+    const bytes = isShort ? this.#entryMemory.bytes : Buffer.allocUnsafeSlow(size)
+    const view = isShort ? this.#entryMemory.view : viewOf(bytes)
     const entry = new NumberedEntry(partition, journal.last + 1, term, time, bytes, start, start + length)
     this.#writer.copyTo(bytes, view, start)
     sealEntry(view, entry, commit, hasHidden)
