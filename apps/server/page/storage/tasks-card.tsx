@@ -16,9 +16,9 @@ export function TasksCard({ tasks, at }: { tasks: TaskReport[]; at: number }) {
         <tbody>
           {tasks.map((task) => (
             <tr key={task.name}>
-              {taskCells(task, at).map((text, i) => (
-                <td key={taskColumns[i]}>{text}</td>
-              ))}
+              {taskCells(task, at).map((text, i) =>
+                i === 0 ? <th key={taskColumns[i]}>{text}</th> : <td key={taskColumns[i]}>{text}</td>,
+              )}
             </tr>
           ))}
         </tbody>
