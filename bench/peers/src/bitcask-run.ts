@@ -109,9 +109,8 @@ async function fill(directory: string, keys: number): Promise<BitcaskFigures> {
 const since = (begun: number) => Math.round((performance.now() - begun) * 1000)
 
 /**
- * Measures the time to open the store and read a key. The process is then killed, so that the next phase finds a store
- * without a keydir snapshot. The phase `open-hints` also writes half a data file, which has no hint for the phase after
- * it.
+ * Measures the time to open the store and read a key. The process is then killed. `open-snapshot` first writes a record,
+ * which outdates the keydir snapshot. `open-hints` writes half a data file, which has no hint for the phase after it.
  */
 async function reopen(phase: BitcaskPhase, directory: string, keys: number): Promise<BitcaskFigures> {
   const begun = performance.now()
@@ -130,6 +129,7 @@ async function reopen(phase: BitcaskPhase, directory: string, keys: number): Pro
   const { user, system } = process.cpuUsage(cpu)
   const expected = phase === 'open-snapshot' ? 'snapshot' : 'hints'
   if (source !== expected && keys >= snapshotKeysMin) throw new Error(`${phase} was from ${source}`)
+  if (phase === 'open-snapshot') await put(store, 1, (i) => i)
   if (phase === 'open-hints') await put(store, Math.min(keys, 450_000), (i) => i)
   return {
     bench: phase,
