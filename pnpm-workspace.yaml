@@ -24,6 +24,8 @@ catalog:
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0
   abstract-level: ^3.1.1
+  # Exactly: CI compares what it compiles with the committed kernel.
+  assemblyscript: 0.28.20
   axe-core: ^4.14.1
   bee-queue: ^2.0.0
   benny: ^3.7.1

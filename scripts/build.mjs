@@ -1,11 +1,15 @@
-// `npm run build`: every package, in order of dependence, through turbo's cache.
+// `npm run build`: the kernel, then every package, in order of dependence, through turbo's cache.
 import './node-version.mjs'
 import { join } from 'node:path'
 import { isMain, pnpmCommand, root, status } from './pnpm.mjs'
 import { install, packageDirectories, prune } from './prepare.mjs'
 
-/** Returns turbo's exit status. */
+/** Returns the exit status of kernel.mjs. */
+export const buildKernel = (...flags) => status(process.execPath, [join(root, 'scripts/kernel.mjs'), ...flags])
+
+/** Returns an exit status. */
 export function build() {
+  if (buildKernel() !== 0) return 1
   for (const directory of packageDirectories()) prune(join(root, directory))
   // The compiler is a Go program. With more memory it spends much less time on collecting garbage.
   const variables = { GOGC: '800', GOMEMLIMIT: '1GiB' }

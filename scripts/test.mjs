@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { build } from './build.mjs'
+import { build, buildKernel } from './build.mjs'
 import { env, pnpmCommand, root, status } from './pnpm.mjs'
 import { install } from './prepare.mjs'
 import { allowedSkipsPath, failuresOf, skipsOf, slowestOf } from './test-report.mjs'
@@ -82,6 +82,7 @@ const freshSeed = randomInt(1000, 2 ** 30)
 const steps = [
   ['install', () => install('*', { force: true })],
   checksSources && ['lint and format', lint, ci],
+  checksSources && ['the committed kernel', () => checked(buildKernel('--check'), 'commit what `npm run build` makes')],
   ['build and type-check', () => checked(build(), 'see its output'), true],
   checksSources && ['unused code', () => checked(tool('knip'), '`npm run knip` shows it')],
   ['unit and integration tests', runTests],

@@ -8,9 +8,8 @@ import type { Storage } from './io/storage.js'
 import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
-import { runCompaction } from './lsm/compaction/compaction-run.js'
-import { runFlush } from './lsm/compaction/flush-run.js'
 import { runBuild } from './lsm/ingest/build-run.js'
+import { compact, flush } from './lsm/kernel/kernel-jobs.js'
 import type { LsmJob } from './lsm/lsm-jobs.js'
 import { runSalvage } from './lsm/repair/salvage-run.js'
 import { runVerify } from './lsm/verify-run.js'
@@ -31,9 +30,9 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
     case 'remove':
       return runRemove(storage, job)
     case 'flush':
-      return runFlush(storage, job)
+      return flush(storage, job)
     case 'compact':
-      return runCompaction(storage, job, stopping)
+      return compact(storage, job, stopping)
     case 'build':
       return runBuild(storage, job)
     case 'salvage':

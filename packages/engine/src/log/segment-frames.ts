@@ -1,4 +1,6 @@
 import { CorruptionError } from '../errors.js'
+import { type Kernel, withKernel } from '../kernel/kernel.js'
+import { FrameWindows } from './frame-windows.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, recordSequence, type SegmentBytes } from './segment-record.js'
 
@@ -11,9 +13,13 @@ export interface FrameWalk {
   frames: number
 }
 
+/** Frames up to here are walked in less time than the kernel takes to start. */
+const kernelFrom = 64 << 10
+
 /**
  * Visits the records of all valid frames in order, from page 1 to the first invalid frame, or to `limit`. Throws if
- * the records of a valid frame do not fill it exactly: that is damage which the checksum missed.
+ * the records of a valid frame do not fill it exactly: that is damage which the checksum missed. `onHashed` gets the
+ * records that the kernel has checked, many at a time: the offset of each, and the hash of its key.
  */
 export function walkFrames(
   segment: SegmentBytes,
@@ -21,24 +27,41 @@ export function walkFrames(
   file: string,
   limit: number,
   onRecord: (offset: number) => void,
+  onHashed = (records: Uint32Array): void => {
+    for (let i = 0; i < records.length; i += 2) onRecord(records[i]!)
+  },
 ): FrameWalk {
   const { bytes, view } = segment
-  let position = framesStart
-  let frames = 0
-  while (position < limit) {
-    const end = frameEnd(view, bytes, salt, position)
-    if (end === 0) break
-    if (end === position + frameHeaderBytes) return { end: align8(end), sealed: true, frames }
-    for (let record = position + frameHeaderBytes; record < end; ) {
-      const next = record + recordHeaderBytes <= end ? recordEnd(view, record) : Infinity
-      if (next > end) throw new CorruptionError(file, record, 'a record reaches beyond its frame')
-      onRecord(record)
-      record = next
+  const walk: FrameWalk = { end: framesStart, sealed: false, frames: 0 }
+  /** Goes on frame by frame. Returns whether more frames may follow. */
+  const walkTo = (until: number): boolean => {
+    while (walk.end < Math.min(until, limit) && !walk.sealed) {
+      const end = frameEnd(view, bytes, salt, walk.end)
+      if (end === 0) return false
+      for (let record = walk.end + frameHeaderBytes; record < end; ) {
+        const next = record + recordHeaderBytes <= end ? recordEnd(view, record) : Infinity
+        if (next > end || next <= record) throw new CorruptionError(file, record, 'a record reaches beyond its frame')
+        onRecord(record)
+        record = next
+      }
+      if (end === walk.end + frameHeaderBytes) walk.sealed = true
+      else walk.frames++
+      walk.end = align8(end)
     }
-    frames++
-    position = align8(end)
+    return walk.end < limit && !walk.sealed
   }
-  return { end: position, sealed: false, frames }
+  const walkWindows = (kernel: Kernel): FrameWalk => {
+    for (const windows = new FrameWindows(kernel, segment, salt, limit); ; ) {
+      const records = windows.records(walk.end)
+      if (records !== undefined) {
+        onHashed(records)
+        walk.end = windows.end
+        walk.frames += windows.frames
+      } else if (!walkTo(windows.end + 1)) return walk
+    }
+  }
+  if (walkTo(kernelFrom) && withKernel(walkWindows) === undefined) walkTo(limit)
+  return walk
 }
 
 /**

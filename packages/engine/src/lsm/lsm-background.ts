@@ -91,6 +91,7 @@ export class LsmBackground extends BackgroundWork {
     bytesCompacted: 0,
     recordsFlushed: 0,
     recordsCompacted: 0,
+    recordsByKernel: 0,
   }
 
   constructor(
@@ -352,9 +353,10 @@ export class LsmBackground extends BackgroundWork {
           this.#log.spareCells.give(memtable.cells)
           memtable.release()
           this.counters.flushes++
-          for (const { fileBytes, entries } of written) {
+          for (const { fileBytes, entries, byKernel } of written) {
             this.counters.bytesFlushed += fileBytes
             this.counters.recordsFlushed += entries
+            if (byKernel) this.counters.recordsByKernel += entries
           }
         }
       } catch (failure) {
@@ -499,9 +501,10 @@ export class LsmBackground extends BackgroundWork {
             if (!this.#tree.openTables(prepared, openedBytesPerStep)) return
             this.#tree.install(prepared)
             this.counters.compactions++
-            for (const { fileBytes, entries } of written) {
+            for (const { fileBytes, entries, byKernel } of written) {
               this.counters.bytesCompacted += fileBytes
               this.counters.recordsCompacted += entries
+              if (byKernel) this.counters.recordsByKernel += entries
             }
           } else {
             if (prepared !== undefined) this.#tree.abandon(prepared)

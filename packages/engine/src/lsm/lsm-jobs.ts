@@ -98,4 +98,5 @@ export interface WrittenTable extends TableSummary, TableExpiry {
   checked: boolean
   /** If the job was asked for it, and has read the table back. */
   index?: BuiltIndex
+  byKernel?: boolean
 }

@@ -15,7 +15,7 @@ import { LiveTable, levelCount, Version } from './version/version.js'
 
 export interface TreeChange {
   sequence?: number
-  addTables?: (TableMeta & Pick<WrittenTable, 'index'>)[]
+  addTables?: (TableMeta & Pick<WrittenTable, 'index' | 'byKernel'>)[]
   dropTables?: number[]
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
@@ -121,7 +121,7 @@ export class Tree {
     try {
       for (let bytes = 0; opened.length < addTables.length; ) {
         if (bytes >= bytesMax) return false
-        const { index, ...meta } = addTables[opened.length]!
+        const { index, byKernel: _, ...meta } = addTables[opened.length]!
         opened.push({ meta, reader: this.#openReader(meta, index) })
         bytes += meta.fileBytes
       }

@@ -8,19 +8,36 @@ import { MergeCursor } from '../merge/merge-cursor.js'
 import { openTable } from '../open-table.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
-import { TableCursor } from '../table/table-cursor.js'
+import { type DamageGuard, type TableContents, TableCursor } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
 import { shareDictionaries } from './input-dictionaries.js'
 import { LastKey } from './last-key.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
+/** A compaction whose inputs are open. */
+export interface Merge {
+  readonly job: CompactJob
+  readonly tables: readonly TableContents[]
+  /** Those of the inputs. */
+  readonly ranges: RangeTombstones
+  readonly maySkip: DamageGuard
+  /** Tombstones and expired records are dropped up to this sequence. */
+  readonly droppableTo: number
+  readonly throwIfAborted: () => void
+}
+
 /**
  * Merges the inputs into new tables: the newest record of each key, and older ones that snapshots see. At the bottom,
  * tombstones (of keys and of ranges) and expired records are dropped, unless an older snapshot is open. Higher up, an
  * expired record becomes a tombstone, or else an older one below it would be visible again.
  */
-export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int32Array): WrittenTable[] {
+export function runCompaction(
+  storage: Storage,
+  job: CompactJob,
+  stopping?: Int32Array,
+  write: (merge: Merge, output: TableOutput) => void = writeMerged,
+): WrittenTable[] {
   const readers: TableReader[] = []
   let output: TableOutput | undefined
   try {
@@ -33,11 +50,6 @@ export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int3
     )
     const deleted = RangeTombstones.merged([ranges, new RangeTombstones(job.deleted)], job.snapshots)
     const { tables, dictionaries } = shareDictionaries(readers.map((reader) => reader.contents))
-    const merge = new MergeCursor(
-      tables.map((table) => new TableCursor(table, 'once', (block) => deleted.coversBlock(block, job.snapshots))),
-      'forward',
-    )
-    const versions = new VisibleVersions(ranges, job.snapshots)
     const droppableTo = job.bottom ? (job.snapshots[0] ?? Infinity) : 0
     output = new TableOutput(
       storage,
@@ -47,25 +59,39 @@ export function runCompaction(storage: Storage, job: CompactJob, stopping?: Int3
       ranges.without(droppableTo).within(job.from, job.to),
       { dictionaries: job.renewsDictionaries === true ? [] : dictionaries, buildsIndexes: job.buildsIndexes },
     )
-    const lastKey = new LastKey()
-    for (merge.start(job.from); merge.current !== undefined; merge.next()) {
-      const record = merge.current
-      if (job.to !== undefined && isFrom(record, job.to)) break
+    const maySkip: DamageGuard = (block) => deleted.coversBlock(block, job.snapshots)
+    const throwIfAborted = (): void => {
       if (isSet(job.aborted) || isSet(stopping)) throw new CaskadeError('CASKADE_ABORTED', 'the compaction was aborted')
-      if (versions.isHidden(record)) continue
-      const expired = record.kind === kindPut && record.expiresAt !== 0 && record.expiresAt <= job.now
-      if (record.sequence <= droppableTo && (expired || record.kind === kindDelete)) continue
-      if (lastKey.changesTo(record)) output.splitIfFull(record)
-      const hash = hashKey(record.keyBytes, record.keyStart, record.keyEnd)
-      if (expired) output.add(tombstoneOf(record), hash)
-      else output.addFrom(record, hash)
     }
+    write({ job, tables, ranges, maySkip, droppableTo, throwIfAborted }, output)
     return output.finish()
   } catch (error) {
     output?.abandon()
     throw error
   } finally {
     for (const reader of readers) reader.close()
+  }
+}
+
+/** What the kernel does, in JavaScript. */
+function writeMerged({ job, tables, ranges, maySkip, droppableTo, throwIfAborted }: Merge, output: TableOutput): void {
+  const merge = new MergeCursor(
+    tables.map((table) => new TableCursor(table, 'once', maySkip)),
+    'forward',
+  )
+  const versions = new VisibleVersions(ranges, job.snapshots)
+  const lastKey = new LastKey()
+  for (merge.start(job.from); merge.current !== undefined; merge.next()) {
+    const record = merge.current
+    if (job.to !== undefined && isFrom(record, job.to)) break
+    throwIfAborted()
+    if (versions.isHidden(record)) continue
+    const expired = record.kind === kindPut && record.expiresAt !== 0 && record.expiresAt <= job.now
+    if (record.sequence <= droppableTo && (expired || record.kind === kindDelete)) continue
+    if (lastKey.changesTo(record)) output.splitIfFull(record)
+    const hash = hashKey(record.keyBytes, record.keyStart, record.keyEnd)
+    if (expired) output.add(tombstoneOf(record), hash)
+    else output.addFrom(record, hash)
   }
 }
 

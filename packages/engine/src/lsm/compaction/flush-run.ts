@@ -2,39 +2,51 @@ import { viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
-import { previousAt, readSegmentHeader } from '../../log/segment-format.js'
+import { align8, previousAt, readSegmentHeader } from '../../log/segment-format.js'
 import { checkFramesOf } from '../../log/segment-frames.js'
 import type { SegmentBytes } from '../../log/segment-record.js'
 import { salvageFrames } from '../../log/segment-salvage.js'
 import type { FlushJob, WrittenTable } from '../lsm-jobs.js'
 import { newestOffsets } from '../memtable/memtable-index.js'
 import { sortRecords } from '../memtable/memtable-sort.js'
+import { OffsetSet } from '../memtable/offset-set.js'
 import { RunCursor } from '../memtable/run-cursor.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
+
+/** A flush whose segment is open. */
+export interface Flush {
+  readonly job: FlushJob
+  readonly segment: SegmentBytes
+  /** The offsets of its records, ascending. Their frames are checked. */
+  readonly run: Uint32Array
+  readonly ranges: RangeTombstones
+}
+
+/** The parts of a flush that the kernel can do. */
+export interface FlushSteps {
+  /** A quick check of all frames. Unless it passes, those with wanted records are checked one by one. */
+  areFramesValid?(segment: SegmentBytes, salt: number, end: number): boolean
+  write(flush: Flush, output: TableOutput): void
+}
 
 /**
  * Writes a sealed segment as one table: the newest record of each key, and older ones that snapshots see. Reads the
  * segment from its file and checks the frames of these records against their checksums, because the segment is removed
  * afterwards.
  */
-export function runFlush(storage: Storage, job: FlushJob): WrittenTable[] {
+export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { write: writeSorted }): WrittenTable[] {
   const file = storage.openSegment(job.segment)
   try {
     const segment = { bytes: file.bytes, view: viewOf(file.bytes) }
-    const run = job.salvageSalt === undefined ? checkedRun(segment, job) : readableRun(segment, job, job.salvageSalt)
+    const run =
+      job.salvageSalt === undefined ? checkedRun(segment, job, steps) : readableRun(segment, job, job.salvageSalt)
     if (job.keep) file.sync()
     const ranges = new RangeTombstones(job.ranges)
-    sortRecords(segment, run)
     const output = new TableOutput(storage, [job.output], Infinity, job.tables, ranges, { buildsIndexes: true })
     try {
-      const cursor = new RunCursor(segment, run)
-      const versions = new VisibleVersions(ranges, job.snapshots)
-      for (cursor.first(); cursor.valid; cursor.next()) {
-        if (versions.isHidden(cursor)) continue
-        output.add(cursor, hashKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd), segment.view)
-      }
+      steps.write({ job, segment, run, ranges }, output)
       return output.finish()
     } catch (error) {
       output.abandon()
@@ -45,12 +57,28 @@ export function runFlush(storage: Storage, job: FlushJob): WrittenTable[] {
   }
 }
 
-function checkedRun(segment: SegmentBytes, job: FlushJob): Uint32Array {
+/** What the kernel does, in JavaScript. */
+function writeSorted({ job, segment, run, ranges }: Flush, output: TableOutput): void {
+  sortRecords(segment, run)
+  const cursor = new RunCursor(segment, run)
+  const versions = new VisibleVersions(ranges, job.snapshots)
+  for (cursor.first(); cursor.valid; cursor.next()) {
+    if (versions.isHidden(cursor)) continue
+    output.add(cursor, hashKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd), segment.view)
+  }
+}
+
+function checkedRun(segment: SegmentBytes, job: FlushJob, steps: FlushSteps): Uint32Array {
   const header = readSegmentHeader(segment.view, segment.bytes, job.segment, job.segmentNumber)
   if (header === undefined) throw new CorruptionError(job.segment, 0, 'the segment header is blank')
-  const newest = newestOffsets(job.cells)
-  const run = job.snapshots.length === 0 ? newest : withOlder(segment, newest)
-  checkFramesOf(segment, header.salt, job.segment, job.end, run.sort())
+  if (align8(segment.bytes.length) < job.end)
+    throw new CorruptionError(job.segment, segment.bytes.length, 'it was cut off')
+  const offsets = new OffsetSet(job.end)
+  offsets.addNewest(job.cells)
+  if (job.snapshots.length > 0) addOlder(segment, job.segment, offsets)
+  const run = offsets.ascending()
+  if (!steps.areFramesValid?.(segment, header.salt, job.end))
+    checkFramesOf(segment, header.salt, job.segment, job.end, run)
   return run
 }
 
@@ -66,11 +94,13 @@ function readableRun(segment: SegmentBytes, { cells }: FlushJob, salt: number): 
     })
 }
 
-/** Returns these records and all older ones of the same keys in the segment. */
-function withOlder({ view }: SegmentBytes, newest: Uint32Array): Uint32Array {
-  const all: number[] = []
-  for (const offset of newest) {
-    for (let older = offset; older !== 0; older = view.getUint32(older + previousAt, true)) all.push(older)
-  }
-  return Uint32Array.from(all)
+/** Adds all older records of the same keys. The links to them are not checked yet, and must not lead in a circle. */
+function addOlder({ view }: SegmentBytes, file: string, offsets: OffsetSet): void {
+  for (let newer of offsets.ascending())
+    while (newer !== 0) {
+      const older = view.getUint32(newer + previousAt, true)
+      if (older >= newer) throw new CorruptionError(file, newer, 'a record that was written is no longer valid')
+      offsets.add(older)
+      newer = older
+    }
 }

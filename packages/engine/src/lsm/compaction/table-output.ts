@@ -1,8 +1,9 @@
 import { dirname } from 'node:path'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import type { Storage } from '../../io/storage.js'
+import type { AppendFile, Storage } from '../../io/storage.js'
 import { FoundRecord, kindDelete, type RecordFields } from '../../log/record.js'
+import type { TableSummary } from '../../manifest/manifest-state.js'
 import type { OutputFile, WrittenTable } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
@@ -10,13 +11,24 @@ import { BlockCache } from '../table/block-cache.js'
 import { TableBuilder } from '../table/table-builder.js'
 import type { TableCursor } from '../table/table-cursor.js'
 import type { TableOptions } from '../table/table-format.js'
+import type { TableReader } from '../table/table-reader.js'
 import { ExpirySample } from './expiry-sample.js'
 
-interface CurrentTable {
-  builder: TableBuilder
-  expiry: ExpirySample
-  finish: (ranges: RangeTombstones) => void
-  abandon: () => void
+/** A new table whose file is open. */
+export interface OpenTable extends OutputFile {
+  readonly file: AppendFile
+  /** See `TableBuilder`. */
+  readonly dictionaries: readonly Uint8Array[]
+  /** The next table begins when this one has so many bytes. */
+  readonly bytesMax: number
+  readonly expiry: ExpirySample
+}
+
+/** What has written the records of a table: a `TableBuilder`, or the kernel. */
+export interface TableWriter extends Pick<TableBuilder, 'dictionary' | 'olderVersions' | 'derivedKeys'> {
+  finish(ranges: RangeTombstones): TableSummary
+  /** Does what `reader.check` does, but faster. */
+  check?(reader: TableReader): void
 }
 
 interface OutputExtras {
@@ -26,14 +38,18 @@ interface OutputExtras {
   buildsIndexes?: boolean | undefined
 }
 
-/** Writes sorted records to as many tables as they need. All of them are on disk when `finish` returns. */
+/**
+ * Writes sorted records to as many tables as they need. All of them are on disk when `finish` returns. The kernel adds no
+ * records here: it writes them itself, between `beginTable` and `endTable`.
+ */
 export class TableOutput {
   readonly #storage: Storage
   readonly #files: readonly OutputFile[]
   readonly #tableBytes: number
   readonly #options: TableOptions
   readonly #written: WrittenTable[] = []
-  #current: CurrentTable | undefined
+  #table: OpenTable | undefined
+  #builder: TableBuilder | undefined
   #started = 0
   /** Range tombstones of the next table and all after it. */
   #ranges: RangeTombstones
@@ -59,32 +75,28 @@ export class TableOutput {
     this.#ranges = ranges
   }
 
-  /**
-   * Call before the first record of a key. Finishes the current table if it is full. Its range tombstones end where the
-   * next table's records begin, so that tables of a level do not overlap.
-   */
+  /** Call before the first record of a key. Finishes the current table if it is full. */
   splitIfFull({ keyBytes, keyStart, keyEnd }: RecordFields): void {
-    const { builder, finish } = this.#current ?? {}
-    if (builder === undefined || builder.estimatedBytes < this.#tableBytes || this.#started >= this.#files.length)
-      return
-    const next = keptCopy(keyBytes, keyStart, keyEnd)
-    finish?.(this.#ranges.within(undefined, next))
-    this.#ranges = this.#ranges.within(next, undefined)
+    const builder = this.#builder
+    if (builder !== undefined && builder.estimatedBytes >= this.#table!.bytesMax)
+      this.endTable(builder, keptCopy(keyBytes, keyStart, keyEnd))
   }
 
   /** `view`: see `TableBuilder.add`. */
   add(record: RecordFields, hash: number, view?: DataView): void {
-    this.#current ??= this.#start()
-    this.#current.builder.add(record, hash, view)
-    this.#current.expiry.add(record.expiresAt, hash)
+    if (this.#builder === undefined) {
+      const { file, number, dictionaries } = this.beginTable()
+      this.#builder = new TableBuilder(file, this.#options, number, dictionaries)
+    }
+    this.#builder.add(record, hash, view)
+    this.#table!.expiry.add(record.expiresAt, hash)
   }
 
   /** Adds the record of a cursor that has not decompressed it. If both tables have one dictionary, the value is only copied. */
   addFrom(cursor: TableCursor, hash: number): void {
-    const current = this.#current
-    if (current?.builder.dictionary === cursor.dictionary) {
-      current.builder.addStored(cursor, hash, cursor.valueView, cursor.valueSize)
-      current.expiry.add(cursor.expiresAt, hash)
+    if (this.#builder?.dictionary === cursor.dictionary) {
+      this.#builder.addStored(cursor, hash, cursor.valueView, cursor.valueSize)
+      this.#table!.expiry.add(cursor.expiresAt, hash)
     } else {
       cursor.decompress()
       this.add(cursor, hash, cursor.valueView)
@@ -94,9 +106,9 @@ export class TableOutput {
   finish(): WrittenTable[] {
     const range = this.#ranges.fragments[0]
     // A table needs at least one record: add a tombstone for a key that the range deletes anyway.
-    if (this.#current === undefined && range !== undefined)
+    if (this.#started === 0 && range !== undefined)
       this.add(tombstone(range.lower, range.sequences[0]!), hashKey(range.lower, 0, range.lower.length))
-    this.#current?.finish(this.#ranges)
+    if (this.#builder !== undefined) this.endTable(this.#builder)
     // Sync the directory too, or a power cut could leave a manifest that lists tables which have lost their names.
     const path = this.#files[0]?.path
     if (this.#written.length > 0 && path !== undefined) this.#storage.syncDirectory(dirname(path))
@@ -108,11 +120,12 @@ export class TableOutput {
    * has to. (As RocksDB does with `verify_output_flags`.) Throws if one is damaged. It does nothing if blocks are not
    * mapped: then each read checks its own.
    */
-  #readBack(path: string, number: number): Pick<WrittenTable, 'checked' | 'index'> {
+  #readBack(path: string, number: number, writer: TableWriter): Pick<WrittenTable, 'checked' | 'index'> {
     if (!this.#storage.mapped) return { checked: false }
     const reader = openTable(this.#storage, path, number, new BlockCache(0))
     try {
-      reader.check()
+      if (writer.check === undefined) reader.check()
+      else writer.check(reader)
       return { checked: true, ...(this.#buildsIndexes && { index: reader.builtIndex() }) }
     } finally {
       reader.close()
@@ -121,38 +134,40 @@ export class TableOutput {
 
   /** Call after an error. Closes and removes all tables that were begun or written. */
   abandon(): void {
-    this.#current?.abandon()
+    this.#table?.file.close()
     for (const file of this.#files.slice(0, this.#started)) this.#storage.remove(file.path)
   }
 
-  #start(): CurrentTable {
+  beginTable(): OpenTable {
     const { path, number } = this.#files[this.#started++]!
     this.#storage.remove(path)
     const file = this.#storage.create(path)
     // Tables that share a dictionary are cheaper to compact together.
     const dictionaries = new Set([...this.#dictionaries, ...(this.#lastDictionary ? [this.#lastDictionary] : [])])
-    const builder = new TableBuilder(file, this.#options, number, [...dictionaries])
-    const expiry = new ExpirySample()
-    return {
-      builder,
-      expiry,
-      finish: (ranges: RangeTombstones) => {
-        const summary = builder.finish(ranges)
-        this.#lastDictionary = builder.dictionary
-        file.sync()
-        file.close()
-        const readBack = this.#readBack(path, number)
-        const { olderVersions, derivedKeys } = builder
-        const known = {
-          ...expiry.of(summary),
-          ...(olderVersions > 0 && { olderVersions }),
-          ...(derivedKeys !== 0 && { derivedKeys }),
-        }
-        this.#written.push({ ...summary, ...known, number, ...readBack })
-        this.#current = undefined
-      },
-      abandon: () => file.close(),
-    }
+    const bytesMax = this.#started < this.#files.length ? this.#tableBytes : Infinity
+    this.#table = { path, number, file, dictionaries: [...dictionaries], bytesMax, expiry: new ExpirySample() }
+    return this.#table
+  }
+
+  /** `next`: the first key of the next table. Range tombstones end there, so that tables of a level do not overlap. */
+  endTable(writer: TableWriter, next?: Uint8Array): void {
+    const { path, number, file, expiry } = this.#table!
+    const summary = writer.finish(this.#ranges.within(undefined, next))
+    const { dictionary, olderVersions, derivedKeys } = writer
+    file.sync()
+    file.close()
+    this.#table = undefined
+    this.#builder = undefined
+    this.#lastDictionary = dictionary
+    if (next !== undefined) this.#ranges = this.#ranges.within(next, undefined)
+    this.#written.push({
+      ...summary,
+      ...expiry.of(summary),
+      ...(olderVersions > 0 && { olderVersions }),
+      ...(derivedKeys !== 0 && { derivedKeys }),
+      number,
+      ...this.#readBack(path, number, writer),
+    })
   }
 }
 

@@ -78,7 +78,14 @@ export class Memtable extends SegmentWriter {
     limit: number,
   ): { memtable: Memtable; walk: FrameWalk } {
     const memtable = new Memtable(number, file, salt, new MemtableIndex(limit))
-    const walk = walkFrames(memtable, salt, file.path, limit, (offset) => memtable.#indexRecord(offset))
+    const walk = walkFrames(
+      memtable,
+      salt,
+      file.path,
+      limit,
+      (offset) => memtable.#indexRecord(offset),
+      (records) => memtable.#indexHashed(records),
+    )
     memtable.replayed(walk, watermark)
     memtable.#batches = undefined
     return { memtable, walk }
@@ -280,6 +287,23 @@ export class Memtable extends SegmentWriter {
   #includeSequence(sequence: number): void {
     if (this.#largestSequence === 0) this.#smallestSequence = sequence
     this.#largestSequence = sequence
+  }
+
+  /** See `walkFrames`, and for the first loop `prefetch`. */
+  #indexHashed(records: Uint32Array): void {
+    const index = this.#index
+    let read = 0
+    for (let i = 1; i < records.length; i += 2) read ^= index.cellAt(records[i]!)
+    this.#prefetched ^= read
+    for (let i = 0; i < records.length; i += 2) {
+      const offset = records[i]!
+      const hash = records[i + 1]!
+      const cell = index.probe(hash)
+      const isKnown = cell < 0 || index.offsetAt(cell) === this.view.getUint32(offset + previousAt, true)
+      if (isKnown && !isRangeRecord(this.view, offset))
+        this.#point(cell, hash, offset, recordSequence(this.view, offset))
+      else this.#indexRecord(offset)
+    }
   }
 
   #indexRecord(offset: number): void {

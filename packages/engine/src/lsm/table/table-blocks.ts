@@ -1,6 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
+import type { Kernel } from '../../kernel/kernel.js'
 import { sleep } from '../../real-timers.js'
 import type { BlockCache, CachedBlock } from './block-cache.js'
 import { blockOffset, clearFlag, hasFlag, setFlag } from './block-entries.js'
@@ -206,6 +207,29 @@ export class TableBlocks {
     this.#checkShape(block, place.bytes, start, place.length)
   }
 
+  /**
+   * Copies the blocks from `first` up to `end` into the kernel's memory, and checks them there. Returns the first damaged
+   * one, or `end`.
+   */
+  copyToKernel(first: number, end: number, kernel: Kernel, at: number, scratch: BlockScratch): number {
+    const { bytes, view, code } = kernel
+    const from = this.offsetOf(first)
+    if (this.#mapping !== undefined && scratch.pattern !== 'random') this.#advise(first, scratch)
+    this.#file.read(bytes, at, this.offsetOf(end) - from, from)
+    for (let block = first; block < end; block++) {
+      const offset = this.offsetOf(block)
+      const start = at + offset - from
+      const length = this.storedBytes(block)
+      if (
+        this.#file.isForged?.(offset, length + checksumBytes) === true ||
+        code.crc32(start, length, this.#checksum.begin(partBlock, offset)) !== view.getInt32(start + length, true) ||
+        code.isWellFormed(start, length) === 0
+      )
+        return block
+    }
+    return end
+  }
+
   /** Size of the block without its checksum. */
   storedBytes(block: number): number {
     return blockOffset(this.#entries, block + 1) - blockOffset(this.#entries, block) - checksumBytes
@@ -265,14 +289,14 @@ export class TableBlocks {
     const expected = (bytes[end]! | (bytes[end + 1]! << 8) | (bytes[end + 2]! << 16) | (bytes[end + 3]! << 24)) >>> 0
     const isForged = this.#file.isForged?.(offset, end - start + checksumBytes) === true
     if (isForged || this.#checksum.of(partBlock, offset, bytes.subarray(start, end)) !== expected) {
-      throw this.#damaged(block, 'the block does not match its checksum')
+      throw this.damaged(block, 'the block does not match its checksum')
     }
   }
 
   #checkShape(block: number, bytes: Uint8Array, start: number, length: number): void {
     if (hasFlag(this.#entries, block, checked)) return
     const wrong = checkBlock(bytes, start, length)
-    if (wrong !== undefined) throw this.#damaged(block, wrong)
+    if (wrong !== undefined) throw this.damaged(block, wrong)
     if (this.#mapping === undefined) return
     setFlag(this.#entries, block, checked)
     this.#unchecked--
@@ -293,10 +317,10 @@ export class TableBlocks {
   }
 
   damagedValue(block: number): CorruptionError {
-    return this.#damaged(block, 'a compressed value is malformed')
+    return this.damaged(block, 'a compressed value is malformed')
   }
 
-  #damaged(block: number, what: string): CorruptionError {
+  damaged(block: number, what: string): CorruptionError {
     const error = new CorruptionError(this.#file.path, this.offsetOf(block), what)
     this.#cache.onDamage?.(error)
     return error

@@ -8,40 +8,16 @@ import type { TableSummary } from '../../manifest/manifest-state.js'
 import { keyBytesMax, valueBytesMax } from '../../store.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { BlockBuilder } from './block-builder.js'
-import { buildFilter, filterProbes } from './bloom-filter.js'
-import { extendChecksum, PartChecksum } from './checksum.js'
-import { blockContinues, encodeIndex, type IndexEntry, separatorBetween } from './index-section.js'
+import { buildFilter } from './bloom-filter.js'
+import { separatorBetween } from './index-section.js'
 import { RecordSample } from './record-sample.js'
-import {
-  checksumBytes,
-  encodeFooter,
-  encodeHeader,
-  encodeProperties,
-  filterAlignment,
-  footerBytes,
-  partBlock,
-  partDictionary,
-  partFilter,
-  partIndex,
-  partProperties,
-  type Section,
-  spanOf,
-  type TableOptions,
-  type TableProperties,
-} from './table-format.js'
+import { TableFile } from './table-file.js'
+import type { TableOptions, TableProperties } from './table-format.js'
 import { compressedValueBytesMax, ValueCompressor } from './value-compressor.js'
 import { chooseDictionary } from './value-dictionary.js'
 
-/**
- * Files are written in pieces of this size, at multiples of it. Then Linux (ext4 from 6.16 on, XFS) caches them in huge
- * pages, and maps them so. Random reads of a mapped table of some GiB mostly wait for TLB misses: with huge pages a
- * cache line takes 0.28 µs, otherwise 0.48.
- */
-const writeBytes = 2 << 20
-/** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
-const firstPendingBytes = 32 << 10
 /** A value of this size or more gets a block of its own. It is written without a copy and never compressed. */
-const streamedBytesMin = compressedValueBytesMax
+export const streamedBytesMin = compressedValueBytesMax
 const sequenceMax = 2 ** 48 - 1
 
 /**
@@ -49,10 +25,8 @@ const sequenceMax = 2 ** 48 - 1
  * first 128 KiB of records from which the dictionary is made.
  */
 export class TableBuilder {
-  readonly #file: AppendFile
+  readonly #file: TableFile
   readonly #options: TableOptions
-  readonly #fileNumber: number
-  readonly #checksum: PartChecksum
   readonly #block = new BlockBuilder()
   /** The first records, until the dictionary is made. */
   #sample: RecordSample | undefined
@@ -62,14 +36,8 @@ export class TableBuilder {
   /** Of the block being built. */
   #separator: Uint8Array = new Uint8Array(0)
   #continues = false
-  readonly #index: IndexEntry[] = []
-  #indexBytes = 0
   #hashes = new Uint32Array(1024)
   #hashCount = 0
-  #pending = Buffer.allocUnsafeSlow(firstPendingBytes)
-  #pendingLength = 0
-  /** Bytes written, with those still pending. */
-  #offset = 0
   #lastKey: Uint8Array = new Uint8Array(0)
   #lastSequence = 0
   #olderVersions = 0
@@ -83,29 +51,9 @@ export class TableBuilder {
   /** `dictionaries`: of other tables. It takes the first one that fits its values, if there is one. */
   constructor(file: AppendFile, options: TableOptions, fileNumber: number, dictionaries: readonly Uint8Array[] = []) {
     this.#dictionaries = dictionaries
-    this.#file = file
+    this.#file = new TableFile(file, fileNumber, options)
     this.#options = options
-    this.#fileNumber = fileNumber
-    this.#checksum = new PartChecksum(fileNumber)
-    this.#properties = {
-      fileBytes: 0,
-      entries: 0,
-      tombstones: 0,
-      smallestKey: new Uint8Array(0),
-      largestKey: new Uint8Array(0),
-      smallestSequence: Number.POSITIVE_INFINITY,
-      largestSequence: 0,
-      keyBytes: 0,
-      valueBytes: 0,
-      soonestExpiry: 0,
-      digest: 0,
-      blocks: 0,
-      dictionaryBytes: 0,
-      baseStamp: 0,
-      filterProbes: options.bloomBitsPerKey > 0 ? filterProbes(options.bloomBitsPerKey) : 0,
-      ranges: noRanges,
-    }
-    this.#write(encodeHeader(fileNumber))
+    this.#properties = this.#file.properties
     if (options.compression === 'lz4') this.#sample = new RecordSample()
   }
 
@@ -145,7 +93,7 @@ export class TableBuilder {
     if (order < 0 || (order === 0 && fields.sequence >= this.#lastSequence)) {
       throw new RangeError('records of a table must have ascending keys, and descending sequences under one key')
     }
-    this.#entries++
+    if (this.#entries++ === 0) this.#properties.smallestKey = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)
     this.#lastSequence = fields.sequence
     return order
   }
@@ -158,8 +106,7 @@ export class TableBuilder {
     const dictionary = chooseDictionary(sample.values(), sample.full ? this.#dictionaries : [])
     this.#dictionary = dictionary
     this.#compressor = new ValueCompressor(dictionary)
-    this.#properties.dictionaryBytes = dictionary.length
-    if (dictionary.length > 0) this.#writeSection(partDictionary, dictionary)
+    this.#file.addDictionary(dictionary)
     sample.forEach((fields, hash, order) => {
       this.#append(fields, hash, order, fields.valueEnd, undefined, this.#compressor)
     })
@@ -188,7 +135,7 @@ export class TableBuilder {
     }
     if (order !== 0) this.#addHash(hash)
     else this.#olderVersions++
-    this.#count(fields, size, first)
+    this.#count(fields, size)
     if (streamed) this.#stream(fields, hash)
     else this.#block.add(fields, hash, size, view, compressor)
   }
@@ -200,18 +147,8 @@ export class TableBuilder {
 
   /** What the size of the file would be if it were finished now, or a little more. */
   get estimatedBytes(): number {
-    return (
-      this.#offset +
-      this.#block.length +
-      (this.#sample?.bytes ?? 0) +
-      checksumBytes +
-      Math.ceil((this.#hashCount * this.#options.bloomBitsPerKey) / 8) +
-      2 * filterAlignment +
-      this.#indexBytes +
-      this.#properties.smallestKey.length +
-      256 +
-      footerBytes
-    )
+    const filterBytes = Math.ceil((this.#hashCount * this.#options.bloomBitsPerKey) / 8)
+    return this.#file.estimatedBytes + this.#block.length + (this.#sample?.bytes ?? 0) + filterBytes
   }
 
   /**
@@ -227,31 +164,8 @@ export class TableBuilder {
     properties.largestKey = this.#block.count > 0 ? new Uint8Array(this.#block.lastKey) : new Uint8Array(this.#lastKey)
     if (this.#block.count > 0) this.#finishBlock()
     this.#finished = true
-    properties.blocks = this.#index.length
     properties.baseStamp = this.#block.baseStamp
-    this.#addRanges(ranges)
-    const padding = (filterAlignment - (this.#offset % filterAlignment)) % filterAlignment
-    this.#write(new Uint8Array(padding))
-    const filter = this.#writeSection(partFilter, this.#buildFilter())
-    const index = this.#writeSection(
-      partIndex,
-      encodeIndex(this.#index, sharedPrefix(properties.smallestKey, properties.largestKey)),
-    )
-    const { blocks: _, dictionaryBytes: _1, filterProbes: _2, baseStamp: _3, ranges: _4, ...summary } = properties
-    const propertiesSection = this.#writeSection(partProperties, encodeProperties(properties))
-    const footer = { filter, index, properties: propertiesSection }
-    this.#write(encodeFooter(footer, this.#fileNumber, this.#offset))
-    this.#flush()
-    return { ...summary, ...spanOf(ranges), fileBytes: this.#offset }
-  }
-
-  #addRanges(ranges: RangeTombstones): void {
-    const properties = this.#properties
-    properties.ranges = ranges
-    for (const { sequences } of ranges.fragments) {
-      properties.largestSequence = Math.max(properties.largestSequence, sequences[0]!)
-      properties.smallestSequence = Math.min(properties.smallestSequence, sequences.at(-1)!)
-    }
+    return this.#file.finish(this.#buildFilter(), ranges)
   }
 
   #compareToLast(fields: RecordFields): number {
@@ -260,9 +174,8 @@ export class TableBuilder {
     return compareSlices(fields.keyBytes, fields.keyStart, fields.keyEnd, last, 0, last.length)
   }
 
-  #count(fields: RecordFields, valueBytes: number, first: boolean): void {
+  #count(fields: RecordFields, valueBytes: number): void {
     const properties = this.#properties
-    if (first) properties.smallestKey = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)
     properties.entries++
     if (fields.kind === kindDelete) properties.tombstones++
     if (isDerivedKey(fields.keyBytes, fields.keyStart, fields.keyEnd))
@@ -289,73 +202,20 @@ export class TableBuilder {
 
   #finishBlock(): void {
     this.#lastKey = new Uint8Array(this.#block.lastKey)
-    this.#addIndexEntry(this.#writeSection(partBlock, this.#block.finish()).length)
+    this.#file.addBlock(this.#block.finish(), this.#separator, this.#continues)
   }
 
   #stream(fields: RecordFields, hash: number): void {
-    const offset = this.#offset
     const head = this.#block.finishWithoutValue(fields, hash)
     const value = fields.valueBytes.subarray(fields.valueStart, fields.valueEnd)
-    const checksum = extendChecksum(extendChecksum(this.#checksum.begin(partBlock, offset), head), value)
     this.#lastKey = new Uint8Array(this.#block.lastKey)
-    this.#write(head)
-    this.#write(value)
-    this.#writeChecksum(checksum)
-    this.#addIndexEntry(head.length + value.length)
-  }
-
-  #addIndexEntry(storedBytes: number): void {
-    const separator = this.#separator
-    this.#index.push({ storedBytes, flags: this.#continues ? blockContinues : 0, separator })
-    this.#indexBytes += 8 + separator.length
+    this.#file.addLongBlock(head, value, this.#separator, this.#continues)
   }
 
   #buildFilter(): Uint8Array {
     const { bloomBitsPerKey } = this.#options
     if (bloomBitsPerKey === 0) return new Uint8Array(0)
     return buildFilter(this.#hashes, this.#hashCount, bloomBitsPerKey)
-  }
-
-  #writeSection(kind: number, bytes: Uint8Array): Section {
-    const offset = this.#offset
-    const checksum = this.#checksum.of(kind, offset, bytes)
-    this.#write(bytes)
-    this.#writeChecksum(checksum)
-    return { offset, length: bytes.length }
-  }
-
-  #writeChecksum(checksum: number): void {
-    const bytes = Uint8Array.of(checksum, checksum >>> 8, checksum >>> 16, checksum >>> 24)
-    this.#properties.digest = extendChecksum(this.#properties.digest, bytes) >>> 0
-    this.#write(bytes)
-  }
-
-  #write(bytes: Uint8Array): void {
-    this.#offset += bytes.length
-    if (this.#pending.length < Math.min(this.#pendingLength + bytes.length, writeBytes)) {
-      const whole = Buffer.allocUnsafeSlow(writeBytes)
-      whole.set(this.#pending)
-      this.#pending = whole
-    }
-    let from = 0
-    while (bytes.length - from >= writeBytes - this.#pendingLength) {
-      const to = from + writeBytes - this.#pendingLength
-      if (this.#pendingLength === 0) this.#file.append(bytes.subarray(from, to))
-      else {
-        this.#pending.set(bytes.subarray(from, to), this.#pendingLength)
-        this.#pendingLength = writeBytes
-        this.#flush()
-      }
-      from = to
-    }
-    this.#pending.set(from === 0 ? bytes : bytes.subarray(from), this.#pendingLength)
-    this.#pendingLength += bytes.length - from
-  }
-
-  #flush(): void {
-    if (this.#pendingLength === 0) return
-    this.#file.append(this.#pending.subarray(0, this.#pendingLength))
-    this.#pendingLength = 0
   }
 }
 
@@ -377,10 +237,4 @@ function checkLimits(fields: RecordFields): void {
   if (!(fields.stamp >= 0 && fields.stamp <= versionMax)) {
     throw new RangeError(`a stamp lies between 0 and 2^53 - 1, this one is ${fields.stamp}`)
   }
-}
-
-function sharedPrefix(a: Uint8Array, b: Uint8Array): Uint8Array {
-  let length = 0
-  while (length < a.length && length < b.length && a[length] === b[length]) length++
-  return a.subarray(0, length)
 }

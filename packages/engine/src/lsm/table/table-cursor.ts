@@ -27,6 +27,15 @@ export interface TableContents {
   readonly sequenceShift: number
 }
 
+export function damagedBlockOf({ index, sections, sequenceShift }: TableContents, block: number): DamagedBlock {
+  const { smallestKey, largestKey, smallestSequence, largestSequence } = sections.properties
+  return {
+    span: index.spanOf(block, smallestKey, largestKey),
+    oldest: smallestSequence + sequenceShift,
+    newest: largestSequence + sequenceShift,
+  }
+}
+
 /**
  * A position in a table. Blocks that are not mapped are read into the cursor's own memory, and compressed values are
  * decompressed there. So what the cursor lends stays valid while others read, and a scan does not evict blocks from the
@@ -195,7 +204,7 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     try {
       this.#table.blocks.readPastCache(block, place, this.#scratch, backward)
     } catch (error) {
-      if (error instanceof CorruptionError && this.#maySkip(block)) return false
+      if (error instanceof CorruptionError && this.#guard?.(damagedBlockOf(this.#table, block))) return false
       throw error
     }
     const { bytes, start } = place
@@ -205,17 +214,6 @@ export class TableCursor extends FoundRecord implements RecordCursor {
     this.#baseSequence = getUint48(bytes, start + 4) + this.#table.sequenceShift
     this.#offsets = start + blockHeaderBytes + this.#entries
     return true
-  }
-
-  #maySkip(block: number): boolean {
-    if (this.#guard === undefined) return false
-    const { index, sections, sequenceShift } = this.#table
-    const { smallestKey, largestKey, smallestSequence, largestSequence } = sections.properties
-    return this.#guard({
-      span: index.spanOf(block, smallestKey, largestKey),
-      oldest: smallestSequence + sequenceShift,
-      newest: largestSequence + sequenceShift,
-    })
   }
 
   #moveTo(entry: number): void {

@@ -1,0 +1,119 @@
+// Cuts sorted records into tables and blocks, as src/lsm/table/table-builder.ts does.
+import { addToBlock, allocateBlock, beginBlocks, block, blockLength, finishBlock, fitsIntoBlock } from './block-writer'
+import { hashKey } from './bytes'
+import { addHash, allocateFilter, beginFilter, hashCount } from './filter'
+import { beginTable, chooseDictionary, endTable, faultValue, noteLongValue, refuse } from './host'
+import { longValueBytesMin, Version } from './record'
+import { addToSample, allocateSample, clearSample, isSampleFull, sample, sampledAt } from './record-sample'
+import { beginCounts, countRecord, countsAsDoubles, setDerivedKeys } from './table-counts'
+import { allocateCompressor, compress, compressed, plain, useDictionary } from './value-compressor'
+import { decompress } from './value-decoder'
+
+let bloomBitsPerKey: i64 = 0
+let compresses = false
+let hasTable = false
+let isSampling = false
+/** Of the table. -1: it has none. */
+let dictionaryId = -1
+/** The table is full when its sample, its open block and its filter have so many bytes. */
+let room: i64 = 0
+
+/** The bounds are those of the derived keys. */
+export function beginOutput(blockBytes: i32, bits: i32, lz4: bool, lower: usize, upper: usize, boundBytes: i32): void {
+  bloomBitsPerKey = bits
+  compresses = lz4
+  hasTable = false
+  setDerivedKeys(lower, upper, boundBytes)
+  allocateBlock(blockBytes)
+  allocateSample()
+  allocateCompressor()
+  allocateFilter()
+}
+
+export function endOutput(): void {
+  if (hasTable) finishTable(0, 0)
+}
+
+/** The answer to `chooseDictionary`. */
+export function setDictionary(at: usize, length: i32, id: i32): void {
+  useDictionary(at, length)
+  dictionaryId = id
+}
+
+/** `isNewKey`: no newer version of its key was written. */
+export function write(record: Version, isNewKey: bool): void {
+  if (!hasTable || (isNewKey && isFull())) startTable(record)
+  countRecord(record, isNewKey)
+  const value = record.key + record.keyBytes
+  if (record.size >= longValueBytesMin) writeLong(record, isNewKey)
+  else if (record.dictionaryId === dictionaryId) append(record, isNewKey, value, record.storedBytes, false)
+  else if (record.storedBytes === record.size) writePlain(record, isNewKey, value)
+  else if (decompress(record, plain)) writePlain(record, isNewKey, plain)
+  else refuse(record.run, record.key, faultValue)
+}
+
+function isFull(): bool {
+  return i64(blockLength() + sample.bytes) + ((i64(hashCount) * bloomBitsPerKey + 7) >> 3) >= room
+}
+
+function startTable(first: Version): void {
+  if (hasTable) finishTable(first.key, first.keyBytes)
+  room = i64(beginTable(first.key, first.keyBytes))
+  hasTable = true
+  isSampling = compresses
+  dictionaryId = -1
+  beginBlocks()
+  beginCounts()
+  beginFilter()
+}
+
+function finishTable(next: usize, nextBytes: i32): void {
+  if (isSampling) endSample()
+  endBlock()
+  endTable(countsAsDoubles(block.baseStamp), block.lastKey, block.lastKeyBytes, next, nextBytes)
+}
+
+function writePlain(record: Version, isNewKey: bool, value: usize): void {
+  if (!isSampling) append(record, isNewKey, value, record.size, compresses)
+  else {
+    addToSample(record, isNewKey, value)
+    if (isSampleFull()) endSample()
+  }
+}
+
+function endSample(): void {
+  isSampling = false
+  room = i64(chooseDictionary(sample.values, sample.count, isSampleFull()))
+  for (let i = 0; i < sample.count; i++) {
+    const record = sampledAt(i)
+    append(record, record.isNewKey, record.key + record.keyBytes, record.size, true)
+  }
+  clearSample()
+}
+
+function append(record: Version, isNewKey: bool, value: usize, valueBytes: i32, mayCompress: bool): void {
+  if (!fitsIntoBlock(record.keyBytes + valueBytes)) endBlock()
+  const length = mayCompress ? compress(value, valueBytes) : 0
+  const storedBytes = length === 0 ? valueBytes : length
+  const hash = hashOf(record, isNewKey)
+  addToBlock(record, isNewKey, hash, length === 0 ? value : compressed, storedBytes)
+}
+
+function writeLong(record: Version, isNewKey: bool): void {
+  if (isSampling) endSample()
+  endBlock()
+  addToBlock(record, isNewKey, hashOf(record, isNewKey), 0, record.size)
+  noteLongValue(record.run, record.key + record.keyBytes, record.size)
+  endBlock()
+}
+
+/** Also adds a new key to the filter. */
+function hashOf(record: Version, isNewKey: bool): u32 {
+  const hash = hashKey(record.key, record.keyBytes)
+  if (isNewKey) addHash(hash)
+  return hash
+}
+
+function endBlock(): void {
+  if (block.count > 0) room = i64(finishBlock())
+}

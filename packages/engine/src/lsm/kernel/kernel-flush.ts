@@ -1,0 +1,109 @@
+import { copyViewed } from '../../bytes/copy-bytes.js'
+import { CorruptionError } from '../../errors.js'
+import type { Kernel } from '../../kernel/kernel.js'
+import { areFramesValid } from '../../log/frame-windows.js'
+import { keyLengthAt, valueLengthAt } from '../../log/segment-format.js'
+import { recordEnd, recordKeyStart } from '../../log/segment-record.js'
+import type { Flush, FlushSteps } from '../compaction/flush-run.js'
+import { streamedBytesMin } from '../table/table-builder.js'
+import { type KernelInput, KernelOutput } from './kernel-output.js'
+import { sortRecords } from '../memtable/memtable-sort.js'
+import { bytesBehindKeys, sortInKernel } from './kernel-sort.js'
+
+/** The kernel gets so many records at a time, or fewer if they have `windowBytes`. */
+const windowRecords = 64
+const windowBytes = 64 << 10
+
+export const kernelFlush = (kernel: Kernel): FlushSteps => ({
+  areFramesValid: (segment, salt, end) => areFramesValid(kernel, segment, salt, end),
+  write(flush, output) {
+    const { job, segment, run, ranges } = flush
+    // A flush drops no tombstone, and lets nothing expire.
+    const rules = { snapshots: job.snapshots, ranges, now: 0, droppableTo: -1 }
+    const host = new KernelOutput(kernel, output, job.tables, rules)
+    const records = new SegmentRun(kernel, flush)
+    host.inputs.push(records)
+    // Only a segment that was cut off has no room for a seal.
+    if ((run.length > 0 ? recordEnd(segment.view, run.at(-1)!) : 0) + bytesBehindKeys > segment.bytes.length)
+      sortRecords(segment, run)
+    else sortInKernel(kernel, segment, run)
+    for (let next = 0; next < run.length; ) next = records.addFrom(next)
+    kernel.code.endOutput()
+  },
+})
+
+/** Copies sorted records into the kernel, a few at a time. So a flush needs no second copy of its memtable. */
+class SegmentRun implements KernelInput {
+  readonly #kernel: Kernel
+  readonly #flush: Flush
+  readonly #window: number
+  /** The place in the run of the window's first record. */
+  #first = 0
+  #prefetched = 0
+
+  constructor(kernel: Kernel, flush: Flush) {
+    this.#kernel = kernel
+    this.#flush = flush
+    // The last record begins within `windowBytes`.
+    this.#window = kernel.code.allocate(windowBytes + 2 * streamedBytesMin)
+  }
+
+  /** Has the kernel write the records of one window. Returns the place of the next one. */
+  addFrom(first: number): number {
+    const { segment, run } = this.#flush
+    const { bytes, view } = segment
+    const { bytes: memory, view: memoryView, code } = this.#kernel
+    const last = Math.min(first + windowRecords, run.length)
+    const window = this.#window
+    this.#first = first
+    this.#prefetch(first, last)
+    let next = first
+    let at = window
+    for (let isLong = false; next < last && at < window + windowBytes && !isLong; next++) {
+      const record = run[next]!
+      isLong = view.getUint32(record + valueLengthAt, true) >= streamedBytesMin
+      const end = isLong
+        ? recordKeyStart(view, record) + view.getUint16(record + keyLengthAt, true)
+        : recordEnd(view, record)
+      at = copyViewed(bytes, view, record, end, memory, memoryView, at)
+    }
+    code.addSegmentRecords(window, at - window)
+    return next
+  }
+
+  /** The loop does nothing else, so that the processor waits for many cache misses at the same time. */
+  #prefetch(first: number, last: number): void {
+    const { job, segment, run } = this.#flush
+    const { bytes } = segment
+    const most = job.end - 1
+    let read = 0
+    for (let i = first; i < last; i++) {
+      const record = run[i]!
+      read ^= bytes[record]! ^ bytes[Math.min(record + 64, most)]! ^ bytes[Math.min(record + 128, most)]!
+    }
+    // The result is stored, or else the compiler would remove the reads.
+    this.#prefetched ^= read
+  }
+
+  readBlocks(): boolean {
+    return false
+  }
+
+  longValue(at: number, size: number): Uint8Array {
+    const start = this.#offsetOf(at)
+    return this.#flush.segment.bytes.subarray(start, start + size)
+  }
+
+  damaged(at: number, what: string): CorruptionError {
+    return new CorruptionError(this.#flush.job.segment, this.#offsetOf(at), what)
+  }
+
+  /** The offset in the segment of an address in the window, behind the first byte of some record. */
+  #offsetOf(at: number): number {
+    const { view } = this.#kernel
+    let place = this.#first
+    let record = this.#window
+    for (; recordEnd(view, record) < at; record = recordEnd(view, record)) place++
+    return this.#flush.run[place]! + at - record
+  }
+}

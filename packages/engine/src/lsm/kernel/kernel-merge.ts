@@ -1,0 +1,41 @@
+import { compareBytes } from '../../bytes/bytes.js'
+import type { Kernel } from '../../kernel/kernel.js'
+import type { Merge } from '../compaction/compaction-run.js'
+import type { TableOutput } from '../compaction/table-output.js'
+import type { TableContents } from '../table/table-cursor.js'
+import { KernelOutput } from './kernel-output.js'
+import { TableRun } from './table-run.js'
+
+/** V8 optimizes a function of WebAssembly only for its next call. */
+const recordsPerCall = 4096
+
+export function mergeInKernel(kernel: Kernel, merge: Merge, output: TableOutput): void {
+  const { job, ranges, droppableTo } = merge
+  const { code } = kernel
+  const host = new KernelOutput(kernel, output, job.tables, {
+    snapshots: job.snapshots,
+    ranges,
+    now: job.now,
+    droppableTo,
+  })
+  const runs = sortedRuns(merge.tables)
+  code.beginMerge(runs.length, ...kernel.copyIn(job.from), ...kernel.copyIn(job.to))
+  for (const [run, tables] of runs.entries()) {
+    host.inputs.push(new TableRun(kernel, merge, tables, (dictionary) => host.dictionaryId(dictionary)))
+    code.addRun(run)
+  }
+  while (code.merge(recordsPerCall)) merge.throwIfAborted()
+  code.endOutput()
+}
+
+/** Chains the tables to as few runs as possible. So a level costs the memory and the comparisons of one table. */
+function sortedRuns(tables: readonly TableContents[]): TableContents[][] {
+  const smallest = ({ sections }: TableContents): Uint8Array => sections.properties.smallestKey
+  const runs: TableContents[][] = []
+  for (const table of tables.toSorted((a, b) => compareBytes(smallest(a), smallest(b)))) {
+    const run = runs.find((each) => compareBytes(each.at(-1)!.sections.properties.largestKey, smallest(table)) < 0)
+    if (run === undefined) runs.push([table])
+    else run.push(table)
+  }
+  return runs
+}

@@ -1,0 +1,168 @@
+import type { CorruptionError } from '../../errors.js'
+import { derivedKeys } from '../../hidden-key-format.js'
+import { type Kernel, KernelBuffer, type KernelHost } from '../../kernel/kernel.js'
+import type { OpenTable, TableOutput } from '../compaction/table-output.js'
+import type { RangeTombstones } from '../range/range-tombstones.js'
+import { filterBytes } from '../table/bloom-filter.js'
+import { TableFile } from '../table/table-file.js'
+import type { TableOptions } from '../table/table-format.js'
+import { chooseDictionary } from '../table/value-dictionary.js'
+import { checkInKernel } from './table-run.js'
+
+/** Where the kernel's records come from. See `KernelHost` for the arguments. */
+export interface KernelInput {
+  readBlocks(): boolean
+  longValue(at: number, size: number): Uint8Array
+  damaged(at: number, what: string): CorruptionError
+}
+
+/** Which records are written. */
+export interface VersionRules {
+  readonly snapshots: readonly number[]
+  readonly ranges: RangeTombstones
+  /** See `CompactJob`. */
+  readonly now: number
+  /** See `Merge`. */
+  readonly droppableTo: number
+}
+
+/** By the numbers of kernel/host.ts. */
+const faults = [
+  'a record is out of order',
+  'a field of a record is beyond its limit',
+  'a compressed value is malformed',
+]
+/** In the order of kernel/table-counts.ts. `olderVersions` and `derivedKeys` follow. */
+const counted = [
+  'entries',
+  'tombstones',
+  'smallestSequence',
+  'largestSequence',
+  'keyBytes',
+  'valueBytes',
+  'soonestExpiry',
+  'baseStamp',
+] as const
+
+/** Serves the kernel during one job: writes the blocks that it makes to the tables of an output. */
+export class KernelOutput implements KernelHost {
+  /** By the number of their run. */
+  readonly inputs: KernelInput[] = []
+  readonly #kernel: Kernel
+  readonly #output: TableOutput
+  readonly #options: TableOptions
+  readonly #buffer: KernelBuffer
+  readonly #dictionaryIds = new Map<Uint8Array, number>()
+  #table!: OpenTable
+  #file!: TableFile
+  #dictionary: Uint8Array | undefined
+  #longValue: Uint8Array | undefined
+
+  constructor(kernel: Kernel, output: TableOutput, options: TableOptions, rules: VersionRules) {
+    this.#kernel = kernel
+    this.#output = output
+    this.#options = options
+    this.#buffer = new KernelBuffer(kernel)
+    kernel.host = this
+    const { code } = kernel
+    code.beginVersions(...kernel.copyIn(Float64Array.from(rules.snapshots)), rules.now, rules.droppableTo)
+    for (const { lower, upper, sequences } of rules.ranges.fragments.toReversed()) {
+      const ascending = Float64Array.from(sequences).reverse()
+      code.addDeletedRange(...kernel.copyIn(lower), ...kernel.copyIn(upper), ...kernel.copyIn(ascending))
+    }
+    const { blockBytes, bloomBitsPerKey, compression } = options
+    const [derived] = kernel.copyIn(derivedKeys.gte)
+    code.beginOutput(blockBytes, bloomBitsPerKey, compression === 'lz4', derived, ...kernel.copyIn(derivedKeys.lt))
+  }
+
+  /** The same for the same array, and never 0. */
+  dictionaryId(dictionary: Uint8Array): number {
+    const ids = this.#dictionaryIds
+    if (!ids.has(dictionary)) ids.set(dictionary, ids.size + 1)
+    return ids.get(dictionary)!
+  }
+
+  readBlocks(run: number): boolean {
+    return this.inputs[run]!.readBlocks()
+  }
+
+  refuse(run: number, at: number, fault: number): never {
+    throw this.inputs[run]!.damaged(at, faults[fault]!)
+  }
+
+  beginTable(key: number, keyBytes: number): number {
+    this.#table = this.#output.beginTable()
+    this.#file = new TableFile(this.#table.file, this.#table.number, this.#options)
+    this.#file.properties.smallestKey = this.#kernel.copyOut(key, keyBytes)
+    return this.#room
+  }
+
+  get #room(): number {
+    return this.#table.bytesMax - this.#file.estimatedBytes
+  }
+
+  chooseDictionary(places: number, count: number, isFull: number): number {
+    const { bytes, view, code } = this.#kernel
+    const values = Array.from({ length: count }, (_, i) => {
+      const start = view.getUint32(places + 8 * i, true)
+      return bytes.subarray(start, start + view.getUint32(places + 8 * i + 4, true))
+    })
+    const dictionary = chooseDictionary(values, isFull ? this.#table.dictionaries : [])
+    const at = this.#buffer.reserve(dictionary.length)
+    this.#kernel.bytes.set(dictionary, at)
+    code.setDictionary(at, dictionary.length, this.dictionaryId(dictionary))
+    this.#dictionary = dictionary
+    this.#file.addDictionary(dictionary)
+    return this.#room
+  }
+
+  noteExpiries(expiries: number, count: number): void {
+    const { view } = this.#kernel
+    const { expiry } = this.#table
+    for (let at = expiries; at < expiries + 16 * count; at += 16)
+      expiry.add(view.getFloat64(at, true), view.getFloat64(at + 8, true))
+  }
+
+  noteLongValue(run: number, at: number, size: number): void {
+    this.#longValue = this.inputs[run]!.longValue(at, size)
+  }
+
+  writeBlock(at: number, length: number, separatorAt: number, separatorBytes: number, continues: number): number {
+    const kernel = this.#kernel
+    const file = this.#file
+    const block = kernel.bytes.subarray(at, at + length)
+    const separator = kernel.copyOut(separatorAt, separatorBytes)
+    if (this.#longValue !== undefined) file.addLongBlock(block, this.#longValue, separator, continues === 1)
+    else file.addBlock(block, separator, continues === 1, kernel.code.crc32(at, length, file.blockSeed))
+    this.#longValue = undefined
+    return this.#room
+  }
+
+  endTable(counts: number, lastKey: number, lastKeyBytes: number, next: number, nextBytes: number): void {
+    const kernel = this.#kernel
+    const { properties } = this.#file
+    const countAt = (i: number): number => kernel.view.getFloat64(counts + 8 * i, true)
+    for (const [i, name] of counted.entries()) properties[name] = countAt(i)
+    properties.largestKey = kernel.copyOut(lastKey, lastKeyBytes)
+    const olderVersions = countAt(counted.length)
+    this.#output.endTable(
+      {
+        dictionary: this.#dictionary,
+        olderVersions,
+        derivedKeys: countAt(counted.length + 1),
+        finish: (ranges) => this.#file.finish(this.#filter(properties.entries - olderVersions), ranges),
+        check: (reader) => checkInKernel(kernel, reader.contents, this.#buffer),
+      },
+      next === 0 ? undefined : kernel.copyOut(next, nextBytes),
+    )
+  }
+
+  #filter(keys: number): Uint8Array {
+    const { bloomBitsPerKey } = this.#options
+    if (bloomBitsPerKey === 0) return new Uint8Array(0)
+    const length = filterBytes(keys, bloomBitsPerKey)
+    const at = this.#buffer.reserve(length)
+    this.#kernel.code.buildFilter(at, length, this.#file.properties.filterProbes)
+    return this.#kernel.bytes.subarray(at, at + length)
+  }
+}

@@ -1,0 +1,44 @@
+import type { Kernel } from '../../kernel/kernel.js'
+import { keyLengthAt } from '../../log/segment-format.js'
+import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
+
+// kernel/sort.ts describes the items.
+const itemBytes = 12
+const offsetAt = 8
+const wordBytes = 7
+export const bytesBehindKeys = 8
+
+/** As `sortRecords`. The offsets must be ascending, and `bytesBehindKeys` must follow each key. */
+export function sortInKernel(kernel: Kernel, segment: SegmentBytes, offsets: Uint32Array): void {
+  const items = kernel.code.beginSort(offsets.length)
+  const { view, code } = kernel
+  // The sort is stable, so the newest version of a key stays first.
+  storeOffsets(offsets.reverse(), view, items)
+  for (let groups = 1, depth = 0; groups > 0; groups = code.sortGroups(), depth += wordBytes)
+    for (let at = code.tiedGroups(), end = at + 8 * groups; at < end; at += 8)
+      storeWords(segment.view, depth, view, view.getInt32(at, true), view.getInt32(at + 4, true))
+  loadOffsets(offsets, view, items)
+}
+
+function storeOffsets(offsets: Uint32Array, memory: DataView, items: number): void {
+  for (let i = 0; i < offsets.length; i++) memory.setUint32(items + itemBytes * i + offsetAt, offsets[i]!, true)
+}
+
+function loadOffsets(offsets: Uint32Array, memory: DataView, items: number): void {
+  for (let i = 0; i < offsets.length; i++) offsets[i] = memory.getUint32(items + itemBytes * i + offsetAt, true)
+}
+
+/** By the number of a key's bytes in a word: which bits of its upper and lower half they take. */
+const upperMasks = Int32Array.of(0, -1 << 24, -1 << 16, -1 << 8, -1, -1, -1, -1, -1)
+const lowerMasks = Int32Array.of(0, 0, 0, 0, 0, -1 << 24, -1 << 16, -1 << 8, -1 << 8)
+
+/** Gives the items the bytes of their keys from `depth` on. */
+function storeWords(segment: DataView, depth: number, memory: DataView, start: number, end: number): void {
+  for (let item = start; item < end; item += itemBytes) {
+    const record = memory.getInt32(item + offsetAt, true)
+    const at = recordKeyStart(segment, record) + depth
+    const left = Math.min(segment.getUint16(record + keyLengthAt, true) - depth, wordBytes + 1)
+    memory.setInt32(item, (segment.getInt32(at + 4) & lowerMasks[left]!) | left, true)
+    memory.setInt32(item + 4, segment.getInt32(at) & upperMasks[left]!, true)
+  }
+}

@@ -1,0 +1,142 @@
+import { CorruptionError } from '../../errors.js'
+import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
+import { FoundRecord } from '../../log/record.js'
+import type { Merge } from '../compaction/compaction-run.js'
+import { blockHeaderBytes, decodeRecord, offsetAt } from '../table/block-layout.js'
+import { type BlockPlace, newPlace } from '../table/block-memory.js'
+import { BlockScratch } from '../table/table-blocks.js'
+import { streamedBytesMin } from '../table/table-builder.js'
+import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
+
+/** So much of a table is copied into the kernel at a time. The windows of all runs should fit into the second-level cache. */
+const windowBytes = 64 << 10
+
+/**
+ * Copies a window of blocks into the kernel, and returns the block after the last sound one. If that is `first`, it is
+ * damaged or larger than a window. JavaScript reads such a block, and names what is wrong with it.
+ */
+function copyWindow(
+  kernel: Kernel,
+  { blocks, index }: TableContents,
+  first: number,
+  at: number,
+  scratch: BlockScratch,
+): number {
+  const most = blocks.offsetOf(first) + windowBytes
+  let end = first
+  while (end < index.blocks && blocks.offsetOf(end + 1) <= most) end++
+  return end === first ? first : blocks.copyToKernel(first, end, kernel, at, scratch)
+}
+
+/** Checks every block of a table. Throws `CorruptionError`. */
+export function checkInKernel(kernel: Kernel, table: TableContents, buffer: KernelBuffer): void {
+  const scratch = new BlockScratch('random')
+  for (let block = 0; block < table.index.blocks; ) {
+    const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)
+    if (end > block) block = end
+    else table.blocks.readPastCache(block++, newPlace(), scratch, false)
+  }
+}
+
+/** A `KernelInput`: tables in key order that do not overlap. The kernel gets only blocks that have passed all checks. */
+export class TableRun {
+  readonly #kernel: Kernel
+  readonly #merge: Merge
+  readonly #tables: Iterator<TableContents, undefined>
+  readonly #dictionaryId: (dictionary: Uint8Array) => number
+  readonly #window: KernelBuffer
+  readonly #dictionary: KernelBuffer
+  /** The last block that JavaScript has read. */
+  readonly #place = newPlace()
+  #table: TableContents | undefined
+  #scratch!: BlockScratch
+  /** The blocks from `#first` up to `#end` lie at `#at` in the kernel. */
+  #first = 0
+  #end = 0
+  #at = 0
+
+  constructor(
+    kernel: Kernel,
+    merge: Merge,
+    tables: readonly TableContents[],
+    dictionaryId: (dictionary: Uint8Array) => number,
+  ) {
+    this.#kernel = kernel
+    this.#merge = merge
+    this.#tables = tables.values()
+    this.#dictionaryId = dictionaryId
+    this.#window = new KernelBuffer(kernel)
+    this.#dictionary = new KernelBuffer(kernel)
+  }
+
+  readBlocks(): boolean {
+    this.#merge.throwIfAborted()
+    while (this.#end < (this.#table?.index.blocks ?? 0) || this.#enterNextTable()) {
+      const table = this.#table!
+      this.#first = this.#end
+      this.#at = this.#window.reserve(windowBytes)
+      this.#end = copyWindow(this.#kernel, table, this.#first, this.#at, this.#scratch)
+      if (this.#end === this.#first && !this.#copyAlone(table, this.#end++)) continue
+      this.#kernel.code.setBlocks(this.#at, table.blocks.offsetOf(this.#end) - table.blocks.offsetOf(this.#first))
+      return true
+    }
+    return false
+  }
+
+  #enterNextTable(): boolean {
+    const table = this.#tables.next().value
+    if (table === undefined) return false
+    const { from } = this.#merge.job
+    const { dictionary, properties } = table.sections
+    const at = this.#dictionary.reserve(dictionary.length)
+    const { bytes, code } = this.#kernel
+    bytes.set(dictionary, at)
+    code.setTable(properties.baseStamp, table.sequenceShift, at, dictionary.length, this.#dictionaryId(dictionary))
+    this.#table = table
+    this.#scratch = new BlockScratch('once')
+    this.#end = from === undefined ? 0 : table.index.locate(from, 0, from.length)
+    return true
+  }
+
+  /** False: the block is damaged, and may be skipped. */
+  #copyAlone(table: TableContents, block: number): boolean {
+    const place = this.#place
+    try {
+      table.blocks.readPastCache(block, place, this.#scratch, false)
+    } catch (error) {
+      if (error instanceof CorruptionError && this.#merge.maySkip(damagedBlockOf(table, block))) return false
+      throw error
+    }
+    const copied = place.bytes.subarray(place.start, endWithoutLongValue(place))
+    this.#at = this.#window.reserve(copied.length)
+    this.#kernel.bytes.set(copied, this.#at)
+    return true
+  }
+
+  longValue(at: number, size: number): Uint8Array {
+    const start = this.#place.start + at - this.#at
+    return this.#place.bytes.subarray(start, start + size)
+  }
+
+  damaged(at: number, what: string): CorruptionError {
+    const { blocks } = this.#table!
+    const offset = blocks.offsetOf(this.#first) + at - this.#at
+    let block = this.#first
+    while (blocks.offsetOf(block + 1) <= offset) block++
+    return blocks.damaged(block, what)
+  }
+}
+
+/** The end of a block, or the start of its last value if that is long. */
+function endWithoutLongValue({ bytes, view, start }: BlockPlace): number {
+  const count = view.getUint16(start, true)
+  const last = new FoundRecord()
+  decodeRecord(
+    bytes,
+    start + offsetAt(bytes, start + blockHeaderBytes + count, bytes[start + 2]!, count - 1),
+    0,
+    0,
+    last,
+  )
+  return last.valueEnd - last.valueStart >= streamedBytesMin ? last.valueStart : last.valueEnd
+}

@@ -1,0 +1,36 @@
+/** Offsets of records in a segment, as one bit for four bytes. That sorts them several times as fast as comparisons do. */
+export class OffsetSet {
+  readonly #bits: Int32Array
+
+  /** Offsets are less than `end`. */
+  constructor(end: number) {
+    this.#bits = new Int32Array((end >>> 7) + 1)
+  }
+
+  /** Numbers below 128 are left out. They lie in the segment's header, and stand for no record. */
+  add(offset: number): void {
+    this.#bits[offset >>> 7]! |= 1 << (offset >>> 2)
+  }
+
+  /** Adds the newest record of each key. `cells` are those of a `MemtableIndex`. */
+  addNewest(cells: Uint32Array): void {
+    for (let i = 1; i < cells.length; i += 2) this.add(cells[i]!)
+  }
+
+  ascending(): Uint32Array {
+    const bits = this.#bits
+    const offsets = new Uint32Array(this.#size())
+    let count = 0
+    for (let i = 1; i < bits.length; i++)
+      for (let word = bits[i]!; word !== 0; word &= word - 1)
+        offsets[count++] = (i << 7) | ((31 - Math.clz32(word & -word)) << 2)
+    return offsets
+  }
+
+  #size(): number {
+    const bits = this.#bits
+    let size = 0
+    for (let i = 1; i < bits.length; i++) for (let word = bits[i]!; word !== 0; word &= word - 1) size++
+    return size
+  }
+}

@@ -1,0 +1,191 @@
+import { viewOf } from '../../bytes/bytes.js'
+import { crc32 } from '../../bytes/checksum.js'
+import type { AppendFile } from '../../io/storage.js'
+import type { TableSummary } from '../../manifest/manifest-state.js'
+import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
+import { filterProbes } from './bloom-filter.js'
+import { extendChecksum, PartChecksum } from './checksum.js'
+import { blockContinues, encodeIndex, type IndexEntry } from './index-section.js'
+import {
+  checksumBytes,
+  encodeFooter,
+  encodeHeader,
+  encodeProperties,
+  filterAlignment,
+  footerBytes,
+  partBlock,
+  partDictionary,
+  partFilter,
+  partIndex,
+  partProperties,
+  type Section,
+  spanOf,
+  type TableOptions,
+  type TableProperties,
+} from './table-format.js'
+
+/**
+ * Files are written in pieces of this size, at multiples of it. Then Linux (ext4 from 6.16 on, XFS) caches them in huge
+ * pages, and maps them so. Random reads of a mapped table of some GiB mostly wait for TLB misses: with huge pages a
+ * cache line takes 0.28 µs, otherwise 0.48.
+ */
+const writeBytes = 2 << 20
+/** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
+const firstPendingBytes = 32 << 10
+
+const storedChecksum = new Uint8Array(checksumBytes)
+const storedChecksumView = viewOf(storedChecksum)
+
+/** Writes the parts of one table with their checksums, front to back. Others make its blocks and its filter. */
+export class TableFile {
+  /** The caller fills in those about the records. */
+  readonly properties: TableProperties
+  readonly #file: AppendFile
+  readonly #fileNumber: number
+  readonly #checksum: PartChecksum
+  readonly #index: IndexEntry[] = []
+  #indexBytes = 0
+  #pending = Buffer.allocUnsafeSlow(firstPendingBytes)
+  #pendingLength = 0
+  /** Bytes written, with those still pending. */
+  #offset = 0
+
+  constructor(file: AppendFile, fileNumber: number, { bloomBitsPerKey }: TableOptions) {
+    this.#file = file
+    this.#fileNumber = fileNumber
+    this.#checksum = new PartChecksum(fileNumber)
+    this.properties = {
+      fileBytes: 0,
+      entries: 0,
+      tombstones: 0,
+      smallestKey: new Uint8Array(0),
+      largestKey: new Uint8Array(0),
+      smallestSequence: Number.POSITIVE_INFINITY,
+      largestSequence: 0,
+      keyBytes: 0,
+      valueBytes: 0,
+      soonestExpiry: 0,
+      digest: 0,
+      blocks: 0,
+      dictionaryBytes: 0,
+      baseStamp: 0,
+      filterProbes: bloomBitsPerKey > 0 ? filterProbes(bloomBitsPerKey) : 0,
+      ranges: noRanges,
+    }
+    this.#write(encodeHeader(fileNumber))
+  }
+
+  /** The size of the finished file or a little more, without the filter and the bytes of one more block. */
+  get estimatedBytes(): number {
+    const fixed = checksumBytes + 2 * filterAlignment + 256 + footerBytes
+    return this.#offset + this.#indexBytes + this.properties.smallestKey.length + fixed
+  }
+
+  /** Call it before the first block. */
+  addDictionary(dictionary: Uint8Array): void {
+    this.properties.dictionaryBytes = dictionary.length
+    if (dictionary.length > 0) this.#writeSection(partDictionary, dictionary)
+  }
+
+  /** The seed of the next block's checksum. */
+  get blockSeed(): number {
+    return this.#checksum.begin(partBlock, this.#offset)
+  }
+
+  /** Keeps `separator`. See index-section.ts for it, and for `continues`. */
+  addBlock(
+    block: Uint8Array,
+    separator: Uint8Array,
+    continues: boolean,
+    checksum: number = extendChecksum(this.blockSeed, block),
+  ): void {
+    this.#write(block)
+    this.#endBlock(block.length, separator, continues, checksum)
+  }
+
+  /** As `addBlock`, for a block of one record. `head` ends with its key. */
+  addLongBlock(head: Uint8Array, value: Uint8Array, separator: Uint8Array, continues: boolean): void {
+    const checksum = extendChecksum(extendChecksum(this.blockSeed, head), value)
+    this.#write(head)
+    this.#write(value)
+    this.#endBlock(head.length + value.length, separator, continues, checksum)
+  }
+
+  #endBlock(storedBytes: number, separator: Uint8Array, continues: boolean, checksum: number): void {
+    this.#writeChecksum(checksum)
+    this.#index.push({ storedBytes, flags: continues ? blockContinues : 0, separator })
+    this.#indexBytes += 8 + separator.length
+  }
+
+  /** Writes everything that follows the blocks. Does not sync the file. */
+  finish(filterBytes: Uint8Array, ranges: RangeTombstones): TableSummary {
+    const { properties } = this
+    properties.blocks = this.#index.length
+    properties.ranges = ranges
+    for (const { sequences } of ranges.fragments) {
+      properties.largestSequence = Math.max(properties.largestSequence, sequences[0]!)
+      properties.smallestSequence = Math.min(properties.smallestSequence, sequences.at(-1)!)
+    }
+    const padding = (filterAlignment - (this.#offset % filterAlignment)) % filterAlignment
+    this.#write(new Uint8Array(padding))
+    const filter = this.#writeSection(partFilter, filterBytes)
+    const index = this.#writeSection(
+      partIndex,
+      encodeIndex(this.#index, sharedPrefix(properties.smallestKey, properties.largestKey)),
+    )
+    const { blocks: _, dictionaryBytes: _1, filterProbes: _2, baseStamp: _3, ranges: _4, ...summary } = properties
+    const propertiesSection = this.#writeSection(partProperties, encodeProperties(properties))
+    const footer = { filter, index, properties: propertiesSection }
+    this.#write(encodeFooter(footer, this.#fileNumber, this.#offset))
+    this.#flush()
+    return { ...summary, ...spanOf(ranges), fileBytes: this.#offset }
+  }
+
+  #writeSection(kind: number, bytes: Uint8Array): Section {
+    const offset = this.#offset
+    const checksum = this.#checksum.of(kind, offset, bytes)
+    this.#write(bytes)
+    this.#writeChecksum(checksum)
+    return { offset, length: bytes.length }
+  }
+
+  #writeChecksum(checksum: number): void {
+    storedChecksumView.setUint32(0, checksum, true)
+    this.properties.digest = crc32(storedChecksum, storedChecksumView, 0, checksumBytes, this.properties.digest)
+    this.#write(storedChecksum)
+  }
+
+  #write(bytes: Uint8Array): void {
+    this.#offset += bytes.length
+    if (this.#pending.length < Math.min(this.#pendingLength + bytes.length, writeBytes)) {
+      const whole = Buffer.allocUnsafeSlow(writeBytes)
+      whole.set(this.#pending)
+      this.#pending = whole
+    }
+    let from = 0
+    while (bytes.length - from >= writeBytes - this.#pendingLength) {
+      const to = from + writeBytes - this.#pendingLength
+      if (this.#pendingLength === 0) this.#file.append(bytes.subarray(from, to))
+      else {
+        this.#pending.set(bytes.subarray(from, to), this.#pendingLength)
+        this.#pendingLength = writeBytes
+        this.#flush()
+      }
+      from = to
+    }
+    this.#pending.set(from === 0 ? bytes : bytes.subarray(from), this.#pendingLength)
+    this.#pendingLength += bytes.length - from
+  }
+
+  #flush(): void {
+    if (this.#pendingLength === 0) return
+    this.#file.append(this.#pending.subarray(0, this.#pendingLength))
+    this.#pendingLength = 0
+  }
+}
+
+function sharedPrefix(a: Uint8Array, b: Uint8Array): Uint8Array {
+  let length = 0
+  while (length < a.length && length < b.length && a[length] === b[length]) length++
+  return a.subarray(0, length)
+}
