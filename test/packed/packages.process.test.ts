@@ -53,12 +53,13 @@ const uses = {
     const store = await openStore(directory, options)
     for (let i = 0; i < 300; i++) await store.put(Buffer.from('key' + i), Buffer.alloc(10_000, i))
     await store.flush()
+    const byKernel = store.stats().details['lsm.recordsByKernel']
     await store.close()
     const again = await openStore(directory, options)
     let found = 0
     for (const { key, value } of again.scan()) found += value[9_999] === Number(String(Buffer.from(key)).slice(3)) % 256
     await again.close()
-    return found === 300
+    return found === 300 && byKernel >= 300
   }`,
   '@caskade/level': `async ({ CaskadeLevel }, directory) => {
     const db = new CaskadeLevel(directory)

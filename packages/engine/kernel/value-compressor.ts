@@ -72,7 +72,7 @@ export function compress(value: usize, size: i32): i32 {
       from = load<usize>(cell, 12)
       // An empty cell has address 0, which is too far away.
       if (load<u32>(cell, 8) !== four || at - from > distanceMax) {
-        at += 1 + ((at - literals) >> 6)
+        at += 1 + ((at - literals) >> 4)
         continue
       }
     }

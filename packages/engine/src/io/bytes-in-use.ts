@@ -8,10 +8,11 @@ const zeros = new Uint8Array(64 << 10)
  */
 export function bytesInUse(storage: Storage, path: string, from: number): number {
   const file = storage.open(path, false)
+  const read = new Uint8Array(zeros.length)
   try {
     for (let end = file.size; end > from; ) {
       const start = Math.max(from, end - zeros.length)
-      const block = new Uint8Array(end - start)
+      const block = read.subarray(0, end - start)
       file.read(block, 0, block.length, start)
       if (Buffer.compare(block, zeros.subarray(0, block.length)) !== 0)
         return start - from + block.findLastIndex((byte) => byte !== 0) + 1

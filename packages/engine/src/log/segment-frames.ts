@@ -14,7 +14,7 @@ export interface FrameWalk {
 }
 
 /** Frames up to here are walked in less time than the kernel takes to start. */
-const kernelFrom = 64 << 10
+const kernelFrom = 32 << 10
 
 /**
  * Visits the records of all valid frames in order, from page 1 to the first invalid frame, or to `limit`. Throws if

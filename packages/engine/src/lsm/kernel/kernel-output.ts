@@ -131,7 +131,7 @@ export class KernelOutput implements KernelHost {
     const kernel = this.#kernel
     const file = this.#file
     const block = kernel.bytes.subarray(at, at + length)
-    const separator = kernel.copyOut(separatorAt, separatorBytes)
+    const separator = kernel.bytes.subarray(separatorAt, separatorAt + separatorBytes)
     if (this.#longValue !== undefined) file.addLongBlock(block, this.#longValue, separator, continues === 1)
     else file.addBlock(block, separator, continues === 1, kernel.code.crc32(at, length, file.blockSeed))
     this.#longValue = undefined

@@ -1,5 +1,5 @@
 import type { Kernel } from '../../kernel/kernel.js'
-import { keyLengthAt } from '../../log/segment-format.js'
+import { keyLengthAt, recordHeaderBytes } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
 
 // kernel/sort.ts describes the items.
@@ -16,7 +16,7 @@ export function sortInKernel(kernel: Kernel, segment: SegmentBytes, offsets: Uin
   storeOffsets(offsets.reverse(), view, items)
   for (let groups = 1, depth = 0; groups > 0; groups = code.sortGroups(), depth += wordBytes)
     for (let at = code.tiedGroups(), end = at + 8 * groups; at < end; at += 8)
-      storeWords(segment.view, depth, view, view.getInt32(at, true), view.getInt32(at + 4, true))
+      storeGroup(segment, depth, view, view.getInt32(at, true), view.getInt32(at + 4, true))
   loadOffsets(offsets, view, items)
 }
 
@@ -26,6 +26,21 @@ function storeOffsets(offsets: Uint32Array, memory: DataView, items: number): vo
 
 function loadOffsets(offsets: Uint32Array, memory: DataView, items: number): void {
   for (let i = 0; i < offsets.length; i++) offsets[i] = memory.getUint32(items + itemBytes * i + offsetAt, true)
+}
+
+/** The records of so many items are fetched together. */
+const stepBytes = 64 * itemBytes
+
+function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataView, start: number, end: number): void {
+  for (let from = start; from < end; from += stepBytes) {
+    const to = Math.min(from + stepBytes, end)
+    // Records lie in order at first. Later they are scattered: a loop that only reads them waits for many at a time.
+    for (let item = depth === 0 ? to : from; item < to; item += itemBytes) {
+      const record = memory.getInt32(item + offsetAt, true)
+      memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesBehindKeys]!)
+    }
+    storeWords(view, depth, memory, from, to)
+  }
 }
 
 /** By the number of a key's bytes in a word: which bits of its upper and lower half they take. */

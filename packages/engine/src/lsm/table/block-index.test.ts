@@ -3,18 +3,16 @@ import { expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { bytes } from '../../testing/memory-table.js'
 import { BlockIndex, buildIndex } from './block-index.js'
-import { blockContinues, decodeIndex, encodeIndex, type IndexEntry } from './index-section.js'
+import { blockContinues, decodeIndex, IndexBuilder } from './index-section.js'
 
 const prefix = bytes('p/')
 const full = (key: Uint8Array) => Buffer.concat([prefix, key])
 
 function indexOf(separators: readonly Uint8Array[], continues: ReadonlySet<number> = new Set()): BlockIndex {
-  const entries: IndexEntry[] = [new Uint8Array(0), ...separators].map((separator, i) => ({
-    storedBytes: 100,
-    flags: continues.has(i) ? blockContinues : 0,
-    separator: full(separator),
-  }))
-  const bytes = encodeIndex(entries, prefix)
+  const index = new IndexBuilder()
+  for (const [i, separator] of [new Uint8Array(0), ...separators].entries())
+    index.add(100, continues.has(i) ? blockContinues : 0, full(separator))
+  const bytes = index.encode(prefix)
   return new BlockIndex(bytes, buildIndex(decodeIndex(bytes, 24, 4)!))
 }
 

@@ -1,10 +1,16 @@
 import { expect, test } from 'vitest'
 import { bytes } from '../../testing/memory-table.js'
-import { decodeIndex, encodeIndex, type IndexEntry, separatorBetween } from './index-section.js'
+import { decodeIndex, IndexBuilder, separatorBetween } from './index-section.js'
+
+function encodeIndex(entries: { storedBytes: number; flags: number; separator: Uint8Array }[], prefix: Uint8Array) {
+  const index = new IndexBuilder()
+  for (const { storedBytes, flags, separator } of entries) index.add(storedBytes, flags, separator)
+  return index.encode(prefix)
+}
 
 test('an index of a hundred thousand blocks is decoded right, by the first call too', () => {
   // Long enough for V8 to replace the loop with optimized code while it runs. Node 26.10 once got this wrong.
-  const entries: IndexEntry[] = Array.from({ length: 100_000 }, (_, i) => ({
+  const entries = Array.from({ length: 100_000 }, (_, i) => ({
     storedBytes: i % 1000 === 0 ? 2 ** 28 + i : 100 + (i % 5000),
     flags: i % 4,
     separator: bytes(`table/${i.toString(36).padStart((i % 9) + 5, '0')}`),

@@ -1,4 +1,4 @@
-import { keptCopy } from '../../bytes/copy-bytes.js'
+import { copyBytes, keptCopy } from '../../bytes/copy-bytes.js'
 import { putVarint } from './block-layout.js'
 
 /*
@@ -9,35 +9,52 @@ import { putVarint } from './block-layout.js'
 /** Flag: the block begins with an older version of the key that ends the block before. */
 export const blockContinues = 1
 
-export interface IndexEntry {
-  /** Without its checksum. */
-  storedBytes: number
-  flags: number
-  /** With the common prefix. */
-  separator: Uint8Array
-}
-
 const fixedBytes = 8
 
-export function encodeIndex(entries: readonly IndexEntry[], commonPrefix: Uint8Array): Uint8Array {
-  let length = fixedBytes + commonPrefix.length
-  for (const entry of entries) length += 5 + 1 + 5 + entry.separator.length
-  const bytes = new Uint8Array(length)
-  const view = new DataView(bytes.buffer)
-  view.setUint32(0, entries.length, true)
-  view.setUint32(4, commonPrefix.length, true)
-  bytes.set(commonPrefix, fixedBytes)
-  let at = fixedBytes + commonPrefix.length
-  for (let i = 0; i < entries.length; i++) {
-    const entry = entries[i]!
-    const stripped = entry.separator.subarray(i === 0 ? entry.separator.length : commonPrefix.length)
-    at = putVarint(bytes, at, entry.storedBytes)
-    bytes[at++] = entry.flags
-    at = putVarint(bytes, at, stripped.length)
-    bytes.set(stripped, at)
-    at += stripped.length
+/** Collects the entries of an index, without an object for each: those would outlive several garbage collections. */
+export class IndexBuilder {
+  /** For each block: its stored length, its flags, and where its separator ends. */
+  readonly #fields: number[] = []
+  #separators = new Uint8Array(1024)
+  #separatorsEnd = 0
+
+  get blocks(): number {
+    return this.#fields.length / 3
   }
-  return bytes.subarray(0, at)
+
+  get estimatedBytes(): number {
+    return 8 * this.blocks + this.#separatorsEnd
+  }
+
+  /** `storedBytes` is without the checksum. The separator has the common prefix, and is copied. */
+  add(storedBytes: number, flags: number, separator: Uint8Array): void {
+    const needed = this.#separatorsEnd + separator.length
+    if (needed > this.#separators.length) {
+      const larger = new Uint8Array(2 * needed)
+      larger.set(this.#separators)
+      this.#separators = larger
+    }
+    this.#separatorsEnd = copyBytes(separator, 0, separator.length, this.#separators, this.#separatorsEnd)
+    this.#fields.push(storedBytes, flags, needed)
+  }
+
+  encode(commonPrefix: Uint8Array): Uint8Array {
+    const fields = this.#fields
+    const bytes = new Uint8Array(fixedBytes + commonPrefix.length + (5 + 1 + 5) * this.blocks + this.#separatorsEnd)
+    const view = new DataView(bytes.buffer)
+    view.setUint32(0, this.blocks, true)
+    view.setUint32(4, commonPrefix.length, true)
+    bytes.set(commonPrefix, fixedBytes)
+    let at = fixedBytes + commonPrefix.length
+    for (let i = 0; i < fields.length; i += 3) {
+      const end = fields[i + 2]!
+      const start = i === 0 ? end : fields[i - 1]! + commonPrefix.length
+      at = putVarint(bytes, at, fields[i]!)
+      bytes[at++] = fields[i + 1]!
+      at = copyBytes(this.#separators, start, end, bytes, putVarint(bytes, at, end - start))
+    }
+    return bytes.subarray(0, at)
+  }
 }
 
 /** The decoded index, one array for each field. The separators are slices of `bytes`. */

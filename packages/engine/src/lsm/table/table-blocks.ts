@@ -19,7 +19,7 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 const checked = 0x80
 const readaheadBytes = 256 * 1024
 /**
- * A scan asks the kernel to read ahead only after so many blocks, if this process has had them in memory. The kernel looks
+ * A scan asks the system to read ahead only after so many blocks, if this process has had them in memory. The system looks
  * at each page of that range, in each table, and a short scan needs one or two of them.
  */
 const unadvisedBlocks = 4
@@ -28,7 +28,7 @@ const unadvisedBlocks = 4
  * longer pays: it costs a third of a read.
  */
 const coldShift = 4
-/** A load of a mapped block looks so often, a millisecond apart, whether the kernel has read it. */
+/** A load of a mapped block looks so often, a millisecond apart, whether the system has read it. */
 const looksMax = 1000
 /** The number of a block in `BlockLoads` is that of its file times this, plus its own. */
 const blocksPerTableMax = 2 ** 24
@@ -44,9 +44,9 @@ export type AccessPattern = 'random' | 'sequential' | 'once'
 export class BlockScratch {
   readonly pattern: AccessPattern
   readonly window: FileWindow
-  /** The kernel has been told to fetch the mapping up to here. */
+  /** The system has been told to fetch the mapping up to here. */
   advisedTo = 0
-  /** The kernel has been told to drop the mapping up to here. */
+  /** The system has been told to drop the mapping up to here. */
   releasedTo = 0
   /** How often the cursor has entered a mapped block, going forward. */
   entered = 0
@@ -120,7 +120,7 @@ export class TableBlocks {
 
   /**
    * Call ahead of `read` for a block that may have to come from the disk. Resolves when it is in the cache. Returns
-   * `undefined` if there is nothing to wait for: it is in the cache already, or (mapped) the kernel has been told to
+   * `undefined` if there is nothing to wait for: it is in the cache already, or (mapped) the system has been told to
    * fetch it. `read` reports what cannot be read.
    */
   fetch(block: number): Promise<void> | undefined {

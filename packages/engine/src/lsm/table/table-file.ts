@@ -5,7 +5,7 @@ import type { TableSummary } from '../../manifest/manifest-state.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { filterProbes } from './bloom-filter.js'
 import { extendChecksum, PartChecksum } from './checksum.js'
-import { blockContinues, encodeIndex, type IndexEntry } from './index-section.js'
+import { blockContinues, IndexBuilder } from './index-section.js'
 import {
   checksumBytes,
   encodeFooter,
@@ -43,8 +43,7 @@ export class TableFile {
   readonly #file: AppendFile
   readonly #fileNumber: number
   readonly #checksum: PartChecksum
-  readonly #index: IndexEntry[] = []
-  #indexBytes = 0
+  readonly #index = new IndexBuilder()
   #pending = Buffer.allocUnsafeSlow(firstPendingBytes)
   #pendingLength = 0
   /** Bytes written, with those still pending. */
@@ -78,7 +77,7 @@ export class TableFile {
   /** The size of the finished file or a little more, without the filter and the bytes of one more block. */
   get estimatedBytes(): number {
     const fixed = checksumBytes + 2 * filterAlignment + 256 + footerBytes
-    return this.#offset + this.#indexBytes + this.properties.smallestKey.length + fixed
+    return this.#offset + this.#index.estimatedBytes + this.properties.smallestKey.length + fixed
   }
 
   /** Call it before the first block. */
@@ -92,7 +91,7 @@ export class TableFile {
     return this.#checksum.begin(partBlock, this.#offset)
   }
 
-  /** Keeps `separator`. See index-section.ts for it, and for `continues`. */
+  /** See index-section.ts for `separator` and `continues`. */
   addBlock(
     block: Uint8Array,
     separator: Uint8Array,
@@ -113,14 +112,13 @@ export class TableFile {
 
   #endBlock(storedBytes: number, separator: Uint8Array, continues: boolean, checksum: number): void {
     this.#writeChecksum(checksum)
-    this.#index.push({ storedBytes, flags: continues ? blockContinues : 0, separator })
-    this.#indexBytes += 8 + separator.length
+    this.#index.add(storedBytes, continues ? blockContinues : 0, separator)
   }
 
   /** Writes everything that follows the blocks. Does not sync the file. */
   finish(filterBytes: Uint8Array, ranges: RangeTombstones): TableSummary {
     const { properties } = this
-    properties.blocks = this.#index.length
+    properties.blocks = this.#index.blocks
     properties.ranges = ranges
     for (const { sequences } of ranges.fragments) {
       properties.largestSequence = Math.max(properties.largestSequence, sequences[0]!)
@@ -131,7 +129,7 @@ export class TableFile {
     const filter = this.#writeSection(partFilter, filterBytes)
     const index = this.#writeSection(
       partIndex,
-      encodeIndex(this.#index, sharedPrefix(properties.smallestKey, properties.largestKey)),
+      this.#index.encode(sharedPrefix(properties.smallestKey, properties.largestKey)),
     )
     const { blocks: _, dictionaryBytes: _1, filterProbes: _2, baseStamp: _3, ranges: _4, ...summary } = properties
     const propertiesSection = this.#writeSection(partProperties, encodeProperties(properties))

@@ -67,7 +67,7 @@ export class ValueCompressor {
         from = dictionaryPlaces[hash]! - 1
         if (from < 0 || at - from > distanceMax || view.getInt32(from, true) !== four) {
           // The longer nothing has matched, the more bytes are skipped (as in LZ4).
-          at += 1 + ((at - literals) >>> 6)
+          at += 1 + ((at - literals) >>> 4)
           continue
         }
       }
