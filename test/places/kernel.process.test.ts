@@ -38,6 +38,13 @@ test.each([
   expect(await run(reads, directory.path)).toBe('3000 true')
 })
 
+test.runIf(process.platform === 'linux')('the kernel leaves a limited address space to threads and files', async () => {
+  using directory = new TemporaryDirectory()
+  const args = ['-c', 'ulimit -v 13000000; exec "$@"', 'sh', process.execPath, '--input-type=module', '-e', writes]
+  const { stdout } = await promisify(execFile)('sh', [...args, directory.path], { cwd: dirname(caskadePath) })
+  expect(stdout).toBe('0\n')
+})
+
 const whyNot = whyNotBuildable('62fa0fa2')
 
 test.runIf(whyNot === undefined)(whyNot ?? "62fa0fa2 reads the kernel's tables", { timeout: 900_000 }, async () => {

@@ -57,6 +57,7 @@ export function compress(value: usize, size: i32): i32 {
   const limit = compressed + size - (size >> 3) - 1
   const first = epoch
   const shift = first - i32(start)
+  const skipShift: usize = size <= 256 ? 4 : 6
   let literals = start
   let to = compressed
   epoch += size
@@ -72,7 +73,7 @@ export function compress(value: usize, size: i32): i32 {
       from = load<usize>(cell, 12)
       // An empty cell has address 0, which is too far away.
       if (load<u32>(cell, 8) !== four || at - from > distanceMax) {
-        at += 1 + ((at - literals) >> 4)
+        at += 1 + ((at - literals) >> skipShift)
         continue
       }
     }

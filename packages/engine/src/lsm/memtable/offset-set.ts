@@ -1,14 +1,17 @@
 /** Offsets of records in a segment, as one bit for four bytes. That sorts them several times as fast as comparisons do. */
 export class OffsetSet {
   readonly #bits: Int32Array
+  readonly #end: number
 
   /** Offsets are less than `end`. */
   constructor(end: number) {
+    this.#end = end
     this.#bits = new Int32Array((end >>> 7) + 1)
   }
 
   /** Numbers below 128 are left out. They lie in the segment's header, and stand for no record. */
   add(offset: number): void {
+    if (offset >= this.#end) throw new RangeError(`a record at ${offset} lies behind the end of its segment`)
     this.#bits[offset >>> 7]! |= 1 << (offset >>> 2)
   }
 

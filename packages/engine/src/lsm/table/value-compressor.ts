@@ -56,6 +56,8 @@ export class ValueCompressor {
     const windowEnd = base + size
     const epoch = this.#epoch - base
     const lastMatch = windowEnd - matchMin
+    // In a long value, skipping sooner would pass over much of what follows a part that does not compress.
+    const skipShift = size <= 256 ? 4 : 6
     let literals = base
     let to = 0
     for (let at = base; at <= lastMatch; ) {
@@ -67,7 +69,7 @@ export class ValueCompressor {
         from = dictionaryPlaces[hash]! - 1
         if (from < 0 || at - from > distanceMax || view.getInt32(from, true) !== four) {
           // The longer nothing has matched, the more bytes are skipped (as in LZ4).
-          at += 1 + ((at - literals) >>> 4)
+          at += 1 + ((at - literals) >>> skipShift)
           continue
         }
       }
