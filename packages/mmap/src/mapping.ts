@@ -1,5 +1,6 @@
 import { constants as bufferConstants } from 'node:buffer'
 import { isMainThread } from 'node:worker_threads'
+import { type AddressRange, mapInPool } from './address-pool.js'
 import { checkRange, regularFileSize } from './call-arguments.js'
 import { detach } from './detach.js'
 import { errnoName, MmapError } from './mmap-error.js'
@@ -13,6 +14,7 @@ import {
   protectionReadWrite,
   syncAsync,
 } from './native.js'
+import { unmapWhenCollected } from './unmap-later.js'
 
 /**
  * How the memory will be used. `will-need` starts reading it in the background, `dont-need` drops its pages.
@@ -40,6 +42,11 @@ export interface MapOptions {
   offset?: number
   /** Number of bytes, at least 1; default: to the end of the file. */
   length?: number
+  /**
+   * `true`: `bytes` may be a part of a buffer that many mappings share, which spares V8 most full collections. Mind
+   * `bytes.byteOffset`, and never clone or transfer that buffer. After `close`, arrays over such a part read zeros.
+   */
+  pooled?: boolean
 }
 
 export interface CloseOptions {
@@ -50,11 +57,6 @@ export interface CloseOptions {
    */
   detach?: boolean
 }
-
-/** Unmaps the zeros of a closed mapping when no array reaches them any more. */
-const unreachable = new FinalizationRegistry<[calls: Native, base: number, extent: number]>(([calls, base, extent]) =>
-  calls.munmap(base, extent),
-)
 
 /** For `resident`: a new array would cost more than the call. */
 const fewPages = new Uint8Array(256)
@@ -67,18 +69,27 @@ export class Mapping implements Disposable {
   /** Page-aligned start of the mapped memory, and its length. */
   readonly #base: number
   readonly #extent: number
-  readonly #buffer: ArrayBuffer
+  readonly #isPooled: boolean
   #bytes: Uint8Array | undefined
 
   /** @internal Use `map`. */
-  constructor(calls: Native, base: number, skip: number, length: number, access: 'read' | 'write') {
+  constructor(
+    calls: Native,
+    base: number,
+    skip: number,
+    length: number,
+    access: 'read' | 'write',
+    range?: AddressRange,
+  ) {
     this.#calls = calls
     this.#base = base
     this.#extent = skip + length
     this.length = length
     this.access = access
-    this.#buffer = calls.view(base + skip, length)
-    this.#bytes = new Uint8Array(this.#buffer)
+    this.#isPooled = range !== undefined
+    this.#bytes = range
+      ? new Uint8Array(range.buffer, base + skip - range.base, length)
+      : new Uint8Array(calls.view(base + skip, length))
   }
 
   /** The mapped memory. After `close` this throws; see `CloseOptions` for arrays over it. */
@@ -128,12 +139,13 @@ export class Mapping implements Disposable {
    */
   close(options?: CloseOptions): void {
     if (!this.#bytes) return
+    const buffer = this.#bytes.buffer as ArrayBuffer
     this.#bytes = undefined
     // Length 0 means that the buffer was transferred. Then another buffer still reaches the memory.
-    const moved = this.#buffer.byteLength === 0
-    if (!moved && options?.detach === false && isMainThread && this.#replaceByZeros())
-      unreachable.register(this.#buffer, [this.#calls, this.#base, this.#extent])
-    else if (!moved && detach(this.#buffer)) this.#calls.munmap(this.#base, this.#extent)
+    if (this.#isPooled || buffer.byteLength === 0) this.#replaceByZeros()
+    else if (options?.detach === false && isMainThread && this.#replaceByZeros())
+      unmapWhenCollected(this.#calls, buffer, this.#base, this.#extent)
+    else if (detach(buffer)) this.#calls.munmap(this.#base, this.#extent)
     else this.#replaceByZeros()
   }
 
@@ -189,26 +201,31 @@ export function map(fd: number, options: MapOptions = {}): Mapping {
     )
   }
   const skip = offset % calls.pageSize
-  const base = mapPages(calls, fd, offset - skip, skip + length, access)
+  const extent = skip + length
+  // Also for a pooled mapping: a file that cannot be mapped must fail here, where it leaves no gap in the pool.
+  const base = mapPages(calls, fd, offset - skip, extent, access)
+  const mapAt = (address: number): boolean =>
+    calls.mmap(address, extent, protectionReadWrite, flagsFor(calls, access) | mapFixed, fd, offset - skip) !== -1
+  let unpooled: Mapping | undefined
   try {
-    return new Mapping(calls, base, skip, length, access)
-  } catch (error) {
-    calls.munmap(base, skip + length)
-    throw error
+    const place = options.pooled ? mapInPool(calls, extent, mapAt) : undefined
+    if (place !== undefined) return new Mapping(calls, place.address, skip, length, access, place.range)
+    unpooled = new Mapping(calls, base, skip, length, access)
+    return unpooled
+  } finally {
+    if (unpooled === undefined) calls.munmap(base, extent)
   }
 }
 
+const flagsFor = (calls: Native, access: 'read' | 'write'): number =>
+  access === 'write' ? mapShared : mapPrivate | calls.constants.noReserve
+
 function mapPages(calls: Native, fd: number, offset: number, length: number, access: 'read' | 'write'): number {
-  let base: number
-  if (access === 'write') {
-    base = calls.mmap(0, length, protectionReadWrite, mapShared, fd, offset)
-  } else {
-    // Writable, because a write to read-only memory would end the process.
-    base = calls.mmap(0, length, protectionReadWrite, mapPrivate | calls.constants.noReserve, fd, offset)
-    // The system may limit writable memory (vm.overcommit_memory=2, ulimit -d), but not read-only memory.
-    if (base === -1 && errnoName(calls.errno()) === 'ENOMEM') {
-      base = calls.mmap(0, length, protectionRead, mapShared, fd, offset)
-    }
+  // Writable also for `read`, because a write to read-only memory would end the process.
+  let base = calls.mmap(0, length, protectionReadWrite, flagsFor(calls, access), fd, offset)
+  // The system may limit writable memory (vm.overcommit_memory=2, ulimit -d), but not read-only memory.
+  if (base === -1 && access === 'read' && errnoName(calls.errno()) === 'ENOMEM') {
+    base = calls.mmap(0, length, protectionRead, mapShared, fd, offset)
   }
   if (base !== -1) return base
   const code = errnoName(calls.errno())

@@ -8,9 +8,9 @@ import { type Node, startNode } from '../node.js'
 import { version } from '../version.js'
 import type { Command, CommandContext, Output } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
-import { adaptHeapGrowth } from './heap-growth.js'
 import { nodeCount, planMachine } from './machine-plan.js'
 import { MachineRun } from './machine-run.js'
+import { prepareServerProcess } from './server-process.js'
 import { commandAt, startSummary } from './start-summary.js'
 import { onStopSignal } from './stop-signals.js'
 
@@ -46,7 +46,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
     else process.exit(exitCode.failed)
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
-  adaptHeapGrowth()
+  prepareServerProcess()
   node = await startUnlessStopped({ ...nodeConfig, killDemoNode: parent?.killDemoNode }, stopped, out)
   if (node === undefined) return exitCode.ok
   if (isReloadDue) reload()

@@ -1,4 +1,5 @@
 import type { Mapping } from '@caskade/mmap'
+import { isProcessDedicated } from '../dedicated-process.js'
 import type { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 
@@ -14,7 +15,7 @@ export function mapWhole(
 ): Mapping | undefined {
   if (size === 0) return undefined
   try {
-    return mmap.map(file.fd, { access, length: size })
+    return mmap.map(file.fd, { access, length: size, pooled: isProcessDedicated() })
   } catch (error) {
     if (error instanceof mmap.MmapError) return undefined
     throw error

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
+import { isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError } from '../errors.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
@@ -266,7 +267,8 @@ class NodeSegmentFile implements SegmentFile {
     const isLarge = this.#released >= closedLaterBytesMin
     if (this.#mapping !== undefined) unmap(this.#mapping)
     this.#mapping = undefined
-    this.#file.close(isLarge)
+    // Closing a small file can wait for a busy disk too.
+    this.#file.close(isLarge || isProcessDedicated())
   }
 
   /** On Linux fdatasync covers what was stored through mappings; POSIX promises that only of msync. */

@@ -117,7 +117,10 @@ export interface AppendFile {
 export interface ReadFile {
   readonly path: string
   readonly size: number
-  /** The whole file, if it is mapped. Valid until `close`; never returned to a caller of the engine. */
+  /**
+   * The whole file, if it is mapped. Valid until `close`; never returned to a caller of the engine. Its `buffer` may have other
+   * files too: mind `byteOffset`, and post no part of it to a thread, which would copy them all.
+   */
   readonly mapping: Uint8Array | undefined
   /** Copies `length` bytes from `offset` to `target[start]`; throws when the file is shorter. */
   read(target: Uint8Array, start: number, length: number, offset: number): void

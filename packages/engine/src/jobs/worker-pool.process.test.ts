@@ -52,6 +52,21 @@ test('a thread without work ends, and the next job starts another', async () => 
   await runner.stop()
 })
 
+test('in a server a thread without work stays, and does not keep the process alive', async () => {
+  const from = (path: string) => JSON.stringify(new URL(path, import.meta.url).href)
+  const program = `
+    import { dedicateProcess } from ${from('../dedicated-process.js')}
+    import { resultOf } from ${from('./job-runner.js')}
+    import { WorkerPool } from ${from('./worker-pool.js')}
+    dedicateProcess()
+    const pool = new WorkerPool(new URL(${from(script.href)}), undefined, 1)
+    await resultOf(pool.runner('background', 'auto'), ${JSON.stringify(job)})
+    // A timer of the pool would come before this one.
+    setTimeout(() => console.log(String(pool.size)), 20)`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])
+  expect(stdout).toBe('1\n')
+})
+
 test('many stores share a few threads, and each gets its answers in order', async () => {
   const pool = new WorkerPool(script, answerJob, 1000)
   const runners = Array.from({ length: 50 }, () => pool.runner('writers', 'auto'))

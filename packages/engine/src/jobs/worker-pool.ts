@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError, type ErrorCode } from '../errors.js'
 import { clearTimeout, inNextTurn, setTimeout } from '../real-timers.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
@@ -56,8 +57,8 @@ interface Thread {
 }
 
 /**
- * The threads that run the background jobs of all stores in a process. They are started when needed and end when idle.
- * Small jobs run in place while there is no thread.
+ * The threads that run the background jobs of all stores in a process. They are started when needed and end when idle,
+ * except in a server. Small jobs run in place while there is no thread.
  */
 export class WorkerPool {
   readonly #script: URL | string
@@ -169,7 +170,7 @@ export class WorkerPool {
     const { runner } = thread
     thread.runner = undefined
     thread.worker.unref()
-    thread.idle = setTimeout(() => this.#end(thread), this.#idleMs).unref()
+    if (!isProcessDedicated()) thread.idle = setTimeout(() => this.#end(thread), this.#idleMs).unref()
     this.#dispatch(thread.lane)
     runner?.answer(answer)
   }
