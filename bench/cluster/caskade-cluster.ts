@@ -61,12 +61,12 @@ export interface CaskadeCluster extends MeasuredCluster {
 }
 
 /** Waits until each partition has all its copies, and nothing is about to change. */
-export async function settled(ask: CaskadeCluster['facts']): Promise<NodeFacts[]> {
+export async function settled(ask: CaskadeCluster['facts'], quietMs = 2000): Promise<NodeFacts[]> {
   const start = performance.now()
   for (let quietSince = start; ; await delay(200)) {
     const facts = await ask()
     if (facts.some(({ isSettled }) => !isSettled)) quietSince = performance.now()
-    else if (performance.now() - quietSince > 2000) return facts
+    else if (performance.now() - quietSince > quietMs) return facts
     if (performance.now() - start > 120_000) throw new Error('the nodes have not shared the partitions')
   }
 }
@@ -96,7 +96,7 @@ export async function startCaskadeCluster(
   const connect: MeasuredCluster['connect'] = (port, load) =>
     load.isHttp ? new HttpClient(httpPortBeside(port), load) : new RespClient(port, load)
   if (kind !== 'strong') await first.put('buckets/key:', { kind, n: 3, r: 2, w: 2, rule: 'lww' })
-  await fill({ leaders, connect })
+  if (keys > 0) await fill({ leaders, connect })
   return {
     leaders,
     anywhere,

@@ -12,6 +12,7 @@ const setBytes = Buffer.from(
 )
 /** The key and value of `setBytes`, which are those of an MSET too. */
 const pairStart = '*3\r\n$3\r\nSET\r\n'.length
+const pairBytes = setBytes.subarray(pairStart)
 const waitBytes = Buffer.from('*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n')
 const getDigitsEnd = getBytes.length - 2
 const setDigitsEnd = setBytes.length - 2 - valueBytes - `\r\n$${valueBytes}\r\n`.length
@@ -46,7 +47,7 @@ export function chooseFrom(keys: Int32Array, distribution: Distribution): NextKe
 
 /** What a client sends. */
 export interface Load {
-  /** So many operations at once. The next ones follow when all of them are answered. */
+  /** So many operations at once. */
   pipeline: number
   next: NextKey
   /** The share of reads. The others are writes. */
@@ -57,20 +58,20 @@ export interface Load {
   isHttp?: boolean
 }
 
-/** A client that has one pipeline under way, or none. */
+/** A client sends each pipeline when it is due. Only a `RespClient` can have more than one under way. */
 export abstract class LoadClient {
   /** Microseconds from when a pipeline was due to its last reply. */
   readonly latencies: number[] = []
+  /** The part of each that passed before it was sent. */
+  readonly lateness: number[] = []
   done = 0
   written = 0
   failure = ''
   /** Called after each pipeline. */
   onFree = () => {}
   protected readonly load: Load
-  #dueMs = 0
-  #isBusy = false
-  /** When the pipelines were due that wait for the one under way. */
-  readonly #late: number[] = []
+  /** When the pipelines under way were due. */
+  readonly #dueMs: number[] = []
 
   constructor(load: Load) {
     this.load = load
@@ -81,21 +82,14 @@ export abstract class LoadClient {
   abstract close(): void
 
   due(atMs: number): void {
-    if (this.#isBusy) {
-      this.#late.push(atMs)
-      return
-    }
-    this.#isBusy = true
-    this.#dueMs = atMs
+    this.#dueMs.push(atMs)
+    this.lateness.push((performance.now() - atMs) * 1000)
     this.send()
   }
 
   protected answered(): void {
-    this.latencies.push((performance.now() - this.#dueMs) * 1000)
+    this.latencies.push((performance.now() - this.#dueMs.shift()!) * 1000)
     this.done += this.load.pipeline
-    this.#isBusy = false
-    const lateMs = this.#late.shift()
-    if (lateMs !== undefined) this.due(lateMs)
     this.onFree()
   }
 
@@ -103,7 +97,7 @@ export abstract class LoadClient {
   async stop(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.onFree = () => {
-        if (!this.#isBusy) resolve()
+        if (this.#dueMs.length === 0) resolve()
       }
       this.onFree()
     })
@@ -111,21 +105,29 @@ export abstract class LoadClient {
   }
 }
 
+/** All connections read into this, which spares a buffer and a stream event for each reply. */
+const received = Buffer.alloc(1 << 16)
+
 /** A connection to a server that speaks the Redis protocol. */
 export class RespClient extends LoadClient {
   readonly #socket: Socket
   readonly #waits: boolean
-  readonly #out: Buffer
-  #missing = 0
-  #rest: Buffer = Buffer.alloc(0)
+  #out: Buffer
+  /** For each pipeline under way: the replies that have not come yet. */
+  readonly #missing: number[] = []
+  /** The beginning of a reply. */
+  #rest: Buffer | undefined
 
   /** `waits`: a pipeline with writes ends with `WAIT 1 1000`, so that a replica has them too. */
   constructor(port: number, load: Load, waits = false) {
     super(load)
-    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true })
+    const callback = (length: number): boolean => {
+      this.#receive(length)
+      return true
+    }
+    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: { buffer: received, callback } })
     this.#waits = waits
     this.#out = Buffer.alloc(load.pipeline * setBytes.length + waitBytes.length)
-    this.#socket.on('data', (chunk) => this.#receive(chunk))
   }
 
   protected send(): void {
@@ -136,37 +138,41 @@ export class RespClient extends LoadClient {
     for (let i = 0; i < pipeline; i++) {
       const isRead = Math.random() < reads
       const start = at
-      at += (isRead ? getBytes : setBytes).copy(out, at, isTogether ? pairStart : 0)
+      const command = isRead ? getBytes : isTogether ? pairBytes : setBytes
+      out.set(command, at)
+      at += command.length
       writeDigits(out, start + (isRead ? getDigitsEnd : setDigitsEnd) - (isTogether ? pairStart : 0), next())
       if (isRead) continue
       writeNoise(out, at - 2 - valueBytes)
       this.written++
     }
-    this.#missing = isTogether ? 1 : pipeline
-    if (this.#waits && this.written > writtenBefore) {
-      at += waitBytes.copy(out, at)
-      this.#missing++
-    }
-    // The socket may still need the bytes: the next pipeline is written after all replies.
+    const waits = this.#waits && this.written > writtenBefore
+    if (waits) at += waitBytes.copy(out, at)
+    this.#missing.push((isTogether ? 1 : pipeline) + Number(waits))
     this.#socket.write(out.subarray(0, at))
+    // The socket still needs the bytes that the system has not taken.
+    if (this.#socket.writableLength > 0) this.#out = Buffer.alloc(out.length)
   }
 
-  #receive(chunk: Buffer): void {
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+  #receive(count: number): void {
+    const bytes = this.#rest === undefined ? received : Buffer.concat([this.#rest, received.subarray(0, count)])
+    const length = count + (this.#rest?.length ?? 0)
     let at = 0
-    for (;;) {
-      const lineEnd = bytes.indexOf(10, at) + 1
-      if (lineEnd === 0) break
-      let end = lineEnd
-      if (bytes[at] === 0x24 && bytes[at + 1] !== 0x2d) end += Number(bytes.toString('latin1', at + 1, lineEnd - 2)) + 2
-      if (end > bytes.length) break
+    while (at < length) {
+      let lineEnd = at + 1
+      let number = 0
+      for (; lineEnd < length && bytes[lineEnd] !== 13; lineEnd++) number = (10 * number + bytes[lineEnd]! - 48) | 0
+      lineEnd += 2
+      const end = bytes[at] === 0x24 && bytes[at + 1] !== 0x2d ? lineEnd + number + 2 : lineEnd
+      if (end > length) break
       if (bytes[at] === 0x2d) this.failure = bytes.toString('latin1', at, lineEnd - 2)
       if (bytes[at] === 0x3a && bytes[at + 1] === 0x30) this.failure = 'no replica has a write after a second'
       at = end
-      this.#missing--
+      if (--this.#missing[0]! > 0) continue
+      this.#missing.shift()
+      this.answered()
     }
-    this.#rest = bytes.subarray(at)
-    if (this.#missing === 0) this.answered()
+    this.#rest = at < length ? Buffer.from(bytes.subarray(at, length)) : undefined
   }
 
   close(): void {
@@ -219,8 +225,8 @@ export class HttpClient extends LoadClient {
 }
 
 /**
- * Lets pipelines be due at a constant rate, on one client after the other, however fast the servers are. Returns what
- * ends it.
+ * Lets pipelines be due at a constant rate, on one client after the other, however fast the servers are. They are sent once
+ * a millisecond, so that the sender sleeps in between. Returns what ends it.
  */
 export function openLoop(clients: readonly LoadClient[], pipelinesPerSecond: number): () => void {
   const startMs = performance.now()
@@ -233,9 +239,11 @@ export function openLoop(clients: readonly LoadClient[], pipelinesPerSecond: num
       clients[count++ % clients.length]!.due(dueMs)
     }
   }
-  for (const client of clients) client.onFree = poll
   const timer = setInterval(poll, 1)
-  return () => clearInterval(timer)
+  return () => {
+    clearInterval(timer)
+    poll()
+  }
 }
 
 /** Each client always has a pipeline under way. */

@@ -12,6 +12,7 @@ import { startRedisCluster } from './redis-cluster.js'
 import {
   cpuUsOfRound,
   forSeconds,
+  latencyFigures,
   load,
   type Round,
   runRound,
@@ -22,7 +23,10 @@ import {
 } from './rounds.js'
 
 const { options, report, progress, save } = startBench('cluster', {
-  rows: option.someOf(['leaders', 'any', 'open', 'transaction', 'fixed-rate', 'cluster-http', 'http'], 'see above'),
+  rows: option.someOf(
+    ['leaders', 'any', 'open', 'transaction', 'latency', 'fixed-rate', 'cluster-http', 'http'],
+    'see above',
+  ),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -33,8 +37,9 @@ const { options, report, progress, save } = startBench('cluster', {
   connections: option.count(16, 'for each node'),
   distributions: option.someOf(['uniform', 'zipfian'], 'of the keys; with zipfian, most operations are for few'),
   kinds: option.someOf(['strong', 'multi-master'], 'of buckets; multi-master has R=W=2, and the latest write wins'),
-  rate: option.amount(10_000, 'operations a second of fixed-rate'),
-  rateSeconds: option.amount(60, 'of fixed-rate'),
+  rate: option.amount(10_000, 'operations a second of fixed-rate, and of latency without batches'),
+  batchRate: option.amount(50_000, 'operations a second of latency in batches of 16'),
+  rateSeconds: option.amount(60, 'of each row of latency and fixed-rate'),
   peers: option.someOf<string>(['redis-cluster', 'etcd', 'node-http'], 'to compare with'),
   alone: option.flag('without peers'),
   against: option.checkout('which takes turns too'),
@@ -56,7 +61,7 @@ const wants = (...some: typeof rows) => some.some((row) => rows.includes(row))
 const isOwn = ({ name }: Subject) => name === 'caskade'
 const isRelease = (subject: Subject) => isOwn(subject) || subject.name === 'against'
 
-function reportRound({ bench, subject }: Trial, round: Round): void {
+function reportRound({ bench, subject, way }: Trial, round: Round): void {
   const [p50Us, p99Us, p999Us] = round.percentilesUs
   report({
     bench,
@@ -69,6 +74,7 @@ function reportRound({ bench, subject }: Trial, round: Round): void {
     cpuUsPerOp: rounded(cpuUsOfRound(round)),
     mainUsPerOp: rounded(round.mainUs),
     rssBytes: round.rssBytes,
+    ...(way.perSecond !== undefined && latencyFigures(round)),
     // Each write goes to two more nodes.
     ...(round.frames > 0 && { recordsPerFrame: rounded((2 * round.writes) / round.frames) }),
   })
@@ -167,6 +173,16 @@ async function measureTransaction(subject: Subject): Promise<void> {
   await compare(trials)
 }
 
+async function measureLatency(subjects: readonly Subject[]): Promise<void> {
+  for (const [pipeline, perSecond] of [[1, rate] as const, [16, options.batchRate] as const])
+    for (const subject of subjects.filter(({ name }) => name !== 'etcd')) {
+      const trial = { bench: `cluster-latency-p${pipeline}`, subject, way: { pipeline, connections, perSecond } }
+      progress(`${trial.bench}: ${subject.name}`)
+      await load(subject.cluster, trial.way, forSeconds(Math.max(seconds, options.warmUp / 2)))
+      reportRound(trial, await runRound(subject.cluster, trial.way, forSeconds(rateSeconds)))
+    }
+}
+
 /** A minute at this rate would not fill one memtable. So the servers are told to compact, one after the other. */
 async function measureFixedRate(subjects: readonly Subject[]): Promise<void> {
   for (const subject of subjects) {
@@ -243,13 +259,18 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   await subjects.addReleases(nodes, 'strong')
   const releases = [...subjects.all]
   const redisSetup = '3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes'
-  if (nodes === 3 && (hasRespRows || wants('fixed-rate')) && hasPeer('redis-cluster', 'redis-server', redisSetup))
+  if (
+    nodes === 3 &&
+    (hasRespRows || wants('latency', 'fixed-rate')) &&
+    hasPeer('redis-cluster', 'redis-server', redisSetup)
+  )
     await subjects.add('redis-cluster', startRedisCluster(keys))
   if (nodes === 3 && hasRespRows && hasPeer('etcd', options.etcd, '3 nodes'))
     await subjects.add('etcd', startEtcdCluster(options.etcd, keys))
   await measureLongRun('cluster-long-run', subjects.all)
   await warmUp(releases, { pipeline: 16, connections })
   if (hasRespRows) await measureStrong(subjects.all)
+  if (wants('latency')) await measureLatency(subjects.all)
   if (wants('fixed-rate')) await measureFixedRate(subjects.all)
   if (wants('transaction')) await measureTransaction(releases[0]!)
   if (wants('cluster-http')) await measureHttp('cluster-http', releases, bare.all)
@@ -277,5 +298,5 @@ if (kinds.includes('strong') && wants('http')) {
   await measureHttp('http', subjects.all, bare.all)
 }
 
-const isHttp = rows.every((row) => row.endsWith('http'))
-save(settings, nodes > 3 ? `${nodes}` : isHttp ? 'http' : !kinds.includes('strong') && 'multi-master')
+const part = ['http', 'latency'].find((name) => rows.every((row) => row.endsWith(name)))
+save(settings, nodes > 3 ? `${nodes}` : (part ?? (!kinds.includes('strong') && 'multi-master')))

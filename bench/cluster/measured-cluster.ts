@@ -41,7 +41,7 @@ export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage
   rssBytes: Math.max(...servers.map((server) => server.rssBytes())),
 })
 
-export const allKeys = (keys: number) => Int32Array.from({ length: keys }, (_, number) => number)
+export const allKeys = (keys: number): Int32Array => new Int32Array(keys).map((_, number) => number)
 
 /** Asks the node at this port as a cluster client does. For each leader, the keys of its slots. */
 export async function leadersAt(askedPort: number, keys: number): Promise<Target[]> {

@@ -2,15 +2,20 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { pathToFileURL } from 'node:url'
+import { residentBytes } from '../runner/usage.js'
 
 // `program`: the directory of the compiled server, which may be that of another release.
 const [program, options, peerPort] = process.argv.slice(2)
 const load = (...paths: string[]) =>
   import(pathToFileURL(paths.map((path) => `${program}/${path}`).find(existsSync)!).href)
 const { startNode }: typeof import('@caskade/server') = await load('index.js')
-const { adaptHeapGrowth } = await load('cli/heap-growth.js', 'heap-growth.js')
+const { adaptHeapGrowth, prepareServerProcess = adaptHeapGrowth } = await load(
+  'cli/server-process.js',
+  'cli/heap-growth.js',
+  'heap-growth.js',
+)
 // What `caskade server` does with its defaults, but on free ports.
-adaptHeapGrowth()
+prepareServerProcess()
 const node = await startNode({ ...JSON.parse(options!), respPort: 0, httpPort: 0, peerPort: Number(peerPort) })
 
 export interface NodeFacts {
@@ -18,6 +23,8 @@ export interface NodeFacts {
   cpuUs: number
   mainThreadUs: number
   rssBytes: number
+  /** The part of that which is not mapped files. */
+  anonymousBytes: number
   /** Each partition has all its copies, and no change is under way. */
   isSettled: boolean
   framesSent: number
@@ -29,6 +36,8 @@ export interface NodeFacts {
   /** Rises by one with each record that its store writes. */
   sequence: number
   compactions: number
+  /** Of the statistics of its store. */
+  details: Readonly<Record<string, number>>
 }
 
 export interface Order {
@@ -71,12 +80,14 @@ function facts(): NodeFacts {
     cpuUs: user + system,
     mainThreadUs: Number.parseInt(readFileSync('/proc/self/schedstat', 'latin1'), 10) / 1000,
     rssBytes: process.memoryUsage.rss(),
+    anonymousBytes: residentBytes().anonymous,
     isSettled: isSettled === true && topology!.moves.length === 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
     leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
     member: node.partitions?.node.strong?.self ?? 0,
     leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
     sequence,
+    details,
     compactions: details['lsm.compactions']!,
   }
 }
@@ -84,7 +95,7 @@ function facts(): NodeFacts {
 async function fillStore(keys: number, version: number): Promise<void> {
   const { ownedRecords } = await import('./scale-records.js')
   const { member } = facts()
-  const isOwned = node.partitions!.node.topology!.target.map((owners) => owners.includes(member))
+  const isOwned = node.partitions?.node.topology?.target.map((owners) => owners.includes(member)) ?? [true]
   await node.store.ingest(ownedRecords(keys, isOwned, version))
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { inTurns, sum } from '../runner/index.js'
+import { inTurns, rounded, sum } from '../runner/index.js'
 import { chooseFrom, closedLoop, type Distribution, type LoadClient, openLoop } from './cluster-load.js'
+import { type MachineUse, watchMachine } from './machine-use.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 
 export interface Subject {
@@ -57,6 +58,10 @@ export interface Round {
   readonly writes: number
   readonly opsPerSec: number
   readonly percentilesUs: readonly [p50: number, p99: number, p999: number]
+  readonly maxUs: number
+  /** How long after it was due a pipeline was sent. */
+  readonly lateP99Us: number
+  readonly machine: MachineUse
   readonly mainUs: number
   readonly threadsUs: number
   readonly rssBytes: number
@@ -65,24 +70,38 @@ export interface Round {
 
 export async function runRound(cluster: MeasuredCluster, way: Way, during: () => Promise<unknown>): Promise<Round> {
   const before = await cluster.usage()
+  const machineUse = watchMachine()
   const startMs = performance.now()
   const clients = await load(cluster, way, during)
   const tookMs = performance.now() - startMs
+  const machine = machineUse()
   const after = await cluster.usage()
   const n = sum(clients.map(({ done }) => done))
   const latencies = Float64Array.from(clients.flatMap((client) => client.latencies)).sort()
-  const percentile = (share: number) => Math.round(latencies[Math.floor(latencies.length * share)]!)
+  const lateness = Float64Array.from(clients.flatMap((client) => client.lateness)).sort()
+  const percentile = (share: number, all = latencies) => Math.round(all[Math.floor(all.length * share)]!)
   const mainUs = (after.mainUs - before.mainUs) / n
   return {
     n,
     writes: sum(clients.map(({ written }) => written)),
     opsPerSec: (n / tookMs) * 1000,
     percentilesUs: [percentile(0.5), percentile(0.99), percentile(0.999)],
+    maxUs: Math.round(latencies.at(-1)!),
+    lateP99Us: percentile(0.99, lateness),
+    machine,
     mainUs,
     threadsUs: Math.max(0, (after.cpuUs - before.cpuUs) / n - mainUs),
     rssBytes: after.rssBytes,
     frames: (after.frames ?? 0) - (before.frames ?? 0),
   }
+}
+
+/** The row of an open loop, with what tells whether its latency is that of the servers. */
+export function latencyFigures(round: Round): Record<string, number> {
+  const { opsPerSec, percentilesUs, maxUs, lateP99Us, machine } = round
+  const [p50Us, p99Us, p999Us] = percentilesUs
+  const serverCores = rounded((cpuUsOfRound(round) * opsPerSec) / 1e6)
+  return { opsPerSec: Math.round(opsPerSec), p50Us, p99Us, p999Us, maxUs, lateP99Us, serverCores, ...machine }
 }
 
 /**

@@ -4,34 +4,66 @@ import { partitionOfSlot } from '@caskade/cluster'
 import { hybridTimeOf } from '@caskade/engine'
 import { diskBytes, rounded, sum } from '../runner/index.js'
 import { type CaskadeCluster, type NodeProcess, settled } from './caskade-cluster.js'
-import { closedLoop, keyOf } from './cluster-load.js'
+import { chooseFrom, closedLoop, keyOf } from './cluster-load.js'
+import type { Target } from './measured-cluster.js'
 import type { NodeFacts } from './node-process-main.js'
+import { forSeconds, latencyFigures, runRound } from './rounds.js'
 import { slotOfNumber } from './scale-records.js'
 
 export const connectionsPerNode = 8
-export const pipeline = 16
 
 const below = (count: number) => Math.floor(Math.random() * count)
 const secondsSince = (startMs: number) => rounded((performance.now() - startMs) / 1000)
-const growth = (before: readonly NodeFacts[], after: readonly NodeFacts[], field: 'cpuUs' | 'sequence') =>
-  sum(after.map((facts, i) => facts[field] - before[i]![field]))
+const growth = (
+  before: readonly NodeFacts[],
+  after: readonly NodeFacts[],
+  field: 'cpuUs' | 'mainThreadUs' | 'sequence',
+) => sum(after.map((facts, i) => facts[field] - before[i]![field]))
 
 /** Of all programs on this machine. */
 const loopbackBytes = () => Number(/lo: *(\d+)/.exec(readFileSync('/proc/net/dev', 'latin1'))![1])
 
-/** Each client goes to one node, with random keys that are led there. */
-export async function measureLoad(cluster: CaskadeCluster, keys: number, seconds: number) {
-  const before = await settled(cluster.facts)
-  const clients = before.flatMap(({ member, leaders }, i) => {
-    const next = () => {
-      for (;;) {
-        const number = below(keys)
-        if (leaders[partitionOfSlot(slotOfNumber(number), leaders.length)] === member) return number
-      }
-    }
-    const connect = () => cluster.connect(cluster.processes[i]!.ports.resp, { pipeline, next, reads: 0.7 })
-    return leaders.includes(member) ? Array.from({ length: connectionsPerNode }, connect) : []
+/** For each node that leads some of the keys, their numbers. */
+async function leadersOf({ processes, facts }: CaskadeCluster, keys: number): Promise<Target[]> {
+  const nodes = await settled(facts, 200)
+  const { leaders } = nodes[0]!
+  const led = nodes.map((): number[] => [])
+  const ofPartition = leaders.map((leader) => led[nodes.findIndex(({ member }) => member === leader)]!)
+  for (let number = 0; number < keys; number++)
+    ofPartition[partitionOfSlot(slotOfNumber(number), leaders.length)]!.push(number)
+  return led.flatMap((numbers, i) =>
+    numbers.length === 0 ? [] : { port: processes[i]!.ports.resp, keys: Int32Array.from(numbers) },
+  )
+}
+
+export async function measureLatency(
+  cluster: CaskadeCluster,
+  keys: number,
+  perSecond: number,
+  seconds: number,
+): Promise<object> {
+  const leaders = await leadersOf(cluster, keys)
+  const way = { pipeline: 16, connections: connectionsPerNode * leaders.length, perSecond }
+  return latencyFigures(await runRound({ ...cluster, leaders }, way, forSeconds(seconds)))
+}
+
+/** Each client goes to one node, with random keys that are led there. A load of the same length warms up. */
+export async function measureLoad(
+  cluster: CaskadeCluster,
+  keys: number,
+  pipeline: number,
+  seconds: number,
+): Promise<object> {
+  await runLoad(cluster, keys, pipeline, seconds)
+  return runLoad(cluster, keys, pipeline, seconds)
+}
+
+async function runLoad(cluster: CaskadeCluster, keys: number, pipeline: number, seconds: number): Promise<object> {
+  const clients = (await leadersOf(cluster, keys)).flatMap((target) => {
+    const load = { pipeline, next: chooseFrom(target.keys, 'uniform'), reads: 0.7 }
+    return Array.from({ length: connectionsPerNode }, () => cluster.connect(target.port, load))
   })
+  const before = await cluster.facts()
   const [startMs, bytesBefore] = [performance.now(), loopbackBytes()]
   closedLoop(clients)
   await delay(seconds * 1000)
@@ -43,6 +75,7 @@ export async function measureLoad(cluster: CaskadeCluster, keys: number, seconds
     keys,
     opsPerSec: Math.round(n / secondsSince(startMs)),
     cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / n),
+    mainUsPerOp: rounded(growth(before, after, 'mainThreadUs') / n),
     networkBytesPerOp: Math.round((loopbackBytes() - bytesBefore) / n),
     rssBytes: Math.max(...after.map(({ rssBytes }) => rssBytes)),
     clientsWithErrors: clients.filter(({ failure }) => failure !== '').length,
@@ -62,7 +95,7 @@ async function readSome({ ports }: NodeProcess, keys: number, count: number): Pr
 
 /** Each node builds the tables of its own partitions. The records pass through no journal and no compaction. */
 export async function measureFill({ processes, facts }: CaskadeCluster, keys: number) {
-  const before = await settled(facts)
+  const before = await (processes.length > 1 ? settled(facts) : facts())
   const disk = () => sum(processes.map(({ directory }) => diskBytes(directory)))
   const startMs = performance.now()
   const fill = { keys, version: hybridTimeOf(Date.now()) }
@@ -80,7 +113,7 @@ export async function measureFill({ processes, facts }: CaskadeCluster, keys: nu
     seconds,
     cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / keys),
     diskBytes: disk(),
-    // All three copies.
+    // All copies.
     tableBytesPerKey: rounded(sum(processes.map(({ directory }) => diskBytes(directory, '.sst'))) / keys),
   }
 }

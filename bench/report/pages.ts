@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describeRun, type Results, type Row, readResults, root } from './results.js'
+import { sizeFiguresPath, withSizeFigures } from './size-figures.js'
 import { rates, type Table, tables } from './tables.js'
 
 export const pagePaths: string[] = ['docs/operations/benchmarks.md', 'README.md'].map((path) => join(root, path))
@@ -91,6 +92,7 @@ export const withFigures = (page: string, results: Results): string =>
 
 export function writePages(): void {
   for (const path of pagePaths) writeFileSync(path, withFigures(readFileSync(path, 'utf8'), readResults()))
+  writeFileSync(sizeFiguresPath, withSizeFigures(readFileSync(sizeFiguresPath, 'utf8'), readResults()))
 }
 
 /** What the page says between the heading of a benchmark and its figures. */

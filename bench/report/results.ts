@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url'
 
 export const root: string = fileURLToPath(new URL('../../..', import.meta.url))
 const directory = join(root, 'bench/results')
+/** Saving a result may change it. */
+export const sizeFiguresFile = 'apps/server/src/cli/size-figures.ts'
 
 export interface Run {
   command: string
@@ -23,7 +25,8 @@ export type Results = Record<string, Run & { lines: Row[] }>
 function commit(): string {
   const git = (...args: string[]) => execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim()
   try {
-    const changed = git('status', '--porcelain', '--untracked-files=no', '--', '.', ':!bench/results', ':!*.md')
+    const written = [':!bench/results', ':!*.md', `:!${sizeFiguresFile}`]
+    const changed = git('status', '--porcelain', '--untracked-files=no', '--', '.', ...written)
     return git('rev-parse', '--short=12', 'HEAD') + (changed === '' ? '' : '+')
   } catch {
     return 'unknown'

@@ -19,6 +19,17 @@ const costs: Table = { bench: '', subject: '', cpuUs: 'processor time', bestPeer
 const rate: Table = { bench: '', opsPerSec: 'a second' }
 /** For a run without any peer. */
 export const rates: Table = { subject: '', ...rate }
+const latency: Table = {
+  ...rates,
+  p50Us: 'p50',
+  p99Us: 'p99',
+  p999Us: 'p99.9',
+  lateP99Us: 'sender late, p99',
+  serverCores: 'cores: servers',
+  senderCores: 'sender',
+  busyCores: 'all',
+  stolenPercent: '% stolen',
+}
 
 /** By the name of a result. A variant such as `cluster-10` that has no entry has the tables of its benchmark. */
 export const tables: Record<string, Table[]> = {
@@ -44,6 +55,9 @@ export const tables: Record<string, Table[]> = {
     { ...rate, diskRatio: 'disk for a live byte', diskRatioMax: 'at most' },
   ],
   compaction: [
+    { bench: '', subject: '', cpuUsPerRecord: 'processor time for a record' },
+    { bench: '', subject: '', openUs: 'until the first read' },
+    { only: /^compaction-/, bench: '', bestPeer: 'against', ratio: 'ratio' },
     {
       keys: 'keys',
       rewritesPerWrite: 'rewrites of a write',
@@ -62,9 +76,29 @@ export const tables: Record<string, Table[]> = {
   cluster: [
     { subject: '', ...rate, cpuUsPerOp: 'processor time', mainUsPerOp: 'main threads', p50Us: 'p50', p99Us: 'p99' },
     { bench: '', bestPeer: 'against', cpuRatio: 'ratio by processor time', ratio: 'by rate' },
+    latency,
+  ],
+  steady: [
+    { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
+    {
+      isSteady: 'steady',
+      rewritesPerWrite: 'rewrites of a write',
+      threadsUsPerOp: 'other threads, for an operation',
+      threadsUsPerRecord: 'for a written record',
+    },
+    {
+      memtableBytes: 'memtable',
+      rssBytes: 'memory, at most',
+      anonymousBytes: 'without mapped files',
+      tableBytes: 'tables',
+      diskBytes: 'disk, at most',
+    },
+    latency,
   ],
   scale: [
     { bench: '', keys: 'keys', cpuUsPerOp: 'processor time', networkBytesPerOp: 'network', rssBytes: 'largest node' },
+    { ...rate, mainUsPerOp: 'main threads' },
+    latency,
     { n: 'keys', tableBytesPerKey: 'tables for a key, all copies' },
     { n: 'keys of the restarted node', answersSeconds: 'until it answers' },
     { only: /copying/, n: 'records copied', opsPerSec: 'a second', cpuUsPerOp: 'processor time' },

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { methodOf, writePages } from '../report/pages.js'
 import { describeRun, saveResult, thisRun } from '../report/results.js'
 import { helpOf, type Options, option, parseOptions, type ValuesOf } from './options.js'
@@ -37,7 +38,9 @@ export function startBench<Own extends Options>(name: string, own: Own): Bench<V
   } catch (error) {
     refuse((error as Error).message)
   }
-  const run = thisRun([command, ...args].join(' '))
+  // Of a checkout only the name is saved: its path means nothing elsewhere.
+  const shown = args.map((arg, i) => (/^--(against|checkout)$/.test(args[i - 1] ?? '') ? basename(arg) : arg))
+  const run = thisRun([command, ...shown].join(' '))
   const lines: object[] = []
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
   process.on('exit', () => {

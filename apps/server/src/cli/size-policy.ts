@@ -1,16 +1,5 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
-
-/** Processor time, from the benchmarks. */
-const measured = {
-  /** Of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. Longest pipeline first. */
-  operation: [
-    { pipeline: 64, us: 9 },
-    { pipeline: 16, us: 12.7 },
-    { pipeline: 1, us: 40 },
-  ],
-  /** Of a flush or a compaction for each record that it writes. */
-  recordUs: 3.2,
-}
+import { measured } from './size-figures.js'
 
 /** How often compactions rewrite a write, by the number of records on a node: simulated over the engine's policy. */
 export const simulated: readonly (readonly [records: number, rewrites: number])[] = [
@@ -67,7 +56,10 @@ export function rewritesOf(nodeDataBytes: number): number {
 
 /** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
 export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
-  const { us } = measured.operation.find((each) => each.pipeline <= pipeline)!
+  const smallNodesUs =
+    pipeline < 16 ? measured.pipeline1Us : pipeline < 64 ? measured.pipeline16Us : measured.pipeline64Us
+  const tenfolds = Math.max(0, Math.log10(nodeDataBytes / simulatedRecordBytes / measured.nodeRecords))
+  const us = smallNodesUs + tenfolds * measured.tenfoldUs
   return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 

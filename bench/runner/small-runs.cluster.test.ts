@@ -1,0 +1,55 @@
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+import { withFigures } from '../report/pages.js'
+import { type Row, root, thisRun } from '../report/results.js'
+import { sizeFiguresOf } from '../report/size-figures.js'
+
+// The long benchmarks, so small that only the form of their results means something.
+
+async function run(folder: string, line: string, ...more: string[]): Promise<{ lines: Row[]; page: string }> {
+  const [name, ...args] = line.split(' ')
+  const path = fileURLToPath(new URL(`../${folder}/${name}-main.js`, import.meta.url))
+  const { stdout } = await promisify(execFile)(process.execPath, [path, ...args, ...more, '--json'])
+  // What JSON makes of NaN and Infinity.
+  expect(stdout).not.toContain('null')
+  const lines: Row[] = JSON.parse(`[${stdout.trim().split('\n')}]`)
+  return { lines, page: withFigures(`<!-- result ${name} --><!-- end -->`, { [name!]: { ...thisRun(line), lines } }) }
+}
+
+test('bench:steady gives its figures to the page and to `caskade size`', async () => {
+  const times = '--write-seconds 1 --mix-seconds 0.3 --rate-seconds 0.5'
+  const steady = await run('cluster', `steady --keys 20000 --memtable-mib 1 --rate 2000 ${times}`)
+  expect(steady.page).toMatch(/rewrites.*disk.*stolen/s)
+  expect(Object.keys(sizeFiguresOf({ steady }))).toEqual(['tenfoldUs', 'recordUs'])
+})
+
+test('bench:scale gives its figures to the page and to `caskade size`', async () => {
+  const scale = await run('cluster', 'scale --nodes 4 --keys 2000 --seconds 0.2 --rate 1000 --loads-only')
+  expect(scale.page).toMatch(/main threads.*stolen/s)
+  expect(Object.keys(sizeFiguresOf({ 'scale-10': scale }))).toHaveLength(4)
+}, 400_000)
+
+test('bench:cluster shows latencies with the state of the sender and the machine', async () => {
+  const rates = '--rate 500 --batch-rate 2000 --rate-seconds 0.5 --seconds 0.1'
+  const { page } = await run(
+    'cluster',
+    `cluster --rows latency --alone --keys 1000 --compactions 0 --warm-up 0 ${rates}`,
+  )
+  expect(page).toMatch(/late.*stolen.*latency, pipeline 1 .*latency, pipeline 16 /s)
+})
+
+test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
+  const sizes = '--flush-writes 10000 --reopen-keys 1000 --rounds 1'
+  const { page } = await run(
+    'engine',
+    `compaction --rows jobs,reopen ${sizes}`,
+    '--db-bench',
+    'absent-db-bench',
+    '--against',
+    root,
+  )
+  for (const row of ['flush', 'merge', 'reopen', 'reopen-unflushed'])
+    expect(page).toMatch(RegExp(`\\| ${row} \\| against \\| \\*\\*`))
+})
