@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 
-const program = fileURLToPath(new URL('testing/pool-process.js', import.meta.url))
+const program = fileURLToPath(new URL('./testing/pool-process.js', import.meta.url))
 const sound = { wrongBytes: 0, staleBytes: 0, files: 1, isGivenBack: true }
 const onLinux = test.runIf(process.platform === 'linux')
 

@@ -4,6 +4,7 @@ import { isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError, type ErrorCode } from '../errors.js'
 import { clearTimeout, inNextTurn, setTimeout } from '../real-timers.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
+import { countSharedMemory } from './shared-memory.js'
 
 /** How a thread is started: jobs arrive at `port`, and each is answered there with a `JobAnswer`. */
 export interface ThreadStart {
@@ -297,7 +298,8 @@ class PooledRunner implements JobRunner {
     const answer = this.#answer
     if (answer === undefined) return
     this.#answer = undefined
-    const { callback } = this.#jobs.shift()!
+    const { job, callback } = this.#jobs.shift()!
+    if (isProcessDedicated()) countSharedMemory([job, answer.result])
     if (this.#onStopped !== undefined) {
       callback(stoppedError(), undefined)
       this.#onStopped()

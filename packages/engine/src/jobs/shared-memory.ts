@@ -1,0 +1,25 @@
+/** Smaller buffers are flags. */
+const countedBytesMin = 4096
+
+const counterparts = new WeakMap<SharedArrayBuffer, Buffer>()
+
+/**
+ * Makes V8 count the shared buffers in a job or its result. It frees them only in a full collection, but begins none for their
+ * sake, and with pooled mappings little else does. So each gets a plain buffer of its size that lives as long. That one is
+ * never written, and so takes addresses rather than memory.
+ */
+export function countSharedMemory(data: unknown): void {
+  if (typeof data !== 'object' || data === null) return
+  if (!ArrayBuffer.isView(data)) {
+    for (const part of Object.values(data)) countSharedMemory(part)
+    return
+  }
+  if (data.byteLength < countedBytesMin) return
+  const { buffer } = data
+  if (!(buffer instanceof SharedArrayBuffer) || counterparts.has(buffer)) return
+  try {
+    counterparts.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
+  } catch {
+    // No addresses are left. The job does not depend on this.
+  }
+}
