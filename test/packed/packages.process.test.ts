@@ -140,6 +140,12 @@ test.each(['esm', 'cjs'])(
     expect(stderr).not.toMatch(/warning/i)
     const { stdout } = await run(process.execPath, [program], { env })
     expect(stdout).toBe('true true\n')
+    for (const { name, install, command } of cells(runtimes, 0).slice(1)) {
+      install()
+      const other = await run(command[0], [...command.slice(1), program], { env })
+      // Only Node is sure to tell of its threads.
+      expect(other.stdout, name).toMatch(name.startsWith('Node') ? /^true true\n$/ : /^true \w+\n$/)
+    }
   },
 )
 
