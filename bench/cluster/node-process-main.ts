@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { pathToFileURL } from 'node:url'
 import { residentBytes } from '../runner/usage.js'
+import type { DirectWrites } from './direct-writes.js'
 
 // `program`: the directory of the compiled server, which may be that of another release.
 const [program, options, peerPort] = process.argv.slice(2)
@@ -44,6 +45,7 @@ export interface Order {
   profile?: string | undefined
   /** See `ownedRecords`. */
   fill?: { keys: number; version: number }
+  write?: DirectWrites
   /** A member that is dead. */
   remove?: number
   /** Begins a flush, and then a compaction of all tables. */
@@ -95,7 +97,7 @@ function facts(): NodeFacts {
 async function fillStore(keys: number, version: number): Promise<void> {
   const { ownedRecords } = await import('./scale-records.js')
   const { member } = facts()
-  const isOwned = node.partitions?.node.topology?.target.map((owners) => owners.includes(member)) ?? [true]
+  const isOwned = node.partitions!.node.topology!.target.map((owners) => owners.includes(member))
   await node.store.ingest(ownedRecords(keys, isOwned, version))
 }
 
@@ -104,9 +106,10 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, remove, compact }: Order) => {
+process.on('message', async ({ profile, fill, write, remove, compact }: Order) => {
   if (compact) void node.store.flush().then(() => node.store.compactRange())
   if (fill !== undefined) await fillStore(fill.keys, fill.version)
+  if (write !== undefined) await (await import('./direct-writes.js')).writeDirectly(node.store, write)
   if (remove !== undefined) await removeMember(remove)
   if (profile !== undefined) await toggleProfile(profile)
   process.send!(facts())

@@ -17,7 +17,7 @@ export const slotOfNumber = (number: number): number =>
   highSlots[Math.floor(number / blockKeys)]! ^ lowSlots[number % blockKeys]!
 
 /** Half of each does not compress. They are the same in all processes. */
-const makeValues = () =>
+export const makeValues = (): Buffer[] =>
   Array.from({ length: 1 << 16 }, (_, i) => {
     const value = Buffer.allocUnsafe(valueBytes).fill('{"name":"a field of a record","state":"active"}   ')
     value.set(

@@ -83,7 +83,7 @@ async function runLoad(cluster: CaskadeCluster, keys: number, pipeline: number, 
 }
 
 /** Reads so many random keys through a node. Waits for partitions without a leader, and throws if a key is absent. */
-async function readSome({ ports }: NodeProcess, keys: number, count: number): Promise<void> {
+export async function readSome({ ports }: NodeProcess, keys: number, count: number): Promise<void> {
   const read = async (key: string): Promise<void> => {
     const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/kv/${key}`)
     const text = await response.text()
@@ -95,7 +95,7 @@ async function readSome({ ports }: NodeProcess, keys: number, count: number): Pr
 
 /** Each node builds the tables of its own partitions. The records pass through no journal and no compaction. */
 export async function measureFill({ processes, facts }: CaskadeCluster, keys: number) {
-  const before = await (processes.length > 1 ? settled(facts) : facts())
+  const before = await settled(facts)
   const disk = () => sum(processes.map(({ directory }) => diskBytes(directory)))
   const startMs = performance.now()
   const fill = { keys, version: hybridTimeOf(Date.now()) }
@@ -113,7 +113,7 @@ export async function measureFill({ processes, facts }: CaskadeCluster, keys: nu
     seconds,
     cpuUsPerOp: rounded(growth(before, after, 'cpuUs') / keys),
     diskBytes: disk(),
-    // All copies.
+    // All three copies.
     tableBytesPerKey: rounded(sum(processes.map(({ directory }) => diskBytes(directory, '.sst'))) / keys),
   }
 }

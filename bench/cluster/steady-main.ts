@@ -1,11 +1,10 @@
 import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { option, rounded, startBench } from '../runner/index.js'
+import { option, rounded, startBench, timed } from '../runner/index.js'
 import { startCaskadeCluster } from './caskade-cluster.js'
 import { allKeys } from './measured-cluster.js'
 import { forSeconds, latencyFigures, load, runRound } from './rounds.js'
 import { keysMax } from './scale-records.js'
-import { measureFill } from './scale-run.js'
 import { type Cycle, isSteady, rewritesPerWrite, totalOf } from './steady-cycles.js'
 import { SteadyRun } from './steady-run.js'
 
@@ -49,10 +48,12 @@ const config = {
 
 progress('fill')
 await using empty = await startCaskadeCluster(1, 0, config)
-report({ bench: 'steady-fill', subject, ...(await measureFill(empty, keys)) })
 const cluster = { ...empty, leaders: [{ port: empty.leaders[0]!.port, keys: allKeys(keys) }] }
 
-const run = new SteadyRun(cluster)
+const run = new SteadyRun(cluster.processes[0]!, keys, memtableBytes)
+const filling = await timed(() => run.fill())
+report({ bench: 'steady-fill', subject, n: keys, seconds: rounded(filling.us / 1e6) })
+
 const cycles: Cycle[] = []
 const startMs = performance.now()
 const seconds = (): number => (performance.now() - startMs) / 1000
@@ -95,7 +96,7 @@ const open = await runRound(cluster, { ...way, perSecond: rate }, forSeconds(rat
 report({ bench: 'steady-latency-p16', subject, ...latencyFigures(open) })
 
 const settings = {
-  caskade: 'a node alone, defaults (durability os); filled with ingest()',
+  caskade: 'a node alone, defaults (durability os)',
   records: '12-byte keys, 100-byte values of which half compresses',
   load: `${way.connections} clients, pipeline ${way.pipeline}, uniform, 70 % reads`,
 }

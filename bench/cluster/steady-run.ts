@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { diskBytes } from '../runner/index.js'
-import type { CaskadeCluster, NodeProcess } from './caskade-cluster.js'
-import type { NodeFacts } from './node-process-main.js'
-import { load } from './rounds.js'
+import type { NodeProcess } from './caskade-cluster.js'
+import type { NodeFacts, Order } from './node-process-main.js'
+import { readSome } from './scale-run.js'
 import type { Cycle } from './steady-cycles.js'
 
 /** Level 0 is compacted when it has so many tables. */
@@ -18,12 +18,21 @@ const memtablesBegun = (facts: NodeFacts): number => count(facts, 'flushes') + c
 export class SteadyRun {
   /** The highest that were seen. */
   readonly peaks = { rssBytes: 0, anonymousBytes: 0, diskBytes: 0 }
-  readonly #cluster: CaskadeCluster
   readonly #node: NodeProcess
+  readonly #keys: number
+  /** Writes between two looks at the node: a small part of a memtable. */
+  readonly #stepWrites: number
 
-  constructor(cluster: CaskadeCluster) {
-    this.#cluster = cluster
-    this.#node = cluster.processes[0]!
+  constructor(node: NodeProcess, keys: number, memtableBytes: number) {
+    this.#node = node
+    this.#keys = keys
+    this.#stepWrites = Math.ceil(memtableBytes / 2048)
+  }
+
+  /** In the order of the keys, so that each record is compacted only once. */
+  async fill(): Promise<void> {
+    await this.#node.order({ write: { first: 0, count: this.#keys } })
+    await readSome(this.#node, this.#keys, 100)
   }
 
   /** Call before the first cycle. */
@@ -58,17 +67,19 @@ export class SteadyRun {
   }
 
   async #writeUntil(memtables: number): Promise<void> {
-    const way = { pipeline: 256, connections: 4, reads: 0 }
-    await load(this.#cluster, way, () => this.#until((facts) => memtablesBegun(facts) >= memtables))
+    await this.#until((facts) => memtablesBegun(facts) >= memtables, {
+      write: { keys: this.#keys, count: this.#stepWrites },
+    })
   }
 
   #settle(): Promise<NodeFacts> {
     return this.#until((facts) => count(facts, 'memtables') === 1 && count(facts, 'debtBytes') === 0)
   }
 
-  async #until(isDone: (facts: NodeFacts) => boolean): Promise<NodeFacts> {
+  /** Repeats the order meanwhile. */
+  async #until(isDone: (facts: NodeFacts) => boolean, order?: Order): Promise<NodeFacts> {
     const { peaks } = this
-    for (; ; await delay(100)) {
+    for (; ; await (order === undefined ? delay(200) : this.#node.order(order))) {
       const facts = await this.#node.ask()
       peaks.rssBytes = Math.max(peaks.rssBytes, facts.rssBytes)
       peaks.anonymousBytes = Math.max(peaks.anonymousBytes, facts.anonymousBytes)
