@@ -25,7 +25,7 @@ MessagePort.prototype.postMessage = function (message, ...rest) {
   postMessage.call(this, message, ...rest)
 }
 
-const store = await openStore(process.argv[1], { memtableBytes: 8 << 20 })
+const store = await openStore(process.argv[1], { memtableBytes: 64 << 20, segmentGrowth: 1024 })
 const value = Buffer.alloc(100_000)
 await store.put(Buffer.from('first'), value)
 gc()
@@ -37,10 +37,11 @@ fs.closeSync = (fd) => {
   if (fs.readlinkSync('/proc/self/fd/' + fd).includes('.log')) found.blockingCloses++
   closeSync(fd)
 }
-for (let i = 0; i < 2500; i++) {
-  await store.put(Buffer.from('key' + (i % 100)), value)
-  if (i % 500 === 0) await store.deleteRange({ prefix: Buffer.from('key1') })
-  if (i % 50 === 0) await new Promise(setImmediate)
+// Each flush maps a new segment of 64 MiB.
+for (let i = 0; i < 8; i++) {
+  await store.put(Buffer.from('key' + i), value)
+  await store.deleteRange({ prefix: Buffer.from('key1') })
+  await store.flush()
 }
 await store.compactRange()
 await store.close()
