@@ -17,7 +17,6 @@ export class CommandBatch {
   readonly ends = new Int32Array(batchMax)
   /** Start and end of the key of each command. */
   readonly #keys = new Int32Array(2 * batchMax)
-  readonly #partitions = new Int32Array(batchMax)
 
   /** Returns what follows the batch; `command`: there may be more commands. */
   fill(parser: RespParser, bytes: Buffer, end: number): Parsed {
@@ -50,22 +49,15 @@ export class CommandBatch {
     const strong = partitions?.node.strong
     const { bytes } = this.args[0]!
     let keys = 0
-    let writes = 0
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       // Arguments of an inline command are in another buffer.
       if (args.count < 2 || args.bytes !== bytes) continue
-      if (strong !== undefined) {
-        const partition = partitions!.of(bytes, args.start(1), args.end(1))
-        if (!strong.isLeader(partition)) continue
-        // Most commands with only a key are reads.
-        if (args.count > 2) this.#partitions[writes++] = partition
-      }
+      if (strong?.isLeader(partitions!.of(bytes, args.start(1), args.end(1))) === false) continue
       this.#keys[2 * keys] = args.start(1)
       this.#keys[2 * keys + 1] = args.end(1)
       keys++
     }
-    strong?.prefetch(this.#partitions, writes)
     store.prefetch(bytes, this.#keys, keys)
   }
 }

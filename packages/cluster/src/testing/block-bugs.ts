@@ -19,7 +19,7 @@ export const blockBugs: Record<string, StrongBug> = {
     'Object.assign(owner, changes);',
   ),
   'a block is answered before it is synced': following("config.durability === 'machine'", 'false'),
-  'a refused entry counts as taken': leading('isRefused?.has(entry.partition)', 'false'),
+  'a refused entry counts as taken': leading('isRefused?.has(ring.partition(serial))', 'false'),
   'the answer to a block of an earlier process counts': leading(' || boot !== this.#parts.boot', ''),
   'one answer to a block commits it': leading('taken.filter(this.#hasMajority)', 'taken'),
   'a block names no exceptions': following('!exceptions.has(partition)', 'true'),

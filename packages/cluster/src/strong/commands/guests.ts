@@ -60,8 +60,8 @@ const diskRetryMs = 1
 const guestBytesMax = 64 << 20
 /** So many commands wait for the transactions of a partition. Others are refused: they would have to wait for too long. */
 const heldMax = 1000
-/** The partitions of the next commands of a message. */
-const prefetched = new Int32Array(32)
+/** So many commands of a message are prefetched together. */
+const prefetchedMax = 32
 
 /**
  * Runs the commands of all nodes in the partitions that this node leads, and keeps their replies until the entries are
@@ -108,9 +108,7 @@ export class Guests {
     const commands: PassedCommand[] = []
     while (reader.remaining > 0) {
       commands.push(readCommand(reader))
-      if (commands.length < prefetched.length && reader.remaining > 0) continue
-      for (let i = 0; i < commands.length; i++) prefetched[i] = commands[i]!.partition
-      this.#strong.prefetch(prefetched, commands.length)
+      if (commands.length < prefetchedMax && reader.remaining > 0) continue
       this.#host.prefetch?.(commands)
       for (const passed of commands) this.#runGuest(from, passed, refused)
       while (commands.length > 0) commands.pop()

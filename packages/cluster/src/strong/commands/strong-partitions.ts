@@ -547,11 +547,6 @@ export class StrongPartitions implements ColdReceiver {
     return this.#leaders[partition] === this.#options.self
   }
 
-  /** See `StrongNode.prefetch`. */
-  prefetch(partitions: Int32Array, count: number): void {
-    this.#node.prefetch(partitions, count)
-  }
-
   /**
    * The store for a command that runs where it is parsed, if this node leads its partition and no earlier command is in its
    * way. Otherwise the command must be submitted. Call `endHere` when it has run, before anything else.

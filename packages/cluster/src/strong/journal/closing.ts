@@ -85,7 +85,9 @@ export class Closing {
   }
 
   /** Of the first entry that is not committed. */
-  nextTime({ journal, commit }: Owner): number {
+  nextTime(owner: Owner): number {
+    const { journal, commit } = owner
+    if (commit < journal.last) owner.unpack()
     return commit < journal.last ? journal.entry(commit + 1)!.time : Number.POSITIVE_INFINITY
   }
 }

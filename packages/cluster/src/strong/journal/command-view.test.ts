@@ -45,8 +45,7 @@ test('a command reads what entries have written that are not committed, and depe
   const write = (text: string, value: string) => {
     view.begin(owner, pending, 0)
     view.putSync(key(text), key(value))
-    const entry = view.entry(1)
-    pending.expect(owner, entry)
+    const entry = view.seal(owner.journal.last + 1, 1, owner.commit).keep()
     owner.journal.append(entry, owner.journal.last)
   }
   const look = (text: string) => {

@@ -21,11 +21,11 @@ import {
   writtenAtOf,
 } from '@caskade/engine'
 import { kindOf, tagIs } from '@caskade/engine/internal'
-import type { NumberedEntry } from './entry.js'
+import type { SealedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
 import type { Owner } from './owner.js'
-import { keyText, type PendingWrites } from './pending-writes.js'
+import { keyText, type PendingFinder } from './pending-writes.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /** The store as a command sees it. Its writes return the version that the records will have. */
@@ -134,7 +134,7 @@ export class CommandView implements PartitionStore {
   #ownEnd = 0
   readonly #cursor = new WriteCursor()
   #owner: Owner | undefined
-  #pending: PendingWrites | undefined
+  #pending: PendingFinder | undefined
   nowMs = 0
   /** Of everything that the command writes. */
   version = 0
@@ -144,7 +144,6 @@ export class CommandView implements PartitionStore {
   #locks: Locks | undefined
   /** The command has met this lock: it must not have any effect, and runs again later. */
   blocked: OpenRecord | undefined
-  #openTransactions: Locks | undefined
   /** It has written hidden records. */
   wroteHidden = false
   /** It has put a record of a user, and may still be refused. */
@@ -235,12 +234,11 @@ export class CommandView implements PartitionStore {
   }
 
   /** `time`: that of the owner. */
-  begin(owner: Owner, pending: PendingWrites | undefined, wallMs: number, locks?: Locks, time = owner.time): void {
+  begin(owner: Owner, pending: PendingFinder | undefined, wallMs: number, locks?: Locks, time = owner.time): void {
     this.#owner = owner
     this.#pending = pending
     this.#locks = locks?.isAny ? locks : undefined
     this.blocked = undefined
-    this.#openTransactions = locks
     this.wroteHidden = false
     this.addsValues = false
     this.isUnfinished = false
@@ -273,8 +271,13 @@ export class CommandView implements PartitionStore {
   }
 
   /** The next entry of the journal, with the writes. */
-  entry(term: number): NumberedEntry {
-    return this.#writes.entry(this.#owner!, term, this.version, this.wroteHidden)
+  seal(number: number, term: number, commit: number): SealedEntry {
+    const { sealed } = this.#writes
+    sealed.partition = this.partition
+    sealed.number = number
+    sealed.term = term
+    sealed.time = this.version
+    return this.#writes.seal(commit, this.wroteHidden)
   }
 
   /** Forgets the writes and the effect. */
@@ -368,6 +371,7 @@ export class CommandView implements PartitionStore {
 
   /** Each once. */
   unappliedKeys(): Uint8Array[] {
+    this.#owner!.unpack()
     const { journal, commit } = this.#owner!
     const keys = new Set<string>()
     const add = (cursor: WriteCursor) => {
@@ -494,7 +498,7 @@ export class CommandView implements PartitionStore {
 
   /** Whether the transaction has not ended yet. */
   isOpen(record: OpenRecord): boolean {
-    return this.#openTransactions!.isOpen(record)
+    return this.#owner!.locks!.isOpen(record)
   }
 
   /** The command ends a transaction, and writes only what this one has locked. */

@@ -1,4 +1,4 @@
-import { entryHeaderBytes, paddedBytes } from './block-format.js'
+import { type EntryHeader, entryHeaderBytes, paddedBytes } from './block-format.js'
 
 /** All writes of one command in a partition. A leader numbers its entries; each is applied whole, or never. */
 export interface Entry {
@@ -11,31 +11,32 @@ export interface Entry {
 }
 
 /**
- * The entry of a command, at its leader. It lies in memory that it shares with others, as an entry of a block
- * (block-format.ts). Its writes are from `start` to `end`.
+ * The entry of a command, at its leader. It lies at a multiple of 8 in memory that it shares with others, as an entry of a
+ * block (block-format.ts). The bytes stay, but the object is used again for the next command.
  */
+export class SealedEntry implements EntryHeader {
+  partition = 0
+  number = 0
+  term = 0
+  time = 0
+  bytes: Uint8Array = new Uint8Array()
+  start = 0
+  end = 0
+
+  keep(): NumberedEntry {
+    return new NumberedEntry(this.term, this.time, this.bytes, this.start, this.end)
+  }
+}
+
+/** Such an entry as an object of its own. Its writes are from `start` to `end`, after the header with its number. */
 export class NumberedEntry implements Entry {
-  readonly partition: number
-  readonly number: number
   readonly term: number
   readonly time: number
   readonly bytes: Uint8Array
   readonly start: number
   readonly end: number
-  /** The leader sets it when a majority has taken its block. Later answers then need not look at the partition. */
-  isCommitted = false
 
-  constructor(
-    partition: number,
-    number: number,
-    term: number,
-    time: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ) {
-    this.partition = partition
-    this.number = number
+  constructor(term: number, time: number, bytes: Uint8Array, start: number, end: number) {
     this.term = term
     this.time = time
     this.bytes = bytes
@@ -50,11 +51,6 @@ export class NumberedEntry implements Entry {
 
   get to(): number {
     return this.from + paddedBytes(this.end - this.from)
-  }
-
-  /** Whether it lies right after the other one. */
-  follows(other: NumberedEntry): boolean {
-    return this.bytes === other.bytes && this.from === other.to
   }
 
   /** Makes a view, which costs more than the entry itself. `WriteCursor.beginEntry` and `writesLength` need none. */
@@ -74,5 +70,7 @@ export interface EntryId {
 
 export const noEntry: EntryId = { number: 0, term: 0 }
 
+export const entryOverheadBytes = 32
+
 /** Roughly: limits how much one message contains. */
-export const entryBytes = (entry: Entry): number => 32 + writesLength(entry)
+export const entryBytes = (entry: Entry): number => entryOverheadBytes + writesLength(entry)

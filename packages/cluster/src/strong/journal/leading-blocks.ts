@@ -1,23 +1,28 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
-import { entryBytes, type NumberedEntry } from './entry.js'
+import { entryOverheadBytes, type SealedEntry } from './entry.js'
+import type { EntryRing } from './entry-ring.js'
 import type { Leading } from './leading.js'
-import type { Flow, Office, Progress } from './office.js'
+import type { Office } from './office.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
-import { prefetchForEntries } from './owner-prefetch.js'
+import type { OwnerTurns } from './owner-turns.js'
+import { column, lineLength } from './partition-table.js'
+import type { Flow, Progress } from './progress.js'
 import type { Block, Took } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
 /** After so many times `retryMs`, an answer to a block is of no use any more. */
 const answerPatience = 20
 
+/** So many lists of lanes are shared. */
+const groupsMax = 256
+
 interface SentBlock {
   readonly number: number
   readonly sentAtMs: number
-  readonly entries: readonly NumberedEntry[]
-  /** Of the follower, for each entry. A later term has the same one only if this node has led without a pause. */
-  readonly progress: readonly Progress[]
+  /** Their serials in the ring. */
+  readonly entries: readonly number[]
 }
 
 interface UnansweredBlock extends SentBlock {
@@ -25,6 +30,8 @@ interface UnansweredBlock extends SentBlock {
   /** It says that these are committed, but for the partitions in `uncommitted`. */
   readonly told: readonly SentBlock[]
   readonly uncommitted: readonly number[]
+  /** Neither this block nor a later one needs an entry before this one. */
+  readonly oldest: number
   isOverdue: boolean
 }
 
@@ -39,8 +46,7 @@ class Lane {
   readonly member: MemberNumber
   readonly flow: Flow
   /** Of the next block. */
-  entries: NumberedEntry[] = []
-  progress: Progress[] = []
+  entries: number[] = []
   bytes = 0
   /** The number of the last block, and of the last one that the follower was told to apply. */
   last = 0
@@ -62,7 +68,7 @@ const none: readonly never[] = []
  * in one block for each turn, and answers once. Nobody looks at these partitions one by one.
  *
  * Blocks are never repeated. They keep the same `Progress` as `Leading`, so whenever something is refused or late, it is
- * enough to touch the partition: `Leading` goes on from there.
+ * enough to touch the partition: `Leading` goes on from there. So a block has the only deadline of its packed entries.
  */
 export class LeadingBlocks {
   /** All members understand blocks. */
@@ -71,51 +77,98 @@ export class LeadingBlocks {
   readonly #data: OwnerData
   readonly #leading: Leading
   readonly #owners: readonly (Owner | undefined)[]
-  /** The partition is looked at when the turn ends. */
-  readonly #touch: (owner: Owner) => void
+  readonly #turns: Pick<OwnerTurns, 'touch' | 'close'>
+  readonly #ring: EntryRing
   readonly #lanes: Lane[] = []
+  /** By packed partition: the lanes of its other owners. Partitions with the same owners share a list. */
+  readonly #groupOf: (readonly Lane[])[] = []
+  readonly #groups: (readonly Lane[])[] = []
   readonly #writer = new ByteWriter()
   /** Followers have taken these in this turn, and they were not committed yet. */
-  #taken: NumberedEntry[] = []
+  #taken: number[] = []
 
   constructor(
     parts: StrongParts,
     data: OwnerData,
     leading: Leading,
     owners: readonly (Owner | undefined)[],
-    touch: (owner: Owner) => void,
+    turns: Pick<OwnerTurns, 'touch' | 'close'>,
   ) {
     this.#parts = parts
     this.#data = data
     this.#leading = leading
     this.#owners = owners
-    this.#touch = touch
+    this.#turns = turns
+    this.#ring = parts.table.ring
   }
 
-  /** Adds the newest entry of a partition to the blocks of its followers. False: the partition must be looked at too. */
-  add(owner: Owner, entry: NumberedEntry): boolean {
-    const office = owner.office!
-    if (!this.isOn || owner.commit < office.first) return false
-    const { config, storage, now } = this.#parts
-    const { progress, first, row } = office
-    const bytes = entryBytes(entry)
-    let added = 0
-    for (let i = 0; i < progress.length; i++) {
-      const each = progress[i]!
-      const { flow } = each
-      const isLevel = each.next === entry.number && each.has >= first && each.losses === 0
-      if (!isLevel || each.snapshot !== undefined || flow.bytes >= config.messageBytes) continue
-      const lane = this.#laneOf(each.member) ?? this.#addLane(each)
-      lane.entries.push(entry)
-      lane.progress.push(each)
-      lane.bytes += bytes
-      flow.bytes += bytes
-      each.next++
-      each.sentAtMs = now.monotonicMs
-      added++
+  /** Adds the entry of a command to the journal, and to the blocks of the followers. See `Leading.append`. */
+  add(owner: Owner, entry: SealedEntry, id: number, deadlineMs: number): void {
+    const wasPacked = this.#parts.table.isPacked(entry.partition)
+    const isPacked = !this.#leading.view.wroteHidden && (wasPacked || this.#pack(owner))
+    if (!isPacked || this.#data.reserveTime(entry.time) > 0) {
+      this.#leading.append(entry, id, deadlineMs)
+      if (!this.#addUnpacked(owner, entry)) this.#turns.touch(owner)
+      return
     }
-    const needsSync = config.durability === 'machine' || owner.termTicket > storage.syncedTicket
-    return added > 0 && added === progress.length && row.owners.length > 1 && !needsSync
+    const serial = this.#data.appendPacked(entry, id, deadlineMs)
+    const lanes = this.#groupOf[entry.partition]!
+    let added = 0
+    for (let i = 0; i < lanes.length; i++) if (this.#addTo(lanes[i]!, entry, serial, 0)) added++
+    if (added < lanes.length) this.#turns.touch(owner)
+    else if (!wasPacked) this.#turns.close(owner)
+  }
+
+  /** Packs the partition, if nothing waits in it, and the answers to blocks are all that its next entries need. */
+  #pack(owner: Owner): boolean {
+    const { self, storage, table } = this.#parts
+    const { partition, journal, commit } = owner
+    if (!this.isOn || owner.isTouched || commit < journal.last || storage.version === 1) return false
+    const { progress, first, row, reads, term } = owner.office!
+    if (this.#needsSync(owner) || owner.waits.length > 0 || reads.length > 0 || owner.locks!.isAny) return false
+    if (progress.length === 0 || progress.length !== row.owners.length - 1 || !row.owners.includes(self)) return false
+    for (const { member, flow } of progress)
+      if (!row.owners.includes(member) || !flow.isLevel(partition, commit + 1, first)) return false
+    while (this.#groupOf.length <= partition) this.#groupOf.push(none)
+    if (!areOf(this.#groupOf[partition]!, progress)) this.#groupOf[partition] = this.#groupFor(progress)
+    table.numbers[partition * lineLength + column.packedTerm] = term
+    return true
+  }
+
+  #groupFor(progress: readonly Progress[]): readonly Lane[] {
+    const known = this.#groups.find((lanes) => areOf(lanes, progress))
+    const group = known ?? progress.map((each) => this.#laneOf(each.member) ?? this.#addLane(each))
+    if (known === undefined && this.#groups.length < groupsMax) this.#groups.push(group)
+    return group
+  }
+
+  #needsSync({ termTicket }: Owner): boolean {
+    return this.#parts.config.durability === 'machine' || termTicket > this.#parts.storage.syncedTicket
+  }
+
+  /** False: the partition must be looked at too. */
+  #addUnpacked(owner: Owner, entry: SealedEntry): boolean {
+    const { progress, first, row } = owner.office!
+    if (!this.isOn || owner.commit < first || progress.length === 0) return false
+    const serial = this.#ring.add(entry)
+    let added = 0
+    for (const each of progress)
+      if (this.#addTo(this.#laneOf(each.member) ?? this.#addLane(each), entry, serial, first)) added++
+    return added === progress.length && row.owners.length > 1 && !this.#needsSync(owner)
+  }
+
+  /** False: the follower is not level (see `Flow.isLevel`), or too much is under way to it. */
+  #addTo(lane: Lane, { partition, number, start, end }: SealedEntry, serial: number, first: number): boolean {
+    const { config, now } = this.#parts
+    const { flow } = lane
+    if (!flow.isLevel(partition, number, first) || flow.bytes >= config.messageBytes) return false
+    const bytes = entryOverheadBytes + end - start
+    lane.entries.push(serial)
+    lane.bytes += bytes
+    flow.bytes += bytes
+    flow.newestBlock = lane.last + 1
+    flow.noteSent(partition, now.monotonicMs)
+    return true
   }
 
   #laneOf(member: MemberNumber): Lane | undefined {
@@ -130,14 +183,14 @@ export class LeadingBlocks {
     return lane
   }
 
-  #ownerOf({ partition }: NumberedEntry): Owner {
-    return this.#owners[partition]!
+  #ownerOf(serial: number): Owner {
+    return this.#owners[this.#ring.partition(serial)]!
   }
 
   /** `undefined`: the leadership in which the entry was made has ended. */
-  #officeOf(entry: NumberedEntry): Office | undefined {
-    const { office } = this.#ownerOf(entry)
-    return office?.term === entry.term ? office : undefined
+  #officeOf(serial: number): Office | undefined {
+    const { office } = this.#ownerOf(serial)
+    return office?.term === this.#ring.term(serial) ? office : undefined
   }
 
   // Answers
@@ -149,33 +202,47 @@ export class LeadingBlocks {
     const block = takeOut(lane, number)
     if (block === undefined) return
     const isRefused = refused.length === 0 ? undefined : new Set(refused)
-    const { entries, progress } = block
+    const ring = this.#ring
+    const { entries } = block
     for (let i = 0; i < entries.length; i++) {
-      const entry = entries[i]!
-      if (isRefused?.has(entry.partition)) {
-        this.#leading.onRefused(progress[i]!, entry.number)
-        this.#touch(this.#ownerOf(entry))
-        continue
-      }
-      this.#leading.noteHas(progress[i]!, entry.number, 0)
-      if (!entry.isCommitted) this.#taken.push(entry)
+      const serial = entries[i]!
+      if (isRefused?.has(ring.partition(serial))) this.#noteRefused(lane, number, serial)
+      else if (this.#noteHas(lane, number, serial, false) && !ring.isCommitted(serial)) this.#taken.push(serial)
     }
-    this.#noteApplied(block, applied)
+    this.#noteApplied(lane, block, applied)
+  }
+
+  #noteRefused({ member, flow }: Lane, block: number, serial: number): void {
+    const owner = this.#ownerOf(serial)
+    const progress = flow.counts(owner.partition, block) ? owner.office?.progressOf(member) : undefined
+    if (progress !== undefined) this.#leading.onRefused(progress, this.#ring.number(serial))
+    this.#turns.touch(owner)
+  }
+
+  /** Returns whether the answer counts. */
+  #noteHas({ member, flow }: Lane, block: number, serial: number, isApplied: boolean): boolean {
+    const partition = this.#ring.partition(serial)
+    const number = this.#ring.number(serial)
+    const applied = isApplied ? number : 0
+    const counts = flow.counts(partition, block)
+    if (!counts) this.#turns.touch(this.#ownerOf(serial))
+    else if (!flow.hasSnapshot(partition)) flow.noteHas(partition, number, applied)
+    else this.#leading.noteHas(this.#ownerOf(serial).office!.progressOf(member)!, number, applied)
+    return counts
   }
 
   /** The follower has applied only entries of which it was told. So if it has applied as many, it has applied them all. */
-  #noteApplied({ told, uncommitted }: UnansweredBlock, applied: number): void {
+  #noteApplied(lane: Lane, { told, uncommitted }: UnansweredBlock, applied: number): void {
     let count = 0
     for (const { entries } of told) count += entries.length
     if (uncommitted.length > 0 || applied !== count) this.#touchAll(told)
     else
-      for (const { entries, progress } of told)
-        for (let i = 0; i < entries.length; i++)
-          this.#leading.noteHas(progress[i]!, entries[i]!.number, entries[i]!.number)
+      for (const { number, entries } of told)
+        for (let i = 0; i < entries.length; i++) this.#noteHas(lane, number, entries[i]!, true)
   }
 
   #touchAll(blocks: readonly SentBlock[]): void {
-    for (const { entries } of blocks) for (const entry of entries) this.#touch(this.#ownerOf(entry))
+    for (const { entries } of blocks) for (const serial of entries) this.#turns.touch(this.#ownerOf(serial))
   }
 
   // Turns
@@ -185,35 +252,55 @@ export class LeadingBlocks {
     const taken = this.#taken
     if (taken.length === 0) return
     this.#taken = []
-    prefetchForEntries(this.#owners, taken)
     try {
       this.#data.applyEntries(taken.filter(this.#hasMajority))
     } finally {
-      for (const entry of taken) {
-        const owner = this.#ownerOf(entry)
-        if (owner.commit < entry.number || owner.isOpen) this.#touch(owner)
-      }
+      for (let i = 0; i < taken.length; i++) if (this.#needsLook(taken[i]!)) this.#turns.touch(this.#ownerOf(taken[i]!))
     }
   }
 
-  readonly #hasMajority = (entry: NumberedEntry): boolean => {
-    // Two followers may have taken it in the same turn.
-    if (entry.isCommitted) return false
-    const office = this.#officeOf(entry)
-    entry.isCommitted = office !== undefined && this.#leading.reachedEnd(this.#ownerOf(entry), office) >= entry.number
-    return entry.isCommitted
+  #needsLook(serial: number): boolean {
+    const { table } = this.#parts
+    const partition = this.#ring.partition(serial)
+    const isApplied = table.numbers[partition * lineLength + column.commit]! >= this.#ring.number(serial)
+    return !isApplied || (!table.isPacked(partition) && this.#ownerOf(serial).isOpen)
   }
 
-  /** Sends the blocks of this turn. Call it before the touched partitions are looked at: their messages must come later. */
+  readonly #hasMajority = (serial: number): boolean => {
+    // Two followers may have taken it in the same turn.
+    if (this.#ring.isCommitted(serial) || !this.#isReached(serial)) return false
+    this.#ring.markCommitted(serial)
+    return true
+  }
+
+  /** Rule 21. */
+  #isReached(serial: number): boolean {
+    const partition = this.#ring.partition(serial)
+    const number = this.#ring.number(serial)
+    if (this.#parts.table.numbers[partition * lineLength + column.packedTerm] !== this.#ring.term(serial)) {
+      const office = this.#officeOf(serial)
+      return office !== undefined && this.#leading.reachedEnd(this.#ownerOf(serial), office) >= number
+    }
+    const lanes = this.#groupOf[partition]!
+    let copies = 1
+    for (let i = 0; i < lanes.length; i++) if (lanes[i]!.flow.has(partition, number)) copies++
+    return 2 * copies > lanes.length + 1
+  }
+
+  /** Sends the blocks of this turn. Call it after `commit`, and before the touched partitions are looked at: their messages must come later. */
   send(): void {
     const { now, config } = this.#parts
     // Blocks that were sent until then have waited too long.
     const overdueMs = now.monotonicMs - config.retryMs
+    let needed = 0
     for (const lane of this.#lanes) {
       this.#noteOverdue(lane, overdueMs)
       const hasWaited = lane.untold.length > 0 && lane.untold[0]!.sentAtMs <= overdueMs
       if (lane.entries.length > 0 || hasWaited) this.#parts.sendToNode(lane.member, this.#nextBlock(lane, overdueMs))
+      const oldest = lane.unanswered.length > 0 ? lane.unanswered[0]!.oldest : oldestUntold(lane)
+      if (oldest !== undefined) needed = Math.max(needed, this.#ring.countFrom(oldest))
     }
+    this.#ring.keepNewest(needed)
   }
 
   #noteOverdue(lane: Lane, overdueMs: number): void {
@@ -229,7 +316,8 @@ export class LeadingBlocks {
 
   /** Rule 37: it also names the earlier blocks that are committed, and those that have waited too long, with exceptions. */
   #nextBlock(lane: Lane, overdueMs: number): Block {
-    const { entries, progress, bytes, untold, lastTold: after } = lane
+    const { entries, bytes, untold, lastTold: after } = lane
+    const oldest = oldestUntold(lane) ?? entries[0]!
     let uncommitted: readonly number[] = none
     let count = 0
     for (; count < untold.length; count++) {
@@ -238,37 +326,43 @@ export class LeadingBlocks {
         block.committed++
       if (block.committed === block.entries.length) continue
       if (block.sentAtMs > overdueMs) break
-      const partitions = block.entries.filter((entry) => !this.#isCommitted(entry)).map(({ partition }) => partition)
+      const partitions = block.entries
+        .filter((serial) => !this.#isCommitted(serial))
+        .map((serial) => this.#ring.partition(serial))
       uncommitted = [...new Set([...uncommitted, ...partitions])]
     }
     const told = count === 0 ? none : untold.splice(0, count)
     const number = ++lane.last
     const { boot, now } = this.#parts
     const sentAtMs = now.monotonicMs
-    if (entries.length > 0) untold.push({ number, sentAtMs, entries, progress, committed: 0 })
-    lane.unanswered.push({ number, sentAtMs, entries, progress, bytes, told, uncommitted, isOverdue: false })
+    if (entries.length > 0) untold.push({ number, sentAtMs, entries, committed: 0 })
+    lane.unanswered.push({ number, sentAtMs, entries, bytes, told, uncommitted, oldest, isOverdue: false })
     lane.lastTold = told.at(-1)?.number ?? after
     lane.entries = []
-    lane.progress = []
     lane.bytes = 0
     return { kind: 'block', boot, number, after, upTo: lane.lastTold, uncommitted, entries: this.#bytesOf(entries) }
   }
 
-  #bytesOf(entries: readonly NumberedEntry[]): Uint8Array {
+  #bytesOf(entries: readonly number[]): Uint8Array {
+    const ring = this.#ring
     const writer = this.#writer
     writer.clear()
     for (let first = 0, end = 1; first < entries.length; first = end++) {
-      while (end < entries.length && entries[end]!.follows(entries[end - 1]!)) end++
-      const { bytes, from } = entries[first]!
-      const { to } = entries[end - 1]!
+      while (end < entries.length && ring.follows(entries[end]!, entries[end - 1]!)) end++
+      const bytes = ring.bytes(entries[first]!)
+      const from = ring.from(entries[first]!)
+      const to = ring.to(entries[end - 1]!)
       if (end - first === entries.length) return bytes.subarray(from, to)
       writer.slice(bytes, from, to)
     }
     return writer.copy()
   }
 
-  #isCommitted(entry: NumberedEntry): boolean {
-    return entry.isCommitted || (this.#officeOf(entry) !== undefined && this.#ownerOf(entry).commit >= entry.number)
+  #isCommitted(serial: number): boolean {
+    const ring = this.#ring
+    if (ring.isCommitted(serial)) return true
+    const commit = this.#parts.table.numbers[ring.partition(serial) * lineLength + column.commit]!
+    return commit >= ring.number(serial) && this.#officeOf(serial) !== undefined
   }
 
   /** The monotonic time at which the turn must end even without any input. */
@@ -284,6 +378,11 @@ export class LeadingBlocks {
     return oldestMs + this.#parts.config.retryMs
   }
 }
+
+const oldestUntold = ({ untold }: Lane): number | undefined => (untold.length > 0 ? untold[0]!.entries[0] : undefined)
+
+const areOf = (lanes: readonly Lane[], progress: readonly Progress[]): boolean =>
+  lanes.length === progress.length && lanes.every(({ member }, i) => member === progress[i]!.member)
 
 const isInTime = ({ isOverdue }: UnansweredBlock) => !isOverdue
 

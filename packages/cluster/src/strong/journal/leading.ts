@@ -2,12 +2,14 @@ import { type Catalog, hybridTimeOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import { reachedByMajority } from '../../port/row.js'
 import { CommandView } from './command-view.js'
-import { entryBytes, type NumberedEntry, writesLength } from './entry.js'
-import { locksOf } from './locks.js'
-import type { Flow, Office, Progress } from './office.js'
+import { entryBytes, type SealedEntry, writesLength } from './entry.js'
+import { type Locks, locksOf } from './locks.js'
+import type { Office } from './office.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
 import { column, lineLength } from './partition-table.js'
+import { PendingKeys } from './pending-keys.js'
+import { Flow, Progress } from './progress.js'
 import { SnapshotSender } from './snapshot-sender.js'
 import type { StorePass } from './store-pass.js'
 import type { Lacks, Taken } from './strong-message.js'
@@ -44,6 +46,7 @@ export class Leading {
   /** The partition is looked at when the turn ends. */
   readonly #touch: (owner: Owner) => void
   readonly #view: CommandView
+  readonly #pending: PendingKeys
   /** Whose command runs. */
   #running: Owner | undefined
   /** The latest boot of other nodes whose machines went down. */
@@ -61,6 +64,7 @@ export class Leading {
     this.#parts = parts
     this.#data = data
     this.#pass = pass
+    this.#pending = new PendingKeys(parts.table)
     this.#view = new CommandView(
       parts.store.records,
       (partition) => parts.store.hiddenPrefix(partition),
@@ -79,11 +83,17 @@ export class Leading {
 
   /** The store for a command in this partition; `undefined` if this node cannot run it now. `end` must follow. */
   begin(owner: Owner): CommandView | undefined {
-    const { office } = owner
-    if (office === undefined || !serves(owner, office)) return undefined
-    if (office.pendingBytes > this.#parts.config.pendingBytesMax) return undefined
-    const wallMs = judgingMs(this.#parts, this.#parts.now.wallMs)
-    this.#view.begin(owner, office.pending, wallMs, locksOf(owner, this.#parts))
+    const { table, config, now } = this.#parts
+    const { partition } = owner
+    const line = partition * lineLength
+    let locks: Locks | undefined
+    if (!table.isPacked(partition)) {
+      const { office } = owner
+      if (office === undefined || !serves(owner, office) || office.pendingBytes > config.pendingBytesMax)
+        return undefined
+      locks = locksOf(owner, this.#parts)
+    } else if (table.numbers[line + column.packedBytes]! > config.pendingBytesMax) return undefined
+    this.#view.begin(owner, this.#pending, judgingMs(this.#parts, now.wallMs), locks, table.numbers[line + column.time])
     this.#running = owner
     return this.#view
   }
@@ -94,8 +104,8 @@ export class Leading {
     const { numbers } = table
     const line = partition * lineLength
     if (!(leases.heldClockMs(now) < numbers[line + column.readsUntilMs]!) && !this.#readsNow(owner)) return undefined
-    const isPending = numbers[line + column.commit] !== numbers[line + column.last]
-    if (isPending && owner.office!.pending.find(owner, source, start, end) !== undefined) return undefined
+    const pending = this.#pending
+    if (pending.mayHave(partition, source, start, end) && pending.find(owner, source, start, end)) return undefined
     if (this.#view.loader?.load(source, start, end) !== undefined) return undefined
     this.#view.begin(owner, undefined, judgingMs(this.#parts, now.wallMs), undefined, numbers[line + column.time])
     return this.#view
@@ -130,33 +140,43 @@ export class Leading {
     return this.#running!
   }
 
-  /**
-   * The command has run. The sink gets the answer. Returns its entry, if it wrote anything. If the storage throws, it
-   * wrote nothing, and gets no answer.
-   */
-  end(id: number, deadlineMs: number): NumberedEntry | undefined {
+  /** The command has run, and wrote nothing. The sink gets the answer. */
+  endRead(id: number, deadlineMs: number): void {
     const owner = this.running
-    const office = owner.office!
+    owner.forgetFindings()
+    owner.office!.reads.push(id, this.#view.seen, owner.journal.last, deadlineMs)
+  }
+
+  /** The command has run. Returns its entry, which is not in the journal yet. */
+  seal(): SealedEntry {
+    const owner = this.running
     const view = this.#view
-    if (!view.hasWritten) {
-      owner.forgetFindings()
-      office.reads.push(id, view.seen, owner.journal.last, deadlineMs)
-      return undefined
-    }
-    const { term } = office
+    const { numbers } = this.#parts.table
+    const line = owner.partition * lineLength
     view.derive()
-    const entry = view.entry(term)
-    const { number } = entry
-    office.pending.expect(owner, entry)
+    const term = Math.trunc(numbers[line + column.packedTerm]!) || owner.office!.term
+    const entry = view.seal(
+      Math.trunc(numbers[line + column.last]!) + 1,
+      term,
+      Math.trunc(numbers[line + column.commit]!),
+    )
+    this.#pending.expect(entry)
+    view.clear()
+    return entry
+  }
+
+  /** Adds that entry as an object. The sink gets the answer. If the storage throws, the command wrote nothing, and gets none. */
+  append(sealed: SealedEntry, id: number, deadlineMs: number): void {
+    const owner = this.running
+    const { number, term } = sealed
+    const entry = sealed.keep()
     this.#data.append(owner, entry)
-    if (view.wroteHidden) {
+    if (this.#view.wroteHidden) {
       owner.forgetFindings()
       owner.locks!.note(entry, number, owner.commit, this.#parts.now.monotonicMs)
     }
-    view.clear()
-    office.pendingBytes += writesLength(entry)
+    owner.office!.pendingBytes += writesLength(entry)
     owner.waits.push({ id, number, term, wrote: true, deadlineMs })
-    return entry
   }
 
   /** The command has failed, and wrote nothing. */
@@ -190,20 +210,13 @@ export class Leading {
     for (const each of office.progress) {
       if (followers.includes(each.member)) continue
       this.#endSnapshot(each)
-      setUnanswered(each, 0)
+      each.unanswered = 0
     }
     office.progress = office.progress.filter(({ member }) => followers.includes(member))
   }
 
   #flowTo(member: MemberNumber): Flow {
-    const flow = this.#flows.get(member) ?? {
-      bytes: 0,
-      takenAtMs: 0,
-      answerMs: 0,
-      heardAtMs: Number.NEGATIVE_INFINITY,
-      sending: new Set(),
-      queued: new Set(),
-    }
+    const flow = this.#flows.get(member) ?? new Flow()
     this.#flows.set(member, flow)
     return flow
   }
@@ -221,23 +234,11 @@ export class Leading {
     return wasSilent
   }
 
-  #progressOf({ journal }: Owner, office: Office, member: MemberNumber): Progress {
+  #progressOf(owner: Owner, office: Office, member: MemberNumber): Progress {
     let known = office.progressOf(member)
     if (known === undefined) {
-      known = {
-        member,
-        flow: this.#flowTo(member),
-        has: -1,
-        applied: 0,
-        next: journal.last,
-        unanswered: 0,
-        losses: 0,
-        commit: 0,
-        boot: 0,
-        sentAtMs: Number.NEGATIVE_INFINITY,
-        snapshot: undefined,
-        resume: undefined,
-      }
+      owner.unpack()
+      known = new Progress(member, owner.partition, this.#flowTo(member), owner.journal.last)
       office.progress = office.progress.concat(known)
     }
     return known
@@ -262,7 +263,7 @@ export class Leading {
     if (isLost) progress.losses++
     const asksFirst = isLost && !isSilent && progress.losses <= lossesMax && hasMuchUnderWay(owner, progress)
     if (isLost && !asksFirst) {
-      setUnanswered(progress, 0)
+      progress.unanswered = 0
       // It probably lacks only the newest entry. If not, it says what it has. It does not answer entries that it has
       // forgotten.
       const asks = progress.losses > lossesMax || progress.has === -1
@@ -297,7 +298,7 @@ export class Leading {
     progress.next = before + entries.length + 1
     let bytes = progress.unanswered
     for (const entry of entries) bytes += entryBytes(entry)
-    setUnanswered(progress, bytes)
+    progress.unanswered = bytes
     progress.commit = commit
     progress.boot = boot
     return false
@@ -384,11 +385,7 @@ export class Leading {
       progress.flow.takenAtMs = this.#parts.now.monotonicMs
       this.#endSnapshot(progress)
     }
-    progress.has = Math.max(progress.has, has)
-    progress.applied = Math.max(progress.applied, applied)
-    progress.losses = 0
-    progress.next = Math.max(progress.next, has + 1)
-    if (has === progress.next - 1) setUnanswered(progress, 0)
+    progress.flow.noteHas(progress.partition, has, applied)
   }
 
   /** The follower has refused the entry `number` of a block. It gets no more in blocks until it has answered another message. */
@@ -396,7 +393,7 @@ export class Leading {
     if (progress.losses > 0 || progress.has < 0 || progress.has >= number) return
     progress.losses = 1
     progress.next = progress.has + 1
-    setUnanswered(progress, 0)
+    progress.unanswered = 0
   }
 
   onLacks(owner: Owner, from: MemberNumber, { term, before, applied, resume }: Lacks): void {
@@ -412,7 +409,7 @@ export class Leading {
     }
     progress.resume = resume
     progress.next = Math.min(progress.has, owner.journal.last) + 1
-    setUnanswered(progress, 0)
+    progress.unanswered = 0
   }
 
   onTaken(owner: Owner, from: MemberNumber, { term, snapshot, next }: Taken): void {
@@ -556,9 +553,4 @@ function hasMuchUnderWay({ journal }: Owner, { has, next }: Progress): boolean {
   for (let number = has + 1; number < next && bytes <= repeatedBytesMax; number++)
     bytes += entryBytes(journal.entry(number)!)
   return bytes > repeatedBytesMax
-}
-
-function setUnanswered(progress: Progress, bytes: number): void {
-  progress.flow.bytes += bytes - progress.unanswered
-  progress.unanswered = bytes
 }

@@ -1,50 +1,8 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Row } from '../../port/row.js'
 import { PendingWrites } from './pending-writes.js'
-import type { ResumePoint } from './resume-point.js'
-import type { SnapshotSender } from './snapshot-sender.js'
+import type { Progress } from './progress.js'
 import type { Promised } from './strong-message.js'
-
-/** What is under way to another node, for all partitions that this node leads. */
-export interface Flow {
-  /** When the node last took a piece of any snapshot, or had none to take. */
-  takenAtMs: number
-  /** An answer of the node may take so long at present. */
-  answerMs: number
-  /** When the node last answered a heartbeat. */
-  heardAtMs: number
-  /** Of entries. */
-  bytes: number
-  /** Snapshots of which a piece is under way. */
-  readonly sending: Set<SnapshotSender>
-  /** Snapshots whose next piece waits for one of those, oldest first. */
-  readonly queued: Set<SnapshotSender>
-}
-
-/** How far the leader is with another owner, or a learner. */
-export interface Progress {
-  readonly member: MemberNumber
-  readonly flow: Flow
-  /** The owner has the leader's entries up to this one. -1: not known. */
-  has: number
-  /** The owner has applied the entries up to this one. */
-  applied: number
-  /** The next entry to send. */
-  next: number
-  /** Bytes of entries that were sent since the owner had all before. */
-  unanswered: number
-  /** How often in succession no answer came. */
-  losses: number
-  /** The commit number that was sent last. */
-  commit: number
-  /** The boot of the owner that was named last. */
-  boot: number
-  sentAtMs: number
-  /** The owner gets all records, because it lacks entries that the journal no longer has. */
-  snapshot: SnapshotSender | undefined
-  /** What it has of an earlier snapshot, for the next one. */
-  resume: ResumePoint | undefined
-}
 
 /** The leadership of a partition in one term. It is only in memory. */
 export class Office {
@@ -77,7 +35,7 @@ export class Office {
   /** See `Leading.followersOf`. */
   followers: { readonly learners: readonly MemberNumber[]; readonly members: readonly MemberNumber[] } | undefined
   readonly pending: PendingWrites
-  /** Bytes of the entries that are not committed. */
+  /** Bytes of the entries that are neither committed nor packed. */
   pendingBytes = 0
   /**
    * Answers that wrote nothing, and need a lease: for each its id, the last entry that it depends on, the last entry of

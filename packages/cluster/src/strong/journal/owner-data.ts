@@ -1,8 +1,10 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
-import { type Entry, type EntryId, NumberedEntry, noEntry, writesLength } from './entry.js'
+import { entryHeaderBytes, paddedBytes } from './block-format.js'
+import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
 import type { Owner } from './owner.js'
+import { column, lineLength } from './partition-table.js'
 import { ReservedTimes } from './reserved-times.js'
 import type { ResumePoint } from './resume-point.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
@@ -47,6 +49,7 @@ export class OwnerData {
     const { resume } = 'resume' in changes ? changes : owner
     const state = { promised, whole, applied, commit, time, last, partial, resume, damaged }
     this.#parts.storage.save(owner.partition, state)
+    owner.unpack()
     Object.assign(owner, changes)
     owner.forgetFindings()
   }
@@ -93,6 +96,7 @@ export class OwnerData {
   append(owner: Owner, entry: Entry): void {
     const { journal, partition } = owner
     const { storage } = this.#parts
+    owner.unpack()
     const reservedTicket = this.#times.reserve(entry.time)
     const isNewTerm = entry.term !== journal.lastTerm
     const place =
@@ -102,6 +106,22 @@ export class OwnerData {
     journal.append(entry, place)
     owner.time = Math.max(owner.time, entry.time)
     owner.termTicket = isNewTerm ? storage.ticket : Math.max(owner.termTicket, reservedTicket)
+  }
+
+  /** The same in a packed partition, for an entry whose time is reserved. The sink gets the answer. Returns its serial. */
+  appendPacked(entry: SealedEntry, id: number, deadlineMs: number): number {
+    const { storage, table } = this.#parts
+    const { numbers, ring } = table
+    const { partition, start, end } = entry
+    const line = partition * lineLength
+    table.addPlace(partition, storage.appendBlock(entry.bytes, start - entryHeaderBytes, paddedBytes(end)))
+    const serial = ring.add(entry)
+    ring.setWait(serial, id, deadlineMs, numbers[line + column.packedLast]! | 0)
+    numbers[line + column.last] = entry.number
+    numbers[line + column.time] = entry.time
+    numbers[line + column.packedLast] = serial
+    numbers[line + column.packedBytes]! += end - start
+    return serial
   }
 
   /** Returns what must be synced before an entry with this time counts. */
@@ -155,6 +175,7 @@ export class OwnerData {
   /** The entries up to `end` are committed. */
   apply(owner: Owner, end: number): void {
     if (end <= owner.commit) return
+    owner.unpack()
     const { partition, journal } = owner
     const { store, storage } = this.#parts
     // The store keeps at once what is applied. The journal must not lack it if the process ends now.
@@ -169,43 +190,58 @@ export class OwnerData {
   }
 
   /**
-   * These entries of the leader are committed. Those that are next in their partitions, and follow each other in memory, are one
+   * These entries of the ring are committed. Those that are next in their partitions, and follow each other in memory, are one
    * write of the store.
    */
-  applyEntries(entries: readonly NumberedEntry[]): void {
+  applyEntries(serials: readonly number[]): void {
+    const { numbers, ring } = this.#parts.table
     this.#parts.storage.commit()
     let first = 0
-    for (let i = 0; i < entries.length; i++) {
-      const entry = entries[i]!
-      const owner = this.#owners[entry.partition]!
-      const isNext = entry.number === Math.max(owner.commit, owner.applying) + 1
-      if (i > first && !(isNext && entry.follows(entries[i - 1]!))) {
-        this.#applyTogether(entries, first, i)
+    for (let i = 0; i < serials.length; i++) {
+      const serial = serials[i]!
+      const number = ring.number(serial)
+      const line = ring.partition(serial) * lineLength
+      const isNext = number === Math.max(numbers[line + column.commit]!, numbers[line + column.applying]!) + 1
+      if (i > first && !(isNext && ring.follows(serial, serials[i - 1]!))) {
+        this.#applyTogether(serials, first, i)
         first = i
       }
-      if (isNext) owner.applying = entry.number
+      if (isNext) numbers[line + column.applying] = number
       else {
-        this.apply(owner, entry.number)
+        this.apply(this.#owners[ring.partition(serial)]!, number)
         first = i + 1
       }
     }
-    if (first < entries.length) this.#applyTogether(entries, first, entries.length)
+    if (first < serials.length) this.#applyTogether(serials, first, serials.length)
   }
 
-  #applyTogether(entries: readonly NumberedEntry[], first: number, end: number): void {
+  #applyTogether(serials: readonly number[], first: number, end: number): void {
+    const { store, table, sink } = this.#parts
+    const { numbers, ring } = table
     try {
-      this.#parts.store.applyBlock(entries[first]!.bytes, entries[first]!.from, entries[end - 1]!.to)
+      store.applyBlock(ring.bytes(serials[first]!), ring.from(serials[first]!), ring.to(serials[end - 1]!))
     } catch (error) {
-      for (const { partition } of entries) this.#owners[partition]!.applying = 0
+      for (const serial of serials) numbers[ring.partition(serial) * lineLength + column.applying] = 0
       throw error
     }
     for (let i = first; i < end; i++) {
-      const entry = entries[i]!
-      const owner = this.#owners[entry.partition]!
-      this.#noteApplied(owner, entry.number, entry)
-      if (entry.number < owner.applying) continue
-      owner.applying = 0
-      this.#endApplying(owner)
+      const serial = serials[i]!
+      const partition = ring.partition(serial)
+      const number = ring.number(serial)
+      const line = partition * lineLength
+      const isLast = number === numbers[line + column.applying]
+      if (isLast) numbers[line + column.applying] = 0
+      if (table.isPacked(partition)) {
+        numbers[line + column.commit] = number
+        numbers[line + column.appliedTime] = ring.time(serial)
+        numbers[line + column.packedBytes]! -= ring.end(serial) - ring.start(serial)
+        sink.answer(ring.id(serial), 'ok')
+      } else {
+        const owner = this.#owners[partition]!
+        this.#noteApplied(owner, number, owner.journal.entry(number)!)
+        if (isLast) this.#endApplying(owner)
+      }
+      ring.dropBytes(serial)
     }
   }
 

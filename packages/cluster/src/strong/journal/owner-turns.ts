@@ -47,8 +47,14 @@ export class OwnerTurns {
 
   touch(owner: Owner): void {
     if (owner.isTouched) return
+    owner.unpack()
     owner.isTouched = true
     this.#touched.push(owner)
+  }
+
+  /** All that is under way in the partition is in blocks, which touch it if anything goes wrong. */
+  close(owner: Owner): void {
+    if (owner.row?.settled === true && owner.row.term === owner.office!.term) this.#setOpen(owner, false)
   }
 
   touchOpen(): void {

@@ -23,8 +23,6 @@ export class Owner {
   asked = 0
   /** The leader of this term needs no lease any more. */
   released = 0
-  /** Only during `OwnerData.applyEntries`: the last of its entries that is being applied. */
-  applying = 0
   /** An earlier process may have applied entries up to this one. Before they are applied again, the records are mixed. */
   appliedBefore = 0
   /** The journal says that an earlier process has applied entries up to this one. */
@@ -58,7 +56,7 @@ export class Owner {
   storeTicket = 0
   /** A snapshot is arriving. */
   receipt: Receipt | undefined
-  /** Answers that wait for an entry to be committed. */
+  /** Answers that wait for an entry to be committed. None while the partition is packed. */
   readonly waits: Wait[] = []
   /** Messages about the partition may leave once this is synced: the promise. */
   promiseTicket = 0
@@ -136,10 +134,36 @@ export class Owner {
     this.#table.numbers[this.#line + column.readsUntilMs] = clockMs
   }
 
-  /** Call it when anything changes that these two findings rest on. They are made again when they are needed. */
+  /** Call it when anything changes that these two findings or packing rest on. They are made again when they are needed. */
   forgetFindings(): void {
     this.blockTerm = -1
     this.readsUntilMs = Number.NEGATIVE_INFINITY
+    this.unpack()
+  }
+
+  /**
+   * While all goes well at its leader, a partition is packed: the entries that are not committed, and the answers that wait
+   * for them, are only rows of the `EntryRing`. This makes objects of them, for all code besides that of blocks.
+   */
+  unpack(): void {
+    if (this.#table.isPacked(this.partition)) this.#unpack()
+  }
+
+  #unpack(): void {
+    const { numbers, ring } = this.#table
+    const line = this.#line
+    if (this.office !== undefined) this.office.pendingBytes += Math.trunc(numbers[line + column.packedBytes]!)
+    numbers[line + column.packedTerm] = 0
+    numbers[line + column.packedBytes] = 0
+    const { journal, commit, waits } = this
+    if (journal.last === commit) return
+    const serials = [numbers[line + column.packedLast]! | 0]
+    while (serials.length < journal.last - commit) serials.push(ring.previous(serials.at(-1)!))
+    journal.keep(serials.reverse().map((serial) => ring.entry(serial)))
+    for (const serial of serials) {
+      const deadlineMs = ring.deadlineMs(serial)
+      waits.push({ id: ring.id(serial), number: ring.number(serial), term: ring.term(serial), wrote: true, deadlineMs })
+    }
   }
 }
 

@@ -19,7 +19,7 @@ export class PartitionJournal {
   readonly #storage: Pick<JournalStorage, 'read'>
   /** Where another term begins, ascending. */
   #terms: EntryId[] = []
-  /** The entries up to `#recentEnd`, until they are applied: no need to read them. Those that came in blocks are not here. */
+  /** The entries up to `#recentEnd`, until they are applied: no need to read them. Not those that came in blocks, or are packed. */
   readonly #recent: Entry[] = []
   #recentEnd = 0
   /** The entry whose read has thrown last. 0: none. Whoever deals with it sets it back. */
@@ -59,11 +59,6 @@ export class PartitionJournal {
 
   get lastTerm(): number {
     return this.#lastTerm
-  }
-
-  /** See owner-prefetch.ts. */
-  prefetch(): number {
-    return this.#recent.length
   }
 
   /** `undefined`: there is no such entry here. */
@@ -127,6 +122,13 @@ export class PartitionJournal {
     if (this.#recentEnd !== this.last && this.#recent.length > 0) this.#recent.length = 0
     this.note(entry.term, place)
     this.#recent.push(entry)
+    this.#recentEnd = this.last
+  }
+
+  /** These are the last entries, and all before them are applied. */
+  keep(entries: readonly Entry[]): void {
+    this.applied(this.#recentEnd)
+    for (const entry of entries) this.#recent.push(entry)
     this.#recentEnd = this.last
   }
 

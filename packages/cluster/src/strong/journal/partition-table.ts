@@ -1,3 +1,5 @@
+import { EntryRing } from './entry-ring.js'
+
 /** The numbers in a line of a `PartitionTable`. `Owner` and `PartitionJournal` say what they mean. */
 export const column = {
   last: 0,
@@ -7,10 +9,18 @@ export const column = {
   acknowledged: 4,
   blockTerm: 5,
   readsUntilMs: 6,
+  /** See `PendingKeys`. */
+  marks: 7,
+  /** The term in which the partition is packed: see `Owner.unpack`. 0: it is not. */
+  packedTerm: 8,
+  /** The serial of the last packed entry, and the bytes of all their writes. */
+  packedLast: 9,
+  packedBytes: 10,
+  /** Only during `OwnerData.applyEntries`: the last of its entries that is being applied. */
+  applying: 11,
 } as const
 
-/** A line is as long as one of the processor's cache. */
-export const lineLength = 8
+export const lineLength = 12
 
 /** So many places wait to be added to the lists of their partitions. */
 const unlistedMax = 16_384
@@ -23,6 +33,7 @@ const unlistedMax = 16_384
 export class PartitionTable {
   /** It is replaced when a line is added. */
   numbers = new Float64Array(0)
+  readonly ring: EntryRing = new EntryRing()
   /** By partition: where its entries are in the log. */
   readonly #places: number[][] = []
   /** Pairs of a partition and a place. Adding many at once misses the cache once for each partition, not for each entry. */
@@ -41,6 +52,10 @@ export class PartitionTable {
     this.numbers.fill(0, line, line + lineLength)
     this.setPlaces(partition, [])
     return line
+  }
+
+  isPacked(partition: number): boolean {
+    return this.numbers[partition * lineLength + column.packedTerm]! > 0
   }
 
   addPlace(partition: number, place: number): void {

@@ -14,39 +14,21 @@ export interface Pending {
 export const keyText = (source: Uint8Array, start: number, end: number): string =>
   Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
 
-/** One of 30 bits, chosen by the key. Most reads see from it that no pending entry has their key. */
-function markOf(source: Uint8Array, start: number, end: number): number {
-  let sum = 0
-  for (let at = start; at < end; at++) sum = (sum * 37 + source[at]!) & 0xf_ffff
-  return 1 << (sum % 30)
-}
+export type PendingFinder = Pick<PendingWrites, 'find'>
 
 const cursor = new WriteCursor()
 
 /**
  * What the entries of a leader have written that are not committed yet, by key. Most entries are committed before a
- * command reads one of their keys. So they are only added here when one may do so.
+ * command reads one of their keys. So they are only added here when one may do so: see `PendingKeys`.
  */
 export class PendingWrites {
   readonly #byKey = new Map<string, Pending>()
   /** Later entries have not been added. */
   #added = 0
-  /** The `markOf` each key that was written since all entries were last committed. */
-  #marks = 0
-
-  /** See owner-prefetch.ts. */
-  prefetch(): number {
-    return this.#marks
-  }
-
-  /** Call it before an entry is added to the journal. */
-  expect({ journal, commit }: Owner, entry: Entry): void {
-    if (journal.last === commit) this.#marks = 0
-    for (cursor.beginEntry(entry); cursor.next(); ) this.#marks |= markOf(cursor.bytes, cursor.keyStart, cursor.keyEnd)
-  }
 
   find({ journal, commit }: Owner, source: Uint8Array, start: number, end: number): Pending | undefined {
-    if (journal.last === commit || (this.#marks & markOf(source, start, end)) === 0) return undefined
+    if (journal.last === commit) return undefined
     for (let number = Math.max(this.#added, commit) + 1; number <= journal.last; number++) {
       const { writes, time: version } = journal.entry(number)!
       cursor.begin(writes)

@@ -6,7 +6,7 @@ import { type Rows, sameRows } from '../../port/row.js'
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
 import { Closing, entriesFrom } from './closing.js'
 import { CommandView, type RecordView } from './command-view.js'
-import type { Entry, NumberedEntry } from './entry.js'
+import type { Entry } from './entry.js'
 import { Following } from './following.js'
 import { FollowingBlocks } from './following-blocks.js'
 import { Healing, isHealing } from './healing.js'
@@ -18,14 +18,13 @@ import { LeadingBlocks } from './leading-blocks.js'
 import { Leases } from './leases.js'
 import { hiddenKind, locksOf } from './locks.js'
 import { MessageQueues } from './message-queues.js'
-import type { Progress } from './office.js'
 import { copyOf, Owner } from './owner.js'
 import { OwnerData } from './owner-data.js'
-import { prefetchForCommands } from './owner-prefetch.js'
 import { noteDamage, restoredOwner } from './owner-restore.js'
 import { OwnerTurns } from './owner-turns.js'
 import { PartitionJournal } from './partition-journal.js'
 import { PartitionTable } from './partition-table.js'
+import type { Progress } from './progress.js'
 import { Refusals } from './refusals.js'
 import { type PassReader, StorePass } from './store-pass.js'
 import type { Append, Appended, Block, PartitionMessage, StrongMessage } from './strong-message.js'
@@ -133,7 +132,10 @@ export class StrongNode {
     const touch = (owner: Owner) => this.#turns.touch(owner)
     this.#leading = new Leading(parts, this.#data, this.#pass, touch)
     this.#following = new Following(parts, this.#data, this.#pass, leave, touch)
-    this.#leadingBlocks = new LeadingBlocks(parts, this.#data, this.#leading, this.#owners, touch)
+    this.#leadingBlocks = new LeadingBlocks(parts, this.#data, this.#leading, this.#owners, {
+      touch,
+      close: (owner) => this.#turns.close(owner),
+    })
     this.#followingBlocks = new FollowingBlocks(parts, this.#data, this.#owners)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
       this.#leading.lead(owner, office)
@@ -213,11 +215,6 @@ export class StrongNode {
     } catch (error) {
       return this.#unreadable(error)
     }
-  }
-
-  /** Commands will soon write to the first `count` of these partitions. It has no effect but on speed. */
-  prefetch(partitions: Int32Array, count: number): void {
-    prefetchForCommands(this.#owners, partitions, count)
   }
 
   /** What `begin` has returned. */
@@ -326,15 +323,17 @@ export class StrongNode {
       throw fullError
     }
     this.commands++
-    let entry: NumberedEntry | undefined
+    if (!view.hasWritten) {
+      this.#leading.endRead(id, deadlineMs)
+      this.#turns.noteRead(running)
+      return
+    }
     try {
-      entry = this.#leading.end(id, deadlineMs)
+      this.#leadingBlocks.add(running, this.#leading.seal(), id, deadlineMs)
     } catch (error) {
       this.refusals.refused(error)
       throw error
     }
-    if (entry === undefined) this.#turns.noteRead(running)
-    else if (!this.#leadingBlocks.add(running, entry)) this.#turns.touch(running)
   }
 
   /**

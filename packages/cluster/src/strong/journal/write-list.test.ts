@@ -33,5 +33,9 @@ test('where an entry lies does not depend on the entries of other nodes in the p
   const owner = { partition: 0, journal: { last: 0 }, commit: 0 } as Owner
   const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]
   const [first, between, second] = [one, other, one].map((builder) => builder.entry(owner, 1, 1, false))
-  expect([first!.from, between!.from, second!.follows(first!)]).toEqual([0, 0, true])
+  expect([first!.from, between!.from, second!.bytes === first!.bytes && second!.from === first!.to]).toEqual([
+    0,
+    0,
+    true,
+  ])
 })

@@ -2,7 +2,7 @@ import { OwnedMemory, ownedTogetherMax, viewOf } from '@caskade/engine'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
-import { type Entry, NumberedEntry } from './entry.js'
+import { type Entry, NumberedEntry, SealedEntry } from './entry.js'
 import type { Owner } from './owner.js'
 
 /*
@@ -22,6 +22,7 @@ export class WriteListBuilder {
   readonly #writer = new ByteWriter()
   /** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
   readonly #entryMemory = new OwnedMemory(64 << 10)
+  readonly sealed: SealedEntry = new SealedEntry()
   /** Number of writes. */
   count = 0
 
@@ -86,15 +87,24 @@ export class WriteListBuilder {
     return this.#writer.copy()
   }
 
-  /** The next entry of the owner's journal, with a copy of the writes. */
+  /** The next entry of the owner's journal, as an object of its own. */
   entry({ partition, journal, commit }: Owner, term: number, time: number, hasHidden: boolean): NumberedEntry {
+    Object.assign(this.sealed, { partition, number: journal.last + 1, term, time })
+    return this.seal(commit, hasHidden).keep()
+  }
+
+  /** Copies the writes into `sealed`, whose header the caller has filled in. See `sealEntry`. */
+  seal(commit: number, hasHidden: boolean): SealedEntry {
     const { length } = this.#writer
     const size = paddedBytes(entryHeaderBytes + length)
     const isShort = size <= ownedTogetherMax
     const start = entryHeaderBytes + (isShort ? this.#entryMemory.reserve(size) : 0)
     const bytes = isShort ? this.#entryMemory.bytes : Buffer.allocUnsafeSlow(size)
     const view = isShort ? this.#entryMemory.view : viewOf(bytes)
-    const entry = new NumberedEntry(partition, journal.last + 1, term, time, bytes, start, start + length)
+    const entry = this.sealed
+    entry.bytes = bytes
+    entry.start = start
+    entry.end = start + length
     this.#writer.copyTo(bytes, view, start)
     sealEntry(view, entry, commit, hasHidden)
     return entry
