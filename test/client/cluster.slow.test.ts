@@ -8,11 +8,12 @@ const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
 /** Fails if a node gets a read that it must pass on. */
 async function expectReadsAtLeaders(db: RemoteDatabase, cluster: TestCluster): Promise<void> {
   const spies = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'submit').mockClear())
+  const passes = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'pass').mockClear())
   await Promise.all(keys.map((key) => db.get(key)))
   expect(new Set(keys.map((key) => cluster.leaderOf(key))).size).toBe(cluster.nodes.length)
   for (const [i, { server }] of cluster.nodes.entries()) {
     // A leader submits only the reads that it cannot answer at once.
-    const submitted = spies[i]!.mock.calls.map(([, , partition]) => partition)
+    const submitted = [...spies[i]!.mock.calls, ...passes[i]!.mock.calls].map(([, , partition]) => partition)
     expect(submitted.filter((partition) => server.partitions!.node.strong!.status(partition)?.leads !== true)).toEqual(
       [],
     )

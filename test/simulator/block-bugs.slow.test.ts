@@ -10,6 +10,7 @@ const seedsMax = 60
 test.each([
   ['an entry of a block is taken after a gap', 2, ['loss']],
   ['a follower does not store what a block has committed', 1, ['crash']],
+  ['commands do not see packed entries', 1, ['loss']],
 ] as const)('the simulator finds that %s', { timeout: 600_000 }, async (bug, first, faults) => {
   const { CoordinatedNode } = await withStrongNodeBug(blockBugs[bug]!)
   for (let seed = first; seed < first + seedsMax; seed++) {

@@ -19,6 +19,7 @@ import {
 import { slotOfKey } from '@caskade/engine'
 import { SimulatedServer } from '@caskade/server/simulated'
 import type { MakeCluster } from './cluster-under-test.js'
+import { inPlace } from './command-ways.js'
 import { firstCatalog } from './history-load.js'
 import { isIndexCommand, runIndexCommand } from './index-commands.js'
 import type { Plan } from './plan.js'
@@ -88,6 +89,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
         collections || indexes || history
           ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, random })
           : undefined
+      const runJson = inPlace(runCommand)
       const node: CoordinatedNode = new Node({
         clusterId: identity.clusterId,
         id: identity.id,
@@ -110,6 +112,15 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
                 storage: strongDisk.storage,
                 store: Object.assign(strongDisk.store, { partitions }),
                 ...server?.strong,
+                runInPlace: (view, command, partition) => {
+                  const bytes = command.bytes.subarray(command.start, command.end)
+                  if (isIndexCommand(bytes)) return undefined
+                  return (server === undefined || isJson(bytes) ? runJson : server.strong.runInPlace)(
+                    view,
+                    command,
+                    partition,
+                  )
+                },
                 run: (view, command, partition) => {
                   if (isIndexCommand(command)) return runIndexCommand(view, command)
                   return server === undefined || isJson(command)

@@ -17,6 +17,7 @@ import {
 } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { ProcessHost } from '@caskade/server/simulated'
+import { runOrPass } from './command-ways.js'
 import type { After, Disk } from './disk.js'
 import type { NodeFactory, NodeProcess } from './node-process.js'
 import type { StrongDisk } from './strong-disk.js'
@@ -234,22 +235,24 @@ export class SimulatedNode {
     return true
   }
 
-  /** As `request`, for a command on a strong partition. */
+  /** As `request`, for a command on a strong partition. `here`: it may run where it arrives. */
   command(
     partition: number,
     command: Uint8Array,
     writes: boolean,
     timeoutMs: number,
     answered: CommandAnswered,
-    read?: { readonly key: Uint8Array; readonly run: RunCommand },
+    here?: { readonly key: Uint8Array; readonly run: RunCommand },
   ): boolean {
     return this.#submit(timeoutMs, answered, (strong, asker, id, deadlineMs) => {
       // As the server does for a command that reads one key.
+      const read = writes ? undefined : here
       const store = read && strong.readNow(partition, read.key, 0, read.key.length, this.#now())
       const reply = store && unlessDamaged(() => read!.run(store, command, partition))
-      if (reply === undefined)
-        strong.submit(new Command(asker, id, partition, command, writes, deadlineMs), this.#now())
-      else asker.answered(id, 'ok', reply, strong.status(partition)!.appliedTime)
+      const whole = new Command(asker, id, partition, command, writes, deadlineMs)
+      if (reply !== undefined) asker.answered(id, 'ok', reply, strong.status(partition)!.appliedTime)
+      else if (here === undefined || id % 4 === 0) strong.submit(whole, this.#now())
+      else runOrPass(strong, whole, here.run, this.#now())
     })
   }
 

@@ -227,8 +227,9 @@ export class StrongLoad {
       ended(outcome === 'ok')
     }
     this.#running++
-    const read = command.kind === 'get' ? { key: Buffer.from(key, 'latin1'), run: runCommand } : undefined
-    for (const node of nodes) if (node.command(partition, bytes, read === undefined, timeoutMs, answer, read)) return
+    const here = { key: Buffer.from(key, 'latin1'), run: runCommand }
+    for (const node of nodes)
+      if (node.command(partition, bytes, command.kind !== 'get', timeoutMs, answer, here)) return
     this.#running--
     ended(false)
   }

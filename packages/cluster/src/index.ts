@@ -46,6 +46,7 @@ export type {
   HereOutcome,
   PrefetchCommands,
   RunCommand,
+  RunInPlace,
 } from './strong/commands/command.js'
 export type { ListedPage } from './strong/commands/listing.js'
 export type { PageRange } from './strong/commands/page-format.js'

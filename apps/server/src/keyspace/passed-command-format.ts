@@ -92,26 +92,35 @@ export function encodeArguments(
   return encoded
 }
 
+export const isRedisCommand = ({ bytes, start, end }: EncodedCommand): boolean =>
+  start < end && (bytes[start] === commandKind.redis2 || bytes[start] === commandKind.redis3)
+
+/** The bytes that were read last, and all of their memory. */
+let source: Uint8Array | undefined
+let sourceOffset = 0
 let memory: ArrayBufferLike | undefined
 let whole = Buffer.alloc(0) as Buffer
 
-/** Makes `args` the arguments of the command, without a copy. Returns its database. */
-export function readRedisCommand(bytes: Uint8Array, args: CommandArguments): number {
+/** Makes `args` the arguments of the command that begins at `at`, without a copy. Returns its database. */
+export function readRedisCommand(bytes: Uint8Array, args: CommandArguments, at = 0): number {
   // The commands of a message lie in the same memory, so they need only one Buffer, and can be prefetched together.
-  if (bytes.buffer !== memory) {
-    memory = bytes.buffer
-    whole = Buffer.from(memory)
+  if (bytes !== source) {
+    const { buffer } = bytes
+    if (buffer !== memory) whole = Buffer.from(buffer)
+    memory = buffer
+    source = bytes
+    sourceOffset = bytes.byteOffset
   }
   args.bytes = whole
   args.count = 0
-  const count = readU32(bytes, 2)
-  let start = bytes.byteOffset + headerBytes + lengthBytes * count
+  const count = readU32(bytes, at + 2)
+  let start = sourceOffset + at + headerBytes + lengthBytes * count
   for (let i = 0; i < count; i++) {
-    const end = start + readU32(bytes, headerBytes + lengthBytes * i)
+    const end = start + readU32(bytes, at + headerBytes + lengthBytes * i)
     args.add(start, end)
     start = end
   }
-  return bytes[1]!
+  return bytes[at + 1]!
 }
 
 const readU32 = (bytes: Uint8Array, at: number): number =>

@@ -1,4 +1,4 @@
-import type { RunCommand } from '@caskade/cluster'
+import type { RunCommand, RunInPlace } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import { loadKeys } from '../keyspace/key-loading.js'
@@ -28,14 +28,14 @@ import type { RespNode } from './session.js'
 const noReply = new Uint8Array()
 
 /** Runs Redis commands and transactions at the leader. */
-export function commandRunner(node: RespNode): RunCommand {
+export function commandRunner(node: RespNode): { readonly run: RunCommand; readonly runInPlace: RunInPlace } {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
   const fetches = new ScriptFetches(node)
-  const run = (bytes: Uint8Array) => {
-    out.protocol = bytes[0] === 3 ? 3 : 2
-    const flagged = readRedisCommand(bytes, args)
+  const run = (bytes: Uint8Array, at = 0) => {
+    out.protocol = bytes[at] === 3 ? 3 : 2
+    const flagged = readRedisCommand(bytes, args, at)
     const database = flagged & ~hasUserFlag
     const command = findCommand(node, args)
     if (command?.script !== undefined) {
@@ -84,7 +84,7 @@ export function commandRunner(node: RespNode): RunCommand {
     const ends = node.effects.atomic(() => context.store.atomic(() => wholeOrNothing(node, out, runAll)))
     return encodeReplies(ends.map((end, i) => out.bytes.subarray(ends[i - 1] ?? 0, end)))
   }
-  return (store, bytes, partition) => {
+  const runAny: RunCommand = (store, bytes, partition) => {
     context.enter(store, partition)
     out.clear()
     try {
@@ -99,4 +99,14 @@ export function commandRunner(node: RespNode): RunCommand {
     run(bytes)
     return out.cut(0)
   }
+  const reply = { bytes: out.bytes, start: 0, end: 0 }
+  const runInPlace: RunInPlace = (store, { bytes, start }, partition) => {
+    context.enter(store, partition)
+    out.clear()
+    run(bytes, start)
+    reply.bytes = out.bytes
+    reply.end = out.length
+    return reply
+  }
+  return { run: runAny, runInPlace }
 }

@@ -1,4 +1,4 @@
-import { type Asker, ByteWriter, type CommandOutcome } from '@caskade/cluster'
+import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
 import type { QuorumRun } from '../routing/buckets/quorum-run.js'
 import type { Merge } from './command.js'
 import type { ReplyWriter } from './reply-writer.js'
@@ -57,7 +57,7 @@ export class PartitionReplies implements Asker {
   #held: ByteWriter | undefined
   /** By place. Empty: the held bytes are the reply. The lists keep their memory, and may be longer than `nextPlace`. */
   readonly #replies: Uint8Array[] = []
-  /** Two numbers for each place: the held bytes that it stands for. */
+  /** Four numbers for each place: the held bytes that it stands for, and which part of its own bytes is the reply. */
   readonly #bounds: number[] = []
   nextPlace = 0
   /** Replies without a place. */
@@ -127,8 +127,10 @@ export class PartitionReplies implements Asker {
     const place = this.nextPlace++
     const before = (this.#held?.length ?? 0) - this.heldFrom
     this.#replies[place] = awaited
-    this.#bounds[2 * place] = before + start
-    this.#bounds[2 * place + 1] = before + this.#out.length
+    this.#bounds[4 * place] = before + start
+    this.#bounds[4 * place + 1] = before + this.#out.length
+    this.#bounds[4 * place + 2] = 0
+    this.#bounds[4 * place + 3] = 0
     this.#missing++
     if (isSilent) this.#silent.add(place)
     this.#count(bytes)
@@ -176,9 +178,20 @@ export class PartitionReplies implements Asker {
     if (outcome !== 'ok') countError(this.#node, failures[outcome].slice(1, failures[outcome].indexOf(' ')))
     this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
     const bytes = outcome === 'ok' ? reply : Buffer.from(failures[outcome], 'latin1')
+    this.#take(place, bytes, 0, bytes.length)
+  }
+
+  /** Not for the parts of a `split`. */
+  answeredIn(place: number, { bytes, start, end }: EncodedCommand): void {
+    if (this.#missing > 0) this.#take(place, start === end ? none : bytes, start, end)
+  }
+
+  #take(place: number, bytes: Uint8Array, start: number, end: number): void {
     this.#replies[place] = this.#silent.size > 0 && this.#silent.has(place) ? none : bytes
+    this.#bounds[4 * place + 2] = start
+    this.#bounds[4 * place + 3] = end
     this.#missing--
-    this.#count(bytes.length)
+    this.#count(end - start)
     if (this.#turn !== undefined) this.#giveTurn()
     if (this.#missing === 0 && this.nextPlace > 0) this.#complete()
   }
@@ -206,9 +219,9 @@ export class PartitionReplies implements Asker {
     for (let place = 0; place < this.nextPlace; place++) {
       const split = this.#splits.size > 0 ? this.#splits.get(place) : undefined
       if (split === undefined && replies[place]!.length === 0) continue
-      this.#writeHeld(heldAt, this.#bounds[2 * place]!)
-      heldAt = this.#bounds[2 * place + 1]!
-      if (split === undefined) out.raw(replies[place]!)
+      this.#writeHeld(heldAt, this.#bounds[4 * place]!)
+      heldAt = this.#bounds[4 * place + 1]!
+      if (split === undefined) out.rawSlice(replies[place]!, this.#bounds[4 * place + 2]!, this.#bounds[4 * place + 3]!)
       else {
         const last = split.first + split.parts.length
         writeMerged(out, split, replies.slice(split.first, last))

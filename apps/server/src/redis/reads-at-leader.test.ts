@@ -15,11 +15,14 @@ async function atLeader(config = {}) {
 test('a leader answers a read of one key without submitting it, and counts it once', async () => {
   await using of = await atLeader({ requestTimeoutMs: 30_000 })
   const submit = vi.spyOn(of.leader.server.partitions!.node, 'submit')
+  const pass = vi.spyOn(of.leader.server.partitions!.node, 'pass')
   // On a busy machine, leases may have ended for a moment.
   await vi.waitFor(async () => {
     await of.client.last('CONFIG RESETSTAT')
     submit.mockClear()
+    pass.mockClear()
     expect(await of.client.all('GET a', 'STRLEN a', 'TTL a')).toEqual(['1', ':1', ':-1'])
+    expect(pass).not.toHaveBeenCalled()
     expect(submit).not.toHaveBeenCalled()
   }, 30_000)
   expect(await of.client.last('INFO commandstats')).toContain('cmdstat_get:calls=1,')

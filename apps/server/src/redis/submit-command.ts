@@ -66,17 +66,18 @@ export function submitCommand(
     if (asker === replies && readAtLeader(session, request, site, replies, out, now)) return true
   }
   if (request.writes) session.writeStates[site] = writeState.answered
-  if (
-    asker === replies &&
-    command.script === undefined &&
-    !isSilent &&
-    runAtLeader(session, request, site, replies, out, now)
-  )
+  const isPlain = asker === replies && command.script === undefined && !isSilent
+  if (isPlain && runAtLeader(session, request, site, replies, out, now)) return true
+  const isRedirected = !isSilent && session.redirects?.wants(command, site) === true
+  if (isPlain && !isRedirected) {
+    const encoded = encodeArguments(session.protocol, request.database, args)
+    node.partitions!.pass(replies, replies.add(encoded.end - encoded.start, false), site, encoded, request.writes)
     return true
+  }
   const bytes = encodeForLeader(session, request)
-  if (!isSilent && session.redirects?.wants(command, site)) {
+  if (isRedirected) {
     replies.scripts?.overtake(site)
-    session.redirects.hold(args, command.firstKey, site, bytes, replies)
+    session.redirects!.hold(args, command.firstKey, site, bytes, replies)
     return true
   }
   const answered = command.script === undefined ? asker : orAsTransaction(session, request, site, bytes, replies)

@@ -166,7 +166,7 @@ export class RespServer {
       counted: new Map(),
       databaseUses: 1,
     }
-    router.serve({ run: commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
+    router.serve({ ...commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
     if (partitions !== undefined) this.#serveOtherNodes(partitions)
     notifications.adopt({ classes, setAt: 0 })
     this.#ownsRouter = options.router === undefined

@@ -201,6 +201,7 @@ async function openPartitions(
       repairBytesPerSecond: config.moveBytesPerSecond,
     },
     run: partitions.runHere,
+    runInPlace: partitions.runInPlace,
     prefetch: partitions.prefetchHere,
     tell: partitions.answer,
     stateOptions: {

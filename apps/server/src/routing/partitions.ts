@@ -11,6 +11,7 @@ import {
   partitionOfSlot,
   protocolOf,
   type RunCommand,
+  type RunInPlace,
   type RunningNode,
   type Topology,
   type Transaction,
@@ -29,7 +30,13 @@ import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
 import { continuation } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
-import { commandKind, decodeFence, entryAt, readRedisCommand } from '../keyspace/passed-command-format.js'
+import {
+  commandKind,
+  decodeFence,
+  entryAt,
+  isRedisCommand,
+  readRedisCommand,
+} from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
 import { MultiMaster } from './buckets/multi-master.js'
@@ -55,6 +62,8 @@ export interface ListedRange extends Partial<PageRange> {
 export interface Services {
   /** Runs Redis commands at a leader. */
   readonly run: RunCommand
+  /** The same for a single one. */
+  readonly runInPlace: RunInPlace
   readonly observer: KeyObserver
   /** Takes a batch of messages that were published at another node, and answers it. */
   readonly deliver: (batch: Uint8Array) => Uint8Array
@@ -217,8 +226,16 @@ export class Partitions {
   }
 
   submit(asker: Asker, place: number, partition: number, command: Uint8Array, writes: boolean): void {
-    const isRefused = this.isOverdue && this.isDown(partition)
-    this.node.submit(asker, place, partition, command, writes, isRefused ? 0 : this.timeoutMs)
+    this.node.submit(asker, place, partition, command, writes, this.#timeoutMsFor(partition))
+  }
+
+  /** See `StrongPartitions.pass`. */
+  pass(asker: Asker, place: number, partition: number, command: EncodedCommand, writes: boolean): void {
+    this.node.pass(asker, place, partition, command, writes, this.#timeoutMsFor(partition))
+  }
+
+  #timeoutMsFor(partition: number): number {
+    return this.isOverdue && this.isDown(partition) ? 0 : this.timeoutMs
   }
 
   /** See `StrongPartitions.beginHere`. `now` must be read after the command has arrived. */
@@ -355,13 +372,26 @@ export class Partitions {
     }
   }
 
+  /** For the node: the same for a single Redis command of another node. */
+  readonly runInPlace: RunInPlace = (whole, command, partition) => {
+    if (!isRedisCommand(command)) return undefined
+    const store = this.#enter(whole)
+    this.running = whole
+    try {
+      return this.#services!.runInPlace(store, command, partition)
+    } finally {
+      this.running = undefined
+      this.leave(store)
+    }
+  }
+
   /** For the node. It takes the first argument of each Redis command as its key. If it is no key, prefetching does no harm. */
   readonly prefetchHere: PrefetchCommands = (commands) => {
     let count = 0
     let source: Uint8Array | undefined
-    for (const { command, isStep } of commands) {
-      if (isStep || (command[0] !== commandKind.redis2 && command[0] !== commandKind.redis3)) continue
-      readRedisCommand(command, passed)
+    for (const command of commands) {
+      if (command.isStep || !isRedisCommand(command)) continue
+      readRedisCommand(command.bytes, passed, command.start)
       source ??= passed.bytes
       if (passed.count < 2 || passed.bytes !== source || 2 * count === passedKeys.length) continue
       passedKeys[2 * count] = passed.start(1)

@@ -3,7 +3,7 @@ import type { Node } from '../node.js'
 
 /** Returns what tells the times that the node has given its commands from now on, in their order, whichever way they take. */
 export function spyOnTimeouts({ partitions }: Node): () => number[] {
-  const spies = (['submit', 'endHere', 'transact'] as const).map((method) => vi.spyOn(partitions!.node, method))
+  const spies = (['submit', 'pass', 'endHere', 'transact'] as const).map((method) => vi.spyOn(partitions!.node, method))
   return () =>
     spies
       .flatMap(({ mock }) =>

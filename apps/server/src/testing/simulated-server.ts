@@ -100,14 +100,19 @@ export class SimulatedServer {
     const waiters = new Waiters(() => node, new KeyWaits(partitions))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })
     const observer = { isOn: false, observe: unobserved, flushed() {} }
-    partitions.serve({ run: commandRunner(node), observer, deliver: (batch) => batch })
+    partitions.serve({ ...commandRunner(node), observer, deliver: (batch) => batch })
   }
 
   /** For the node's strong partitions. */
   get strong() {
     const { history, progress } = this.member
-    const { runHere: run, answer } = this.#partitions
-    return { run, told: progress.told, tell: (question: Uint8Array) => history!.answer(question) ?? answer(question) }
+    const { runHere: run, runInPlace, answer } = this.#partitions
+    return {
+      run,
+      runInPlace,
+      told: progress.told,
+      tell: (question: Uint8Array) => history!.answer(question) ?? answer(question),
+    }
   }
 
   adopt(topology: Topology): void {

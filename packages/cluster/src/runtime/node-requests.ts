@@ -11,6 +11,7 @@ import type { ListedPage } from '../strong/commands/listing.js'
 import type { PageRange } from '../strong/commands/page-format.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
 import { type Transaction, transactionMemory } from '../strong/commands/transactions.js'
+import { sliceOf } from '../wire/byte-range.js'
 
 /** How often a node that is not a member yet looks at the deadlines of its commands. */
 const earlyMs = 50
@@ -88,6 +89,23 @@ export abstract class NodeRequests {
     if (timeoutMs === 0) asker.answered(place, 'unavailable', nothing, 0)
     else if (strong !== undefined) strong.submit(command, now)
     else this.#keepEarly(command)
+    this.wake()
+  }
+
+  /** As `submit`: see `StrongPartitions.pass`. */
+  pass(
+    asker: Asker,
+    place: number,
+    partition: number,
+    command: EncodedCommand,
+    writes: boolean,
+    timeoutMs: number,
+  ): void {
+    const { strong } = this
+    if (timeoutMs === 0) return void asker.answered(place, 'unavailable', nothing, 0)
+    if (strong === undefined) return void this.submit(asker, place, partition, sliceOf(command), writes, timeoutMs)
+    this.submittedAt ??= this.now
+    strong.pass(asker, place, partition, command, writes, timeoutMs, this.submittedAt)
     this.wake()
   }
 

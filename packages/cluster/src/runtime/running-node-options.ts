@@ -2,7 +2,7 @@ import type { Catalog, OpenOptions } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
-import type { PrefetchCommands, RunCommand } from '../strong/commands/command.js'
+import type { PrefetchCommands, RunCommand, RunInPlace } from '../strong/commands/command.js'
 import type { Address } from './address.js'
 import type { EtcdOptions } from './etcd/etcd-client.js'
 import type { StrongDiskParts } from './open-strong-disk.js'
@@ -61,6 +61,7 @@ export interface RunningNodeOptions {
   readonly nodeConfig?: Partial<NodeConfig>
   readonly run: RunCommand
   readonly prefetch?: PrefetchCommands
+  readonly runInPlace?: RunInPlace
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   readonly sink: RunningNodeSink

@@ -428,6 +428,7 @@ export class RunningNode extends NodeRequests {
         storage,
         store,
         run,
+        runInPlace: this.#options.runInPlace,
         prefetch: this.#options.prefetch,
         tell: (question) => history.answer(question) ?? tell?.(question) ?? new Uint8Array(),
         told: this.progress.told,

@@ -22,6 +22,11 @@ export const blockBugs: Record<string, StrongBug> = {
   'a refused entry counts as taken': leading('isRefused?.has(ring.partition(serial))', 'false'),
   'the answer to a block of an earlier process counts': leading(' || boot !== this.#parts.boot', ''),
   'one answer to a block commits it': leading('taken.filter(this.#hasMajority)', 'taken'),
+  'two copies commit a packed entry': leading('2 * copies > lanes.length + 1', 'copies > 1'),
+  'commands do not see packed entries': inFile('pending-keys.js')(
+    'this.#mayBePacked(line, source, start, end)',
+    'false',
+  ),
   'a block names no exceptions': following('!exceptions.has(partition)', 'true'),
   'blocks count as committed whose exceptions are lost': following('number <= after', 'false'),
   'a block is applied before the log has it': following('ticket > storage.committedTicket', 'false'),
@@ -98,6 +103,15 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
   },
 
   'one answer to a block commits it': (modules) => withoutMajority(modules, () => {}),
+
+  'two copies commit a packed entry': (modules) => withoutMajority(modules, () => {}),
+
+  'commands do not see packed entries'(modules) {
+    const history = withBlocks({ modules })
+    history.write(1)
+    history.write(1)
+    history.work(5, [1, 2, 3])
+  },
 
   'a block names no exceptions': (modules) => withoutMajority(modules, (history) => history.work(30, [1, 2])),
 

@@ -17,7 +17,7 @@ export class AnswerOutbox {
       bodies = []
       this.#answers.set(to, bodies)
     }
-    let body = bodies.at(-1)
+    let body = bodies.length === 0 ? undefined : bodies[bodies.length - 1]
     if (body === undefined || body.length + answer.reply.length > bodyBytes) {
       body = this.#spareBodies.pop() ?? new ByteWriter()
       bodies.push(body)

@@ -1,5 +1,6 @@
 import type { RowStep } from '../../coordination/row-changes.js'
 import type { MemberNumber } from '../../port/identity.js'
+import { ByteRange, sliceOf } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
@@ -25,19 +26,26 @@ export const strongType = {
 export const passedBytesMax = 12 << 20
 
 /** A command on its way to the leader of its partition. */
-export interface PassedCommand {
+export class PassedCommand {
   /** Given by the node that passes it on. */
-  readonly id: number
-  readonly partition: number
+  id = 0
+  partition = 0
   /** It is a step of a transaction: see transaction-format.ts. */
-  readonly isStep: boolean
+  isStep = false
   /** No earlier command of this node for the partition is under way. Steps and other commands count separately. */
-  readonly isFirst: boolean
+  isFirst = false
   /** See `Asker.client`. */
-  readonly client: number
+  client = 0
   /** So long the client still waits. */
-  readonly remainingMs: number
-  readonly command: Uint8Array
+  remainingMs = 0
+  /** The command is `bytes[start, end)`. */
+  bytes: Uint8Array = new Uint8Array()
+  start = 0
+  end = 0
+
+  get command(): Uint8Array {
+    return sliceOf(this)
+  }
 }
 
 /**
@@ -50,56 +58,61 @@ const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked
 export type CommandStatus = (typeof statuses)[number]
 
 /** What became of a command that was passed on. */
-export interface CommandAnswer {
-  readonly id: number
-  readonly partition: number
-  readonly status: CommandStatus
+export class CommandAnswer {
+  id = 0
+  partition = 0
+  status: CommandStatus = 'ok'
   /** The client has seen the partition up to this version. 0 if the command has not run. */
-  readonly version: number
-  readonly reply: Uint8Array
+  version = 0
+  reply: ByteRange = new ByteRange()
 }
 
 export function writeCommand(
   writer: ByteWriter,
-  { id, partition, isStep, isFirst, client, remainingMs, command }: PassedCommand,
+  { id, partition, isStep, isFirst, client, remainingMs, bytes, start, end }: PassedCommand,
 ): void {
   writer.varint(id)
   writer.varint(partition)
   writer.u8(Number(isFirst) | (Number(isStep) << 1))
   writer.varint(client)
   writer.varint(remainingMs)
-  writer.varint(command.length)
-  writer.bytes(command)
+  writer.varint(end - start)
+  writer.slice(bytes, start, end)
 }
 
 /** The command is a part of the frame. */
-export function readCommand(reader: ByteReader): PassedCommand {
-  const id = reader.varint()
-  const partition = reader.varint()
+export function readCommand(reader: ByteReader, into: PassedCommand): PassedCommand {
+  into.id = reader.varint()
+  into.partition = reader.varint()
   const flags = reader.u8()
-  const isFirst = (flags & 1) !== 0
-  const isStep = (flags & 2) !== 0
-  const client = reader.varint()
-  const remainingMs = reader.varint()
-  return { id, partition, isStep, isFirst, client, remainingMs, command: reader.bytes(reader.varint()) }
+  into.isFirst = (flags & 1) !== 0
+  into.isStep = (flags & 2) !== 0
+  into.client = reader.varint()
+  into.remainingMs = reader.varint()
+  into.bytes = reader.source
+  into.start = reader.skip(reader.varint())
+  into.end = reader.position
+  return into
 }
 
 export function writeAnswer(writer: ByteWriter, { id, partition, status, version, reply }: CommandAnswer): void {
   writer.varint(id)
   writer.varint(partition)
-  writer.u8(statuses.indexOf(status))
+  writer.u8(status === 'ok' ? 0 : statuses.indexOf(status))
   writer.varint(version)
   writer.varint(reply.length)
-  writer.bytes(reply)
+  writer.slice(reply.bytes, reply.start, reply.end)
 }
 
-export function readAnswer(reader: ByteReader): CommandAnswer {
-  const id = reader.varint()
-  const partition = reader.varint()
+export function readAnswer(reader: ByteReader, into: CommandAnswer): CommandAnswer {
+  into.id = reader.varint()
+  into.partition = reader.varint()
   const status = statuses[reader.u8()]
   if (status === undefined) throw new MalformedFrameError(reader.position, 'an unknown status of a command')
-  const version = reader.varint()
-  return { id, partition, status, version, reply: reader.bytes(reader.varint()) }
+  into.status = status
+  into.version = reader.varint()
+  into.reply.set(reader.source, reader.skip(reader.varint()), reader.position)
+  return into
 }
 
 /** A change of rows that the sender wishes. */

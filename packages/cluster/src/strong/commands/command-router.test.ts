@@ -22,7 +22,6 @@ function pair() {
     endNow: () => false,
     readNow: () => ({}),
     view: { partition: 5, writtenBytes: 0 },
-    prefetch: () => {},
     abort: () => {},
     appliedTime: () => 7,
   } as unknown as StrongNode
@@ -37,7 +36,7 @@ function pair() {
       },
       now,
       {
-        sendCommands: (_, body) => network.hasRoom && commands.push(body) > 0,
+        sendCommands: (_, body) => network.hasRoom && commands.push(body.slice()) > 0,
         sendAnswers: (_, body) => network.hasRoom && answers.push(body.slice()) > 0,
       },
     )

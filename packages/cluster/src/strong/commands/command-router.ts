@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { ByteRange } from '../../wire/byte-range.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
@@ -16,12 +17,22 @@ import {
   type HereOutcome,
   nothing,
   type PrefetchCommands,
-  RanHere,
   type RunCommand,
+  type RunInPlace,
   routeNumber,
+  sparesMax,
 } from './command.js'
-import { type CommandStatus, passedBytesMax, readAnswer, readCommand, writeCommand } from './command-format.js'
+import {
+  CommandAnswer,
+  type CommandStatus,
+  PassedCommand,
+  passedBytesMax,
+  readAnswer,
+  readCommand,
+  writeCommand,
+} from './command-format.js'
 import { type GuestHost, Guests } from './guests.js'
+import { SentCommands } from './sent-commands.js'
 import type { StallWatch } from './stall-watch.js'
 
 /** The commands of a partition that have no answer yet, or its steps of transactions. */
@@ -61,9 +72,10 @@ interface HeldBack {
 const retryMs = 10
 /** Commands that would have to wait are refused while those without an answer take so much memory. */
 export const waitingBytesMax = 512 << 20
-const spareRunsMax = 4096
+const noReply = new ByteRange()
+const nobody: Asker = { answered: () => {} }
 
-const isLong = ({ bytes }: Command) => bytes.length > passedBytesMax
+const isLong = ({ start, end }: Command) => end - start > passedBytesMax
 
 /**
  * Brings commands to the leaders of their partitions, and the answers back. Commands for one partition run in the order of
@@ -73,6 +85,7 @@ export class CommandRouter implements GuestHost {
   /** The time of the present input. */
   now: Now
   prefetch: PrefetchCommands | undefined
+  runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
   /** See `runStep`. */
   unlockBytes: number | undefined
@@ -87,13 +100,16 @@ export class CommandRouter implements GuestHost {
   readonly #routes: Route[] = []
   /** Those with commands that wait. */
   readonly #waiting: Route[] = []
-  /** Commands at other leaders, by id. */
-  readonly #sent = new Map<number, Command>()
+  /** By partition: its route was found free for this node, and nothing has waited or been refused since. */
+  readonly #isFree: boolean[] = []
+  readonly #sent = new SentCommands()
+  readonly #passed = new PassedCommand()
+  readonly #answer = new CommandAnswer()
   #lastId = 0
   /** When the deadlines were looked at last. */
   #expiredAtMs = Number.NEGATIVE_INFINITY
-  /** Each write would make one. */
-  readonly #spareRuns: RanHere[] = []
+  /** See `Command.isSpare`. */
+  readonly #spares: Command[] = []
   /** By client. */
   readonly #heldBack = new Map<number, HeldBack>()
   /** Whose asker is being answered. */
@@ -129,7 +145,7 @@ export class CommandRouter implements GuestHost {
 
   /** The partitions of this node's writes that wait for a leader or a lock. */
   get awaited(): number[] {
-    const all = [...this.#sent.values(), ...this.#waiting.flatMap(({ waiting }) => waiting), ...this.#guests.ownHeld]
+    const all = [...this.#sent.all(), ...this.#waiting.flatMap(({ waiting }) => waiting), ...this.#guests.ownHeld]
     return all.filter(({ writes }) => writes).map(({ partition }) => partition)
   }
 
@@ -158,8 +174,43 @@ export class CommandRouter implements GuestHost {
     this.#list(route)
   }
 
+  /** See `StrongPartitions.pass`. */
+  pass(
+    asker: Asker,
+    place: number,
+    partition: number,
+    encoded: EncodedCommand,
+    writes: boolean,
+    timeoutMs: number,
+    now: Now,
+  ): void {
+    this.now = now
+    this.submit(this.#commandOf(asker, place, partition, encoded, writes, timeoutMs), now)
+  }
+
+  #commandOf(
+    asker: Asker,
+    place: number,
+    partition: number,
+    encoded: EncodedCommand,
+    writes: boolean,
+    timeoutMs: number,
+  ): Command {
+    const command = this.#spares.pop() ?? new Command(nobody, 0, 0, nothing, false, Number.POSITIVE_INFINITY)
+    command.isSpare = true
+    command.asker = asker
+    command.place = place
+    command.partition = partition
+    command.bytes = encoded.bytes
+    command.start = encoded.start
+    command.end = encoded.end
+    command.writes = writes
+    command.deadlineMs = this.now.monotonicMs + timeoutMs
+    return command
+  }
+
   #routeAt(partition: number, isStep: boolean): Route {
-    const number = 2 * partition + Number(isStep)
+    const number = 2 * partition + (isStep ? 1 : 0)
     this.#routes[number] ??= new Route(partition, isStep)
     return this.#routes[number]
   }
@@ -167,11 +218,19 @@ export class CommandRouter implements GuestHost {
   #list(route: Route): void {
     if (!route.isListed) this.#waiting.push(route)
     route.isListed = true
+    this.#noteFree(route.partition, false)
   }
 
   /** Whether a command of this node may run here now, and overtakes no other one. */
   #isNext(partition: number): boolean {
-    return this.#routeAt(partition, false).isFreeFor(this.#self) && !this.#guests.holdsIn(partition)
+    if (this.#isFree[partition] !== true)
+      this.#noteFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
+    return this.#isFree[partition] === true && !this.#guests.holdsIn(partition)
+  }
+
+  #noteFree(partition: number, isFree: boolean): void {
+    while (this.#isFree.length < partition) this.#isFree.push(false)
+    this.#isFree[partition] = isFree
   }
 
   /** See `StrongPartitions.readNow`. */
@@ -194,19 +253,11 @@ export class CommandRouter implements GuestHost {
       this.#strong.abort()
       return mustWait ? 'submit' : 'too long'
     }
-    const run = this.#spareRuns.pop() ?? new RanHere()
+    const run = this.#commandOf(asker, place, view.partition, command, writes, timeoutMs)
     run.id = ++this.#lastId
-    run.asker = asker
-    run.place = place
-    run.partition = view.partition
-    run.bytes = command.bytes
-    run.start = command.start
-    run.end = command.end
-    run.writes = writes
-    run.deadlineMs = this.now.monotonicMs + timeoutMs
     run.effect = view.effect
     if (!this.#guests.end(run, 0)) return 'refused'
-    this.#bytes += run.end - run.start
+    this.#bytes += run.memory
     const route = this.#routeAt(run.partition, false)
     route.leader = this.#self
     route.isRefused = false
@@ -214,23 +265,12 @@ export class CommandRouter implements GuestHost {
     return 'ran'
   }
 
-  answeredHere(run: RanHere, status: StrongAnswer): void {
-    const { id, asker, place, partition, bytes, start, end, effect } = run
-    this.#bytes -= end - start
-    if (status === 'elsewhere') {
-      const command = new Command(asker, place, partition, bytes.subarray(start, end), run.writes, run.deadlineMs)
-      command.id = id
-      this.#bytes += command.memory
-      this.finish(command, status, nothing, 0)
-      return
-    }
-    this.#routeAt(partition, false).sent--
-    if (run.writes) this.stalls?.noteWrite(partition, status === 'ok')
-    run.bytes = nothing
+  /** Its asker has kept the reply. */
+  answeredHere(run: Command, status: StrongAnswer): void {
+    const { effect } = run
     run.effect = undefined
-    if (this.#spareRuns.length < spareRunsMax) this.#spareRuns.push(run)
     if (status === 'ok') effect?.()
-    asker.answered(place, status, nothing, 0)
+    this.finish(run, status, noReply, 0)
   }
 
   // Commands that run here
@@ -273,6 +313,7 @@ export class CommandRouter implements GuestHost {
   holdBack(): () => void {
     const after = this.#answering!
     const held: HeldBack = { after, waiting: [] }
+    after.isSpare = false
     const sinceMs = this.now.monotonicMs
     this.#heldBack.set(after.client, held)
     return () => {
@@ -297,16 +338,17 @@ export class CommandRouter implements GuestHost {
   onAnswers(from: MemberNumber, reader: ByteReader, now: Now): void {
     this.now = now
     while (reader.remaining > 0) {
-      const { id, status, reply, version } = readAnswer(reader)
+      const { id, status, reply, version } = readAnswer(reader, this.#answer)
       const command = this.#sent.get(id - this.#firstId)
       if (command === undefined || this.#routeOf(command).leader !== from) continue
-      this.#sent.delete(command.id)
+      this.#sent.delete(command)
       this.finish(command, status, reply, version)
     }
+    this.#answer.reply.set(nothing)
   }
 
   /** The leader has answered. */
-  finish(command: Command, status: CommandStatus, reply: Uint8Array, version: number): void {
+  finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void {
     const route = this.#routeOf(command)
     route.sent--
     if (status === 'locked') {
@@ -327,6 +369,7 @@ export class CommandRouter implements GuestHost {
 
   #refuse(route: Route): void {
     route.isRefused = true
+    this.#noteFree(route.partition, false)
     route.retryAtMs = this.now.monotonicMs + retryMs
   }
 
@@ -336,18 +379,25 @@ export class CommandRouter implements GuestHost {
     this.#list(route)
   }
 
-  #reply(command: Command, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
+  #reply(command: Command, outcome: CommandOutcome, reply: ByteRange = noReply, version = 0): void {
     this.#bytes -= command.memory
     if (command.writes) this.stalls?.noteWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
     this.#answering = command
-    command.asker.answered(command.place, outcome, reply, version)
+    const { asker, place, isSpare } = command
+    if (isSpare && outcome === 'ok' && reply !== noReply && asker.answeredIn !== undefined)
+      asker.answeredIn(place, reply, version)
+    else asker.answered(place, outcome, reply.view(), version)
     this.#answering = undefined
+    if (!command.isSpare || this.#spares.length >= sparesMax) return
+    command.asker = nobody
+    command.bytes = nothing
+    this.#spares.push(command)
   }
 
   /** Nobody waits any more for what the leader answers. */
   #takeBack(command: Command): Route {
     const route = this.#routeOf(command)
-    this.#sent.delete(command.id)
+    this.#sent.delete(command)
     route.sent--
     return route
   }
@@ -358,7 +408,7 @@ export class CommandRouter implements GuestHost {
     this.#guests.dropHeld(from)
     // By partition: whose writes may have run. Reads from before them would come too late.
     const uncertain: Set<Asker | number>[] = []
-    for (const command of [...this.#sent.values()].reverse()) {
+    for (const command of this.#sent.all().reverse()) {
       const { partition, writes, asker } = command
       if (this.#routeOf(command).leader !== from) continue
       const route = this.#takeBack(command)
@@ -414,17 +464,24 @@ export class CommandRouter implements GuestHost {
     route.leader = leader
     route.isRefused = false
     const writer = writerOf(this.#commands, leader)
+    const passed = this.#passed
+    passed.partition = partition
+    passed.isStep = isStep
     for (let i = 0; i < count; i++) {
       const command = route.waiting[i]!
-      const { bytes, client, deadlineMs } = command
-      const remainingMs = Math.max(0, Math.floor(deadlineMs - this.now.monotonicMs))
-      const id = this.#firstId + command.id
-      const passed = { id, partition, isStep, isFirst, client, remainingMs, command: bytes }
+      passed.id = this.#firstId + command.id
+      passed.isFirst = isFirst
+      passed.client = command.client
+      passed.remainingMs = Math.max(0, Math.floor(command.deadlineMs - this.now.monotonicMs))
+      passed.bytes = command.bytes
+      passed.start = command.start
+      passed.end = command.end
       writeCommand(writer, passed)
-      this.#sent.set(command.id, command)
+      this.#sent.add(command)
       route.sent++
       isFirst = false
     }
+    passed.bytes = nothing
     // Unlike `splice`, `pop` keeps the memory for the next commands.
     if (count < route.waiting.length) route.waiting.splice(0, count)
     else while (route.waiting.length > 0) route.waiting.pop()
@@ -449,7 +506,8 @@ export class CommandRouter implements GuestHost {
     }
     let bytes = writerOf(this.#commands, leader).length
     let count = 0
-    while (count < route.waiting.length && bytes < bodyBytes) bytes += route.waiting[count++]!.bytes.length
+    for (; count < route.waiting.length && bytes < bodyBytes; count++)
+      bytes += route.waiting[count]!.end - route.waiting[count]!.start
     this.#hasMore ||= count < route.waiting.length
     return count
   }
@@ -463,8 +521,7 @@ export class CommandRouter implements GuestHost {
       route.waiting = route.waiting.filter((command) => !isLate(command))
       for (const command of late) this.#reply(command, 'unavailable')
     }
-    for (const command of this.#sent.values()) {
-      if (!isLate(command)) continue
+    for (const command of this.#sent.late(this.now.monotonicMs)) {
       this.#takeBack(command)
       this.#reply(command, command.writes ? 'uncertain' : 'unavailable')
     }
@@ -474,7 +531,7 @@ export class CommandRouter implements GuestHost {
   flush(): void {
     for (const [to, writer] of this.#commands) {
       if (writer.length === 0) continue
-      const body = writer.copy()
+      const body = writer.buffer.subarray(0, writer.length)
       writer.clear()
       if (!this.#sink.sendCommands(to, body)) this.#noRoom(to, body)
     }
@@ -487,7 +544,7 @@ export class CommandRouter implements GuestHost {
     const reader = new ByteReader()
     reader.reset(body)
     while (reader.remaining > 0) {
-      const command = this.#sent.get(readCommand(reader).id - this.#firstId)!
+      const command = this.#sent.get(readCommand(reader, new PassedCommand()).id - this.#firstId)!
       this.#waitAgain(this.#takeBack(command), command)
     }
   }

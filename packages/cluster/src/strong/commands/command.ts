@@ -5,14 +5,28 @@ import type { PassedCommand } from './command-format.js'
 export const nothing = new Uint8Array()
 /** Memory that a command or a waiting reply takes besides its bytes, about. */
 export const overheadBytes = 200
+/** So many objects are kept for the next commands. */
+export const sparesMax = 4096
 /** A message has about so many bytes. More commands wait for the next turn. */
 export const bodyBytes = 1 << 20
 
 /** Runs a command at its leader, in one go. It must not throw after it has written something. */
 export type RunCommand = (store: PartitionStore, command: Uint8Array, partition: number) => Uint8Array
 
+/**
+ * The same for a command of another node, without views or copies: it is a part of a message, and the reply is valid until
+ * the next command runs. `undefined`: nothing has happened, and `RunCommand` must run it.
+ */
+export type RunInPlace = (
+  store: PartitionStore,
+  command: EncodedCommand,
+  partition: number,
+) => EncodedCommand | undefined
+
 /** These commands of another node will run next. It has no effect but on speed. */
-export type PrefetchCommands = (commands: readonly Pick<PassedCommand, 'command' | 'isStep'>[]) => void
+export type PrefetchCommands = (
+  commands: readonly Pick<PassedCommand, 'command' | 'isStep' | keyof EncodedCommand>[],
+) => void
 
 /**
  * - `ok`: `reply` is the answer of the leader.
@@ -45,6 +59,8 @@ export interface Asker {
    * `submit`. `version`: see `StrongPartitions.readHere`.
    */
   answered(place: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
+  /** In place of `answered`, if a command of `pass` is `ok`. The bytes stay, but `reply` is used again. */
+  answeredIn?(place: number, reply: EncodedCommand, version: number): void
 }
 
 export interface CommandSink {
@@ -57,18 +73,24 @@ export interface CommandSink {
 }
 
 /** A command of a client of this node. */
-export class Command {
+export class Command implements EncodedCommand {
   /** The router numbers them: later commands have higher ones. */
   id = 0
-  readonly asker: Asker
-  readonly place: number
-  readonly partition: number
-  readonly bytes: Uint8Array
+  asker: Asker
+  place: number
+  partition: number
+  bytes: Uint8Array
+  start = 0
+  end: number
   /** If its outcome is unknown, it must not run again. */
-  readonly writes: boolean
+  writes: boolean
   deadlineMs: number
   /** It is a step of a transaction. It does not wait for other commands, which may wait for the end of the transaction. */
   readonly isStep: boolean
+  /** The router has made it, and uses it for another command after the answer. */
+  isSpare = false
+  /** See `afterCommit`. Only if it has run where it was parsed. */
+  effect: (() => void) | undefined
 
   constructor(
     asker: Asker,
@@ -83,6 +105,7 @@ export class Command {
     this.place = place
     this.partition = partition
     this.bytes = bytes
+    this.end = bytes.length
     this.writes = writes
     this.deadlineMs = deadlineMs
     this.isStep = isStep
@@ -94,30 +117,16 @@ export class Command {
 
   /** The memory that it takes, about. */
   get memory(): number {
-    return overheadBytes + this.bytes.length
+    return overheadBytes + this.end - this.start
   }
 }
 
-/** An encoded command, in memory that does not change. */
+/** An encoded command or its reply: `bytes[start, end)`. */
 export interface EncodedCommand {
   readonly bytes: Uint8Array
   readonly start: number
   readonly end: number
 }
 
-/** A command that has run where it was parsed. Its asker has kept the reply. It becomes a `Command` if it must run again. */
-export class RanHere implements EncodedCommand {
-  id = 0
-  asker!: Asker
-  place = 0
-  partition = 0
-  bytes: Uint8Array = nothing
-  start = 0
-  end = 0
-  writes = false
-  deadlineMs = Number.POSITIVE_INFINITY
-  effect: (() => void) | undefined
-}
-
 export const routeNumber = ({ partition, isStep }: { readonly partition: number; readonly isStep: boolean }): number =>
-  2 * partition + Number(isStep)
+  2 * partition + (isStep ? 1 : 0)

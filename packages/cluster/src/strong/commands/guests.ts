@@ -1,53 +1,35 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
+import type { ByteRange } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { type CommandView, diskLock } from '../journal/command-view.js'
-import type { OpenRecord } from '../journal/locks.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import type { StrongAnswer } from '../journal/strong-parts.js'
 import type { AnswerOutbox } from './answer-outbox.js'
 import {
-  type Command,
+  Command,
   nothing,
   overheadBytes,
   type PrefetchCommands,
-  RanHere,
   type RunCommand,
+  type RunInPlace,
   routeNumber,
+  sparesMax,
 } from './command.js'
-import { type CommandStatus, type PassedCommand, passedBytesMax, readCommand } from './command-format.js'
+import { CommandAnswer, type CommandStatus, PassedCommand, passedBytesMax, readCommand } from './command-format.js'
+import { Guest } from './guest.js'
 import { runStep } from './transaction-steps.js'
-
-/** A command for a partition that this node leads. */
-interface Guest {
-  readonly from: MemberNumber
-  readonly id: number
-  readonly partition: number
-  readonly isStep: boolean
-  readonly client: number
-  readonly deadlineMs: number
-  /** If it is one of this node. */
-  readonly command: Command | undefined
-  /** Until it has run for the last time. */
-  bytes: Uint8Array
-  /** Since then. It must wait until the entry is committed. */
-  reply: Uint8Array
-  effect: (() => void) | undefined
-  /** The lock that it has met last. */
-  lock: OpenRecord | undefined
-  /** So long it waits for locks: half of the time, so that its client hears before the deadline that nothing has happened. */
-  readonly heldUntilMs: number
-}
 
 /** What the commands that run here need of their router. */
 export interface GuestHost {
   readonly now: Now
   readonly prefetch: PrefetchCommands | undefined
+  readonly runInPlace: RunInPlace | undefined
   readonly unlockBytes: number | undefined
   /** These three are for commands of this node. */
-  finish(command: Command, status: CommandStatus, reply: Uint8Array, version: number): void
-  answeredHere(run: RanHere, status: StrongAnswer): void
+  finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
+  answeredHere(run: Command, status: StrongAnswer): void
   refuseAfter(command: Command): void
 }
 
@@ -73,7 +55,10 @@ export class Guests {
   readonly #answers: AnswerOutbox
   readonly #host: GuestHost
   /** Commands that have run here: their places are the ids under which `StrongNode` answers them. */
-  readonly #guests: (Guest | RanHere | undefined)[] = []
+  readonly #guests: (Guest | Command | undefined)[] = []
+  readonly #spares: Guest[] = []
+  readonly #passed = Array.from({ length: prefetchedMax }, () => new PassedCommand())
+  readonly #answer = new CommandAnswer()
   readonly #freePlaces: number[] = []
   /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
   readonly #refused = new Map<MemberNumber, Set<number>>()
@@ -99,19 +84,25 @@ export class Guests {
 
   /** `store`: from `begin`. */
   runOwn(store: CommandView, self: MemberNumber, command: Command): void {
-    this.#runHere(store, this.#guestOf(self, command, command.deadlineMs, command.bytes, command))
-    if (command.isStep) this.#runHeld(command.partition)
+    const { isStep, partition } = command
+    const guest = this.#spares.pop() ?? new Guest()
+    guest.begin(self, command, this.#host.now.monotonicMs, command.deadlineMs)
+    guest.command = command
+    this.#runHere(store, guest)
+    if (isStep) this.#runHeld(partition)
   }
 
   onCommands(from: MemberNumber, reader: ByteReader): void {
     const refused = this.#refusedOf(from)
-    const commands: PassedCommand[] = []
+    const passed = this.#passed
     while (reader.remaining > 0) {
-      commands.push(readCommand(reader))
-      if (commands.length < prefetchedMax && reader.remaining > 0) continue
-      this.#host.prefetch?.(commands)
-      for (const passed of commands) this.#runGuest(from, passed, refused)
-      while (commands.length > 0) commands.pop()
+      let count = 0
+      while (count < passed.length && reader.remaining > 0) readCommand(reader, passed[count++]!)
+      if (count > 1) this.#host.prefetch?.(count === passed.length ? passed : passed.slice(0, count))
+      for (let i = 0; i < count; i++) {
+        this.#runGuest(from, passed[i]!, refused)
+        passed[i]!.bytes = nothing
+      }
     }
   }
 
@@ -125,45 +116,21 @@ export class Guests {
   }
 
   #runGuest(from: MemberNumber, passed: PassedCommand, refused: Set<number>): void {
-    const { partition, isStep, isFirst, command, remainingMs } = passed
+    const { partition, isStep, isFirst, remainingMs } = passed
     const route = routeNumber(passed)
     if (isFirst && refused.size > 0) refused.delete(route)
-    const guest = this.#guestOf(from, passed, this.#host.now.monotonicMs + remainingMs, command)
-    const store = refused.has(route) ? undefined : this.begin(partition, isStep)
+    const { monotonicMs } = this.#host.now
+    const guest = this.#spares.pop() ?? new Guest()
+    guest.begin(from, passed, monotonicMs, monotonicMs + remainingMs)
+    const store = refused.size > 0 && refused.has(route) ? undefined : this.begin(partition, isStep)
     if (store === undefined) {
       this.#tell(guest, 'elsewhere')
       return
     }
     this.#runHere(store, guest, true)
     // The message is only valid now.
-    if (guest.bytes.length > 0) guest.bytes = Uint8Array.prototype.slice.call(guest.bytes)
+    if (guest.body.length > 0) guest.body.set(new Uint8Array(guest.body.view()))
     if (isStep) this.#runHeld(partition)
-  }
-
-  #guestOf(
-    from: MemberNumber,
-    { id, partition, isStep, client }: Command | PassedCommand,
-    deadlineMs: number,
-    bytes: Uint8Array,
-    command?: Command,
-  ): Guest {
-    const heldUntilMs = (this.#host.now.monotonicMs + deadlineMs) / 2
-    const lock = undefined
-    const effect = undefined
-    return {
-      from,
-      id,
-      partition,
-      isStep,
-      client,
-      deadlineMs,
-      heldUntilMs,
-      command,
-      bytes,
-      reply: nothing,
-      effect,
-      lock,
-    }
   }
 
   /**
@@ -182,13 +149,12 @@ export class Guests {
 
   /** `hasJustArrived`: the command is from another node, and the clock was read after its message had arrived. */
   #runHere(store: CommandView, guest: Guest, hasJustArrived = false): void {
-    const { partition, isStep } = guest
+    const { reply, isStep } = guest
     if (this.#mustFollow(guest)) {
       this.#hold(guest)
       return
     }
-    const reply = this.#replyTo(store, guest)
-    if (reply === undefined || this.#strong.isHealing) {
+    if (!this.#tryRun(store, guest) || this.#strong.isHealing) {
       this.#strong.abort()
       this.#tell(guest, this.#strong.isHealing ? 'elsewhere' : 'refused')
       return
@@ -207,31 +173,33 @@ export class Guests {
       this.#tell(guest, 'too long')
       return
     }
-    if (!store.isUnfinished) guest.bytes = nothing
+    if (!store.isUnfinished) guest.body.set(nothing)
     if (hasJustArrived && !isStep && store.effect === undefined && this.#strong.endNow()) {
-      const version = this.#strong.appliedTime(partition)
-      this.#answers.add(guest.from, { id: guest.id, partition, status: 'ok', version, reply })
+      this.#finish(guest, 'ok')
       return
     }
-    guest.reply = reply
+    guest.keepReply()
     guest.effect = store.effect
     if (!this.end(guest, reply.length)) this.#tell(guest, 'refused')
   }
 
-  /** `undefined`: the store could not be read. */
-  #replyTo(store: CommandView, { isStep, bytes, partition }: Guest): Uint8Array | undefined {
+  /** Sets its reply. False: the store could not be read. */
+  #tryRun(store: CommandView, guest: Guest): boolean {
+    const { isStep, body, reply, partition, command } = guest
     try {
-      return isStep
-        ? runStep(store, bytes, partition, this.#run, this.#host.unlockBytes)
-        : this.#run(store, bytes, partition)
+      const borrowed = isStep || command !== undefined ? undefined : this.#host.runInPlace?.(store, body, partition)
+      if (borrowed !== undefined) guest.borrowReply(borrowed)
+      else if (isStep) reply.set(runStep(store, body.view(), partition, this.#run, this.#host.unlockBytes))
+      else reply.set(this.#run(store, body.view(), partition))
+      return true
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
-      return undefined
+      return false
     }
   }
 
   /** `bytes`: of its reply, if that is kept here. False: the disk is full, and the command has written nothing. */
-  end(guest: Guest | RanHere, bytes: number): boolean {
+  end(guest: Guest | Command, bytes: number): boolean {
     const place = this.#freePlaces.pop() ?? this.#guests.length
     try {
       this.#strong.end(place, guest.deadlineMs)
@@ -247,12 +215,28 @@ export class Guests {
 
   /** The command has not run. */
   #tell(guest: Guest, status: 'elsewhere' | 'locked' | 'refused' | 'too long'): void {
-    const { from, id, partition, command } = guest
-    if (command !== undefined) this.#host.finish(command, status, nothing, 0)
+    if (guest.command === undefined && status === 'elsewhere') this.#refusedOf(guest.from).add(routeNumber(guest))
+    this.#finish(guest, status)
+  }
+
+  /** Answers it. The next command that arrives may use the object. */
+  #finish(guest: Guest, status: CommandStatus): void {
+    const { command, partition, reply } = guest
+    if (status !== 'ok') guest.dropReply()
+    // What the command has read or written has been applied.
+    const version = status === 'ok' ? this.#strong.appliedTime(partition) : 0
+    if (command !== undefined) this.#host.finish(command, status, reply, version)
     else {
-      if (status === 'elsewhere') this.#refusedOf(from).add(routeNumber(guest))
-      this.#answers.add(from, { id, partition, status, version: 0, reply: nothing })
+      const answer = this.#answer
+      answer.id = guest.id
+      answer.partition = partition
+      answer.status = status
+      answer.version = version
+      answer.reply = reply
+      this.#answers.add(guest.from, answer)
     }
+    guest.clear()
+    if (this.#spares.length < sparesMax) this.#spares.push(guest)
   }
 
   /** Its node sends the later commands of the route again when it has all answers. */
@@ -267,21 +251,18 @@ export class Guests {
     this.#guests[place] = undefined
     this.#freePlaces.push(place)
     this.#guestBytes -= overheadBytes
-    if (guest instanceof RanHere) this.#host.answeredHere(guest, status)
+    if (guest instanceof Command) this.#host.answeredHere(guest, status)
     else this.#answeredGuest(guest, status)
   }
 
   #answeredGuest(guest: Guest, status: StrongAnswer): void {
-    const { from, id, partition, reply, command, effect } = guest
+    const { reply, effect } = guest
     this.#guestBytes -= reply.length
     const isOk = status === 'ok'
     // See `CommandView.isUnfinished`.
-    if (isOk && guest.bytes.length > 0) return void this.#hold(guest)
+    if (isOk && guest.body.length > 0) return void this.#hold(guest)
     if (isOk) effect?.()
-    // What the command has read or written has been applied.
-    const version = isOk ? this.#strong.appliedTime(partition) : 0
-    if (command !== undefined) this.#host.finish(command, status, isOk ? reply : nothing, version)
-    else this.#answers.add(from, { id, partition, status, version, reply: isOk ? reply : nothing })
+    this.#finish(guest, status)
   }
 
   // Commands that wait for a transaction or for the disk
@@ -333,23 +314,24 @@ export class Guests {
       this.#tell(guest, 'locked')
       return
     }
+    guest.dropReply()
     others.push(guest)
     if (guest.lock === diskLock) this.#loading.add(guest.partition)
     this.#held.set(guest.partition, others)
-    this.#heldBytes += guest.bytes.length
+    this.#heldBytes += guest.body.length
   }
 
   #takeHeld(partition: number): readonly Guest[] {
     const guests = this.#held.get(partition) ?? []
     this.#held.delete(partition)
-    for (const { bytes } of guests) this.#heldBytes -= bytes.length
+    for (const { body } of guests) this.#heldBytes -= body.length
     return guests
   }
 
   /** A transaction may have ended. Those that have waited for it run before later commands. */
   #runHeld(partition: number): void {
     let store: CommandView | undefined
-    const handedBack: Guest[] = []
+    const handedBack: Pick<Guest, 'from' | 'client'>[] = []
     for (const guest of this.#takeHeld(partition)) {
       store ??= this.begin(partition)
       if (store === undefined || handedBack.some(({ from, client }) => from === guest.from && client === guest.client))
@@ -357,8 +339,9 @@ export class Guests {
       else if (guest.heldUntilMs <= this.#host.now.monotonicMs) this.#tell(guest, 'locked')
       else if (guest.lock !== undefined && store.isOpen(guest.lock)) this.#hold(guest)
       else {
+        const { from, client } = guest
         this.#runHere(store, guest)
-        if (store.isHandedBack && store.blocked === undefined) handedBack.push(guest)
+        if (store.isHandedBack && store.blocked === undefined) handedBack.push({ from, client })
         store = undefined
       }
     }

@@ -32,7 +32,15 @@ import { readStrong, writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
-import type { Asker, Command, EncodedCommand, HereOutcome, PrefetchCommands, RunCommand } from './command.js'
+import type {
+  Asker,
+  Command,
+  EncodedCommand,
+  HereOutcome,
+  PrefetchCommands,
+  RunCommand,
+  RunInPlace,
+} from './command.js'
 import { readStep, strongType, writeStep } from './command-format.js'
 import { CommandRouter } from './command-router.js'
 import { HistoryReader } from './history-reader.js'
@@ -57,6 +65,7 @@ export interface StrongOptions {
   readonly storage: JournalStorage
   readonly store: StrongStore
   readonly run: RunCommand
+  readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
   /** Answers a question of `ask`. Absent: the answer is empty. */
   readonly tell?: (question: Uint8Array) => Uint8Array
@@ -227,6 +236,7 @@ export class StrongPartitions implements ColdReceiver {
       sendCommands: (to, body) => pass(to, strongType.commands, body),
       sendAnswers: (to, body) => pass(to, strongType.answers, body),
     })
+    this.#router.runInPlace = options.runInPlace
     this.#router.prefetch = options.prefetch
     this.#router.unlockBytes = config.messageBytes
     const count = options.topology.rows.length
@@ -529,12 +539,25 @@ export class StrongPartitions implements ColdReceiver {
     this.#router.submit(command, now)
   }
 
+  /** As `submit`, without a new object. The bytes must not change. See `Asker.answeredIn`. */
+  pass(
+    asker: Asker,
+    place: number,
+    partition: number,
+    command: EncodedCommand,
+    writes: boolean,
+    timeoutMs: number,
+    now: Now,
+  ): void {
+    this.#router.pass(asker, place, partition, command, writes, timeoutMs, now)
+  }
+
   /**
    * The store for a command that only reads the key `source[start, end)`, if this node leads its partition and the reply may
    * go out at once. Otherwise the command must be submitted. `now` must be read after the command has arrived.
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
-    return this.#router.readNow(partition, source, start, end, now)
+    return this.isLeader(partition) ? this.#router.readNow(partition, source, start, end, now) : undefined
   }
 
   /** See `CommandRouter.holdBack`. */
@@ -555,7 +578,7 @@ export class StrongPartitions implements ColdReceiver {
     return this.#router.beginHere(partition, now)
   }
 
-  /** `command` is kept, because it runs again if another node becomes the leader before the commit. */
+  /** The bytes of `command` must not change, because it runs again if another node becomes the leader before the commit. */
   endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     return this.#router.endHere(asker, place, command, writes, timeoutMs)
   }

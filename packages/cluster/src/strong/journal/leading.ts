@@ -122,7 +122,11 @@ export class Leading {
   /** See `StrongNode.endNow`. */
   endNow(): boolean {
     const owner = this.running
-    return !this.#view.hasWritten && this.#view.seen <= owner.commit && this.#answersNow(owner, owner.office!)
+    if (this.#view.hasWritten) return false
+    const { table, leases, now } = this.#parts
+    const untilMs = table.numbers[owner.partition * lineLength + column.readsUntilMs]!
+    const isFree = leases.heldClockMs(now) < untilMs || this.#readsNow(owner) || this.#answersNow(owner, owner.office!)
+    return this.#view.seen <= owner.commit && isFree
   }
 
   /** Rule 24. An earlier command that waits for a lease may run again, and write: later reads must not overtake it. */

@@ -14,6 +14,8 @@ import type { Eraser } from './store-pass.js'
 /** What a node knows of one strong partition that it owns, owned or learns. */
 export class Owner {
   readonly partition: number
+  readonly #table: PartitionTable
+  readonly #line: number
   readonly journal: PartitionJournal
   /** The highest promised term: entries and questions of lower terms are refused. It outlives the partition's data. */
   promised = 0
@@ -76,8 +78,6 @@ export class Owner {
   removals = 0
   /** When a record that was written since `removals` has risen is gone, at the earliest. */
   removesAtMs = Number.POSITIVE_INFINITY
-  readonly #table: PartitionTable
-  readonly #line: number
 
   constructor(partition: number, journal: PartitionJournal, table = new PartitionTable()) {
     this.partition = partition

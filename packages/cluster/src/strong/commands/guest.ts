@@ -1,0 +1,72 @@
+import { OwnedMemory, ownedCopy, ownedTogetherMax, SliceCopier } from '@caskade/engine'
+import type { MemberNumber } from '../../port/identity.js'
+import { ByteRange } from '../../wire/byte-range.js'
+import type { OpenRecord } from '../journal/locks.js'
+import { type Command, type EncodedCommand, nothing } from './command.js'
+import type { PassedCommand } from './command-format.js'
+
+const replyMemory = new OwnedMemory()
+const copier = new SliceCopier()
+
+/** A command for a partition that this node leads. One object serves many of them, one after another. */
+export class Guest {
+  from: MemberNumber = 0
+  id = 0
+  partition = 0
+  isStep = false
+  client = 0
+  deadlineMs: number = Number.POSITIVE_INFINITY
+  /** So long it waits for locks: half of the time, so that its client hears before the deadline that nothing has happened. */
+  heldUntilMs: number = Number.POSITIVE_INFINITY
+  /** If it is one of this node. */
+  command: Command | undefined
+  /** Until it has run for the last time. */
+  readonly body: ByteRange = new ByteRange()
+  /** Since then. It must wait until the entry is committed. */
+  readonly reply: ByteRange = new ByteRange()
+  effect: (() => void) | undefined
+  /** The lock that it has met last. */
+  lock: OpenRecord | undefined
+  #isReplyBorrowed = false
+
+  begin(from: MemberNumber, source: Command | PassedCommand, nowMs: number, deadlineMs: number): void {
+    this.from = from
+    this.id = source.id
+    this.partition = source.partition
+    this.isStep = source.isStep
+    this.client = source.client
+    this.deadlineMs = deadlineMs
+    this.heldUntilMs = (nowMs + deadlineMs) / 2
+    this.body.set(source.bytes, source.start, source.end)
+  }
+
+  /** The bytes are valid until the next command runs. */
+  borrowReply({ bytes, start, end }: EncodedCommand): void {
+    this.reply.set(bytes, start, end)
+    this.#isReplyBorrowed = true
+  }
+
+  keepReply(): void {
+    if (!this.#isReplyBorrowed) return
+    this.#isReplyBorrowed = false
+    const { bytes, start, end, length } = this.reply
+    if (length > ownedTogetherMax) return void this.reply.set(ownedCopy(bytes, start, end))
+    const at = replyMemory.reserve(length)
+    copier.copy(bytes, start, end, replyMemory.bytes, replyMemory.view, at)
+    this.reply.set(replyMemory.bytes, at, at + length)
+  }
+
+  dropReply(): void {
+    this.reply.set(nothing)
+    this.#isReplyBorrowed = false
+  }
+
+  /** It has been answered. */
+  clear(): void {
+    this.body.set(nothing)
+    this.dropReply()
+    this.command = undefined
+    this.effect = undefined
+    this.lock = undefined
+  }
+}
