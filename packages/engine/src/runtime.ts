@@ -1,4 +1,6 @@
 import { randomUUID } from 'node:crypto'
+// The global `performance` is a getter, and a server reads the clock for each command.
+import { performance } from 'node:perf_hooks'
 import { clearTimeout, nextTurn, setImmediate, setTimeout, sleep, systemClock } from './real-timers.js'
 
 /** Stops a timer. It does nothing if the timer has run. */
