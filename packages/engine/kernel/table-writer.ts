@@ -1,6 +1,6 @@
 // Cuts sorted records into tables and blocks, as src/lsm/table/table-builder.ts does.
 import { addToBlock, allocateBlock, beginBlocks, block, blockLength, finishBlock, fitsIntoBlock } from './block-writer'
-import { hashKey } from './bytes'
+import { compare, hashKey } from './bytes'
 import { addHash, allocateFilter, beginFilter, hashCount } from './filter'
 import { beginTable, chooseDictionary, endTable, faultValue, noteLongValue, refuse } from './host'
 import { longValueBytesMin, Version } from './record'
@@ -17,6 +17,8 @@ let isSampling = false
 let dictionaryId = -1
 /** The table is full when its sample, its open block and its filter have so many bytes. */
 let room: i64 = 0
+let cut: usize = 0
+let cutBytes = 0
 
 /** The bounds are those of the derived keys. */
 export function beginOutput(blockBytes: i32, bits: i32, lz4: bool, lower: usize, upper: usize, boundBytes: i32): void {
@@ -34,6 +36,12 @@ export function endOutput(): void {
   if (hasTable) finishTable(0, 0)
 }
 
+/** The table ends before this key. Address 0: there is none. */
+export function setCut(key: usize, keyBytes: i32): void {
+  cut = key
+  cutBytes = keyBytes
+}
+
 /** The answer to `chooseDictionary`. */
 export function setDictionary(at: usize, length: i32, id: i32): void {
   useDictionary(at, length)
@@ -42,7 +50,7 @@ export function setDictionary(at: usize, length: i32, id: i32): void {
 
 /** `isNewKey`: no newer version of its key was written. */
 export function write(record: Version, isNewKey: bool): void {
-  if (!hasTable || (isNewKey && isFull())) startTable(record)
+  if (!hasTable || (isNewKey && endsBefore(record))) startTable(record)
   countRecord(record, isNewKey)
   const value = record.key + record.keyBytes
   if (record.size >= longValueBytesMin) writeLong(record, isNewKey)
@@ -52,7 +60,8 @@ export function write(record: Version, isNewKey: bool): void {
   else refuse(record.run, record.key, faultValue)
 }
 
-function isFull(): bool {
+function endsBefore(record: Version): bool {
+  if (cut !== 0 && compare(record.key, record.keyBytes, cut, cutBytes) >= 0) return true
   return i64(blockLength() + sample.bytes) + ((i64(hashCount) * bloomBitsPerKey + 7) >> 3) >= room
 }
 

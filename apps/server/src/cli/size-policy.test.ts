@@ -8,8 +8,8 @@ test('the number of machines is three, or what the processors or the memory need
   expect(machinesFor(small, machine)).toBe(3)
   const busyCores = cpuUsPerOp(16, 0)
   expect(machinesFor({ ...small, opsPerSecond: 1e6 }, machine)).toBe(1 + Math.ceil(busyCores / 0.7 / 2))
-  // 360 GB.
-  expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(7)
+  // 360 GB, and a quarter more in runs.
+  expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
 })
 

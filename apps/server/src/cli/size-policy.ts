@@ -5,13 +5,13 @@ import { measured } from './size-figures.js'
 export const simulated: readonly (readonly [records: number, rewrites: number])[] = [
   [1e6, 0.6],
   [2e6, 1.1],
-  [5e6, 2.7],
-  [1e7, 4],
-  [2e7, 5.9],
-  [5e7, 5.3],
-  [1e8, 6.7],
-  [2e8, 8.9],
-  [5e8, 11.4],
+  [5e6, 2.3],
+  [1e7, 2.3],
+  [2e7, 3.1],
+  [5e7, 2.8],
+  [1e8, 3.1],
+  [2e8, 4],
+  [5e8, 5],
 ]
 /** Of those records. */
 export const simulatedRecordBytes = 120
@@ -22,8 +22,10 @@ const copies = 3
 /** In addition to key and value. */
 const storedBytes = 20
 const sentBytes = 60
-/** For overwritten records, compactions and moves. */
-const diskFactor = 2
+/** With the runs above the last level, which have newer versions of its records. */
+const tablesFactor = 1.25
+/** Also for compactions and moves. */
+const diskFactor = tablesFactor + 1
 const nodeMemoryBytes = 700 * 2 ** 20
 /** Logs and journals. */
 const nodeDiskBytes = 2 ** 30
@@ -45,7 +47,7 @@ export interface Needs {
   readonly networkBytesPerSecond: number
 }
 
-/** Levels grow by a factor, so rewrites follow the logarithm of the size: between the simulated sizes, and beyond them. */
+/** Rewrites roughly follow the logarithm of the size: between the simulated sizes, and beyond them. */
 export function rewritesOf(nodeDataBytes: number): number {
   const records = Math.max(simulated[0]![0], nodeDataBytes / simulatedRecordBytes)
   const next = simulated.findIndex(([size]) => size > records)
@@ -63,7 +65,7 @@ export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
   return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
-export const memoryOfNode = (nodeDataBytes: number): number => nodeDataBytes + nodeMemoryBytes
+export const memoryOfNode = (nodeDataBytes: number): number => tablesFactor * nodeDataBytes + nodeMemoryBytes
 
 const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number =>
   Math.ceil((keys * (recordBytes + storedBytes) * copies) / Math.max(copies, machines - 1))
@@ -87,7 +89,7 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
   return {
     cores,
     memoryBytes: Math.round(cores * memoryOfNode(dataBytes / cores)),
-    diskBytes: dataBytes * diskFactor + cores * nodeDiskBytes,
+    diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes,
     networkBytesPerSecond: Math.ceil((opsPerSecond * transfers * (recordBytes + sentBytes)) / working),
   }
 }

@@ -31,6 +31,7 @@ export interface KernelCode {
     count: number,
   ): void
   beginOutput(blockBytes: number, bits: number, lz4: boolean, lower: number, upper: number, boundBytes: number): void
+  setCut(key: number, keyBytes: number): void
   setDictionary(at: number, length: number, id: number): void
   buildFilter(at: number, length: number, probes: number): void
   endOutput(): void
@@ -51,6 +52,7 @@ export interface KernelHost {
   readBlocks(run: number): boolean
   /** Throws: the record whose key is at `at` is damaged. */
   refuse(run: number, at: number, fault: number): never
+  /** Answers with `setCut`. */
   beginTable(key: number, keyBytes: number): number
   /** Answers with `setDictionary`. `values` has the address and the length of each. */
   chooseDictionary(values: number, count: number, isFull: Bit): number

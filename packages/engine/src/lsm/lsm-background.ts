@@ -9,7 +9,7 @@ import { inNextTurn, setImmediate } from '../real-timers.js'
 import { successor } from '../scan-range.js'
 import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
 import {
-  type CompactionChoice,
+  chooseBeforeRange,
   chooseCompaction,
   chooseCovered,
   chooseExpired,
@@ -17,6 +17,7 @@ import {
   nextExpiry,
   type PolicyOptions,
 } from './compaction/compaction-policy.js'
+import type { CompactionChoice } from './compaction/policy-tables.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
 import { chooseDropped } from './lsm-changes.js'
@@ -67,7 +68,7 @@ export class LsmBackground extends BackgroundWork {
   #running: RunningCompaction | undefined
   #installing: Installation | undefined
   /**
-   * Inputs of compactions that found damage. They are not compacted before another range has been deleted, which may
+   * Tables in which a compaction found damage. They are not compacted before another range has been deleted, which may
    * cover the damage.
    */
   readonly #aside = new Set<number>()
@@ -77,6 +78,8 @@ export class LsmBackground extends BackgroundWork {
   #covering: Promise<void> | undefined
   /** How many compactions found the disk full. */
   #disksFull = 0
+  /** The inputs of the largest of them. 0: the disk has had room for that since. */
+  #refusedBytes = 0
   /** A flush has met damage, and waits for `flushReadable`. */
   #isFlushHeld = false
   /** Memtables up to this one are flushed without their damaged frames. */
@@ -175,12 +178,18 @@ export class LsmBackground extends BackgroundWork {
   /**
    * While space is short, level 0 goes down table by table: that needs the least space. If even that is too much, all of
    * level 0 is tried, whose newer tables may delete what the older ones have: then the outputs are small. The two take
-   * turns, since neither succeeds always.
+   * turns, since neither succeeds always. And runs are merged sooner, which frees overwritten records.
    */
   get #policy(): PolicyOptions {
     const policy = this.#options.policy()
-    if (!this.#options.isSpaceShort()) return policy
-    return { ...policy, level0Tables: 1, level0InputsMax: this.#disksFull % 2 === 0 ? 1 : Infinity }
+    if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#refusedBytes > 0 }
+    return {
+      ...policy,
+      isTableByTable: true,
+      growth: Math.max(policy.growth, 10),
+      level0Tables: 1,
+      level0InputsMax: this.#disksFull % 2 === 0 ? 1 : Infinity,
+    }
   }
 
   get #compacting(): boolean {
@@ -252,17 +261,26 @@ export class LsmBackground extends BackgroundWork {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     await this.flushed()
-    while (this.#compacting) await this.progress()
-    if (signal?.aborted) return
     const range = { lower: gte ?? new Uint8Array(0), upper: lt, closed: false }
-    const choice = chooseRange(this.#levels, (table) => overlap(spanOf(table), range))
-    if (choice === undefined) return
+    const isPart = gte !== undefined || lt !== undefined
+    const isRunMade = isPart && (await this.#compactNext(() => chooseBeforeRange(this.#levels, this.#policy), signal))
+    // What has come into level 0 since is newer than the call.
+    const levels = () => (isRunMade ? this.#levels.with(0, []) : this.#levels)
+    await this.#compactNext(() => chooseRange(levels(), (table) => overlap(spanOf(table), range)), signal)
+  }
+
+  /** Runs a compaction as soon as no other one runs. Returns whether there was one to run. */
+  async #compactNext(choose: () => CompactionChoice | undefined, signal: AbortSignal | undefined): Promise<boolean> {
+    while (this.#compacting) await this.progress()
+    const choice = signal?.aborted ? undefined : choose()
+    if (choice === undefined) return false
     const aborted = new Int32Array(new SharedArrayBuffer(4))
     const onAbort = () => Atomics.store(aborted, 0, 1)
     signal?.addEventListener('abort', onAbort)
     await new Promise<void>((resolve, reject) => {
       this.#compact(choice, aborted, (error) => (error === undefined ? resolve() : reject(error)))
     }).finally(() => signal?.removeEventListener('abort', onAbort))
+    return true
   }
 
   /** Replaces a damaged table with what is readable of it, unless it is gone by then. */
@@ -406,6 +424,7 @@ export class LsmBackground extends BackgroundWork {
     }
     this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const { free } = this.#options.storage.space(this.#options.directory)
+    if (free > 2 * this.#refusedBytes) this.#refusedBytes = 0
     const pieces = splitCompaction(inputs, outputLevel, free / 2)
     const end = (failure: unknown) => {
       this.#running = undefined
@@ -438,6 +457,7 @@ export class LsmBackground extends BackgroundWork {
     }
     const span = inputs.map(spanOf).reduce(union)
     const bytes = inputs.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
+    const { cuts = [] } = choice
     const job: CompactJob = {
       type: 'compact',
       inputs: inputs.map(({ number, sequenceShift = 0 }) => ({
@@ -448,8 +468,9 @@ export class LsmBackground extends BackgroundWork {
       bytes,
       from,
       to,
-      outputs: Array.from({ length: Math.ceil(bytes / tableBytes) + 2 }, () => this.#outputFile()),
+      outputs: Array.from({ length: Math.ceil(bytes / tableBytes) + cuts.length + 2 }, () => this.#outputFile()),
       tableBytes,
+      cuts,
       bottom: choice.bottom,
       snapshots: this.#snapshots.distinct,
       deleted: this.#tree.version.ranges.within(span.lower, span.upper && successor(span.upper)).fragments,
@@ -470,7 +491,10 @@ export class LsmBackground extends BackgroundWork {
         return end(error)
       }
       if (!isWanted()) return end(undefined)
-      if (isDiskFull(error)) this.#disksFull++
+      if (isDiskFull(error)) {
+        this.#disksFull++
+        this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
+      }
       this.onError(error)
       end(error)
     })
@@ -531,7 +555,9 @@ export class LsmBackground extends BackgroundWork {
   }
 
   #setAside({ inputs }: CompactionChoice, error: CaskadeError): void {
-    for (const number of inputs) this.#aside.add(number)
+    // The sound inputs must stay free, or level 0 could have no level to go to.
+    const named = inputs.filter((number) => error.message.includes(tablePath(this.#options.directory, number)))
+    for (const number of named.length > 0 ? named : inputs) this.#aside.add(number)
     // Open tables have checked their mapped blocks only once.
     for (const { meta, reader } of this.#tree.version.tables()) if (this.#aside.has(meta.number)) reader.distrust()
     this.#asideSince = this.#tree.version.ranges.latest

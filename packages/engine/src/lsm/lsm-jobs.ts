@@ -38,6 +38,8 @@ export interface CompactJob extends Job<WrittenTable[]> {
   /** Files for the new tables, more than it needs. */
   outputs: OutputFile[]
   tableBytes: number
+  /** Ascending. No new table covers keys both before such a key and from it on. */
+  cuts?: readonly Uint8Array[]
   /** Nothing older exists below the inputs: tombstones and expired records are dropped. */
   bottom: boolean
   /** Snapshot sequences, ascending. Records that are visible there are kept. */

@@ -145,6 +145,7 @@ export class RandomJobs {
       to: random.chance(0.15) ? to : undefined,
       outputs: Array.from({ length: random.pick([1, 12]) }, () => this.#file()),
       tableBytes: random.pick([1, 20_000, 200_000, 32 << 20]),
+      cuts: Array.from({ length: random.pick([0, 0, 5]) }, () => random.pick(this.#keys)).sort(Buffer.compare),
       bottom: random.chance(0.5),
       snapshots: this.#snapshots.filter(() => random.chance(0.7)),
       deleted: [],

@@ -1,5 +1,6 @@
-import { chooseCompaction, defaultPolicy, type PolicyTable } from '../lsm/compaction/compaction-policy.js'
+import { chooseCompaction, defaultPolicy } from '../lsm/compaction/compaction-policy.js'
 import { memtableBytesMaxFor, sizesFor } from '../lsm/compaction/growth-policy.js'
+import type { PolicyTable } from '../lsm/compaction/policy-tables.js'
 
 const MiB = 2 ** 20
 /** Of a record with a 20-byte key and a 100-byte value of which half compresses. */
@@ -17,9 +18,13 @@ function tableOf(from: number, to: number, entries: number, bytes: number): Tabl
 
 const sum = (tables: Table[], field: 'entries' | 'fileBytes') => tables.reduce((all, table) => all + table[field], 0)
 
-function merged(inputs: Table[]): Table[] {
+function merged(inputs: Table[], cutKeys: readonly Uint8Array[] = []): Table[] {
   const full = (32 * MiB) / recordBytes.compacted
-  const [first, ...bounds] = [...new Set(inputs.flatMap(({ from, to }) => [from, to]))].sort((a, b) => a - b)
+  const edges = inputs.flatMap(({ from, to }) => [from, to])
+  const cuts = cutKeys
+    .map((key) => Number(String(key)))
+    .filter((cut) => cut > Math.min(...edges) && cut < Math.max(...edges))
+  const [first, ...bounds] = [...new Set([...edges, ...cuts])].sort((a, b) => a - b)
   const outputs: Table[] = []
   let [from, at, entries] = [first!, first!, 0]
   for (const bound of bounds) {
@@ -33,17 +38,33 @@ function merged(inputs: Table[]): Table[] {
     }
     entries += (bound - at) * density
     at = bound
+    if (!cuts.includes(at) || from === at) continue
+    outputs.push(tableOf(from, at, entries, recordBytes.compacted))
+    from = at
+    entries = 0
   }
   return from < at ? [...outputs, tableOf(from, at, entries, recordBytes.compacted)] : outputs
 }
 
-/** Records that compactions write for each write to a random key, once the levels have settled, by the real policy. */
-export function simulatedRewrites(keys: number, memoryBytes: number): number {
+/** What writes to random keys cause by the real policy, once the levels have settled. */
+export interface SimulatedCompactions {
+  /** Records that compactions write for each write. */
+  rewrites: number
+  /** The most that all tables have between compactions, as a multiple of the last level. */
+  space: number
+  largestJobBytes: number
+}
+
+export const simulatedRewrites = (keys: number, memoryBytes: number): number =>
+  simulatedCompactions(keys, memoryBytes).rewrites
+
+export function simulatedCompactions(keys: number, memoryBytes: number): SimulatedCompactions {
   const options = { memtableBytes: 64 * MiB, memtableBytesMax: memtableBytesMaxFor(memoryBytes), policy: defaultPolicy }
   let levels = [[], [], [], [], [], [], merged([tableOf(0, keys, keys, recordBytes.compacted)])]
   const sizes = () => sizesFor(sum(levels.flat(), 'fileBytes'), options)
-  let [writes, rewrites] = [0, 0]
-  for (let flush = -100; flush < 100; flush++) {
+  let [writes, rewrites, space, largestJobBytes] = [0, 0, 0, 0]
+  const flushes = Math.max(100, 4 * Math.ceil(keys / 8e6))
+  for (let flush = -flushes; flush < flushes; flush++) {
     if (flush === 0) [writes, rewrites] = [0, 0]
     const records = sizes().memtableBytes / recordBytes.log
     writes += records
@@ -52,11 +73,13 @@ export function simulatedRewrites(keys: number, memoryBytes: number): number {
       const choice = chooseCompaction(levels, new Set(), sizes().policy)
       if (choice === undefined) break
       const inputs = levels.flat().filter((table) => choice.inputs.includes(table.number))
-      const outputs = choice.move ? inputs : merged(inputs)
+      const outputs = choice.move ? inputs : merged(inputs, choice.cuts)
       if (!choice.move) rewrites += sum(outputs, 'entries')
+      if (!choice.move) largestJobBytes = Math.max(largestJobBytes, sum(inputs, 'fileBytes'))
       levels = levels.map((tables) => tables.filter((table) => !inputs.includes(table)))
       levels[choice.outputLevel]!.push(...outputs)
     }
+    space = Math.max(space, sum(levels.flat(), 'fileBytes') / sum(levels.at(-1)!, 'fileBytes'))
   }
-  return rewrites / writes
+  return { rewrites: rewrites / writes, space, largestJobBytes }
 }

@@ -8,11 +8,10 @@ import {
   chooseExpired,
   chooseRange,
   compactionDebt,
-  levelTargets,
   nextExpiry,
   type PolicyOptions,
-  type PolicyTable,
 } from './compaction-policy.js'
+import type { PolicyTable } from './policy-tables.js'
 
 const options: PolicyOptions = { level0Tables: 4, baseBytes: 100, growth: 10 }
 let numbers = 0
@@ -32,17 +31,74 @@ const levelsOf = (levels: Record<number, PolicyTable[]>) => Array.from({ length:
 const idle = new Set<number>()
 const choose = (levels: Record<number, PolicyTable[]>) => chooseCompaction(levelsOf(levels), idle, options)
 
-describe('targets', () => {
-  test('are computed from the last level upwards, and level 0 is compacted into the first level that has one', () => {
-    expect(levelTargets(levelsOf({}), options)).toMatchObject({ base: 6 })
-    expect(levelTargets(levelsOf({ 6: [table(0, 9, 90)] }), options).base).toBe(6)
-    const { targets, base } = levelTargets(levelsOf({ 6: [table(0, 9, 20_000)] }), options)
-    expect(base).toBe(3)
-    expect(targets.slice(3)).toEqual([100, 200, 2000, 20_000])
+describe('a large store', () => {
+  const numbersOf = (...tables: PolicyTable[]) => tables.map(({ number }) => number)
+  const young = Array.from({ length: 4 }, () => table(0, 99))
+  /** Ten tables of ten keys. Two of them have the size of a slice. */
+  const last = Array.from({ length: 10 }, (_, i) => table(10 * i, 10 * i + 9, 25))
+  const cuts = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
+  const stacked = (...sizes: number[]) => Object.fromEntries(sizes.map((size, i) => [i + 1, [table(0, 19, size)]]))
+
+  test('makes a new run of level 0 alone, and cuts it between the slices', () => {
+    const run = { inputs: numbersOf(...young), outputLevel: 1, bottom: false, move: false }
+    expect(choose({ 0: young, 6: last })).toEqual({ ...run, cuts: cuts(20, 40, 60, 80) })
+    expect(choose({ 0: young, 5: [table(15, 35)], 6: last })).toEqual({ ...run, cuts: cuts(10, 40, 60, 80) })
+  })
+
+  test('moves a new run down while a level is free', () => {
+    const run = [table(0, 19), table(20, 39)]
+    expect(choose({ 1: run, 6: last })).toMatchObject({ inputs: numbersOf(...run), outputLevel: 2, move: true })
+  })
+
+  test.each([
+    [[1, 1, 1, 1, 1], 5],
+    [[1, 1, 1, 1, 5], 4],
+    [[0.5, 0.5, 2, 3, 3], 2],
+    [[1, 1, 3, 3, 3], 6],
+  ])('without a free level merges runs of sizes %j down to level %i', (sizes, outputLevel) => {
+    const choice = choose({ ...stacked(...sizes), 6: last })
+    expect(choice).toMatchObject({ outputLevel, bottom: outputLevel === 6, move: false })
+    expect(choice!.inputs).toHaveLength(outputLevel === 6 ? 7 : outputLevel)
+  })
+
+  test('merges only its fullest slice when the runs are too large', () => {
+    const [newer, older, other] = [table(40, 59, 8), table(45, 50, 8), table(0, 19, 10)]
+    expect(choose({ 5: [other, older], 6: last })).toBeUndefined()
+    const inputs = numbersOf(newer, older, last[4]!, last[5]!)
+    expect(choose({ 4: [newer], 5: [other, older], 6: last })).toEqual({
+      inputs,
+      outputLevel: 6,
+      bottom: true,
+      move: false,
+    })
+  })
+
+  test('of an earlier release is cut into slices table by table, not merged in one job', () => {
+    const wide = [table(0, 44, 20), table(45, 99, 20)]
+    const choice = { inputs: numbersOf(wide[0]!), outputLevel: 5, move: false, cuts: cuts(20, 40, 60, 80) }
+    expect(choose({ 5: wide, 6: last })).toMatchObject(choice)
+    expect(choose({ 0: [...young, ...young], 5: wide, 6: last })).toMatchObject({ outputLevel: 1 })
+  })
+
+  test('on a full disk takes level 0 first, and then one table at a time', () => {
+    const runs = stacked(9, 9, 9, 9, 9)
+    const onFullDisk = (level0: PolicyTable[]) =>
+      chooseCompaction(levelsOf({ ...runs, 0: level0, 6: last }), idle, { ...options, isTableByTable: true })!.inputs
+    expect(onFullDisk(young)).toEqual(numbersOf(...young, ...runs[1]!))
+    expect(onFullDisk([])).toEqual(numbersOf(...runs[5]!, last[0]!, last[1]!))
+  })
+
+  test('goes on above a damaged table, and does not rewrite the other slices for it', () => {
+    const around = (damaged: PolicyTable, levels: Record<number, PolicyTable[]>) =>
+      chooseCompaction(levelsOf({ ...levels, 6: last }), new Set([damaged.number]), options)
+    const runs = stacked(9, 9, 9, 9, 9)
+    expect(around(last[0]!, runs)).toMatchObject({ outputLevel: 5, bottom: false })
+    expect(around(runs[2]![0]!, { ...runs, 0: young })).toMatchObject({ inputs: numbersOf(...young, ...runs[1]!) })
+    expect(around(last[0]!, { 5: [table(0, 19, 45), table(20, 39, 1)] })).toBeUndefined()
   })
 })
 
-test('the debt is level 0 when it is due, and what other levels have above their targets', () => {
+test('the debt is level 0 when it is due, and what the runs have too much', () => {
   const debt = (levels: Record<number, PolicyTable[]>) => compactionDebt(levelsOf(levels), options)
   expect(debt({})).toBe(0)
   expect(debt({ 0: [table(0, 9), table(0, 9), table(0, 9)], 6: [table(0, 9, 50)] })).toBe(0)
@@ -161,20 +217,20 @@ describe('a choice', () => {
     expect(choice!.inputs.slice(0, -1)).toEqual(tables.slice(4).map(({ number }) => number))
   })
 
-  test('never moves level 0 past data in a level above the base', () => {
+  test('never moves level 0 past data in a level between', () => {
     const young = Array.from({ length: 4 }, () => table(0, 9))
     const between = table(0, 9, 5)
     const choice = choose({ 0: young, 2: [between], 6: [table(0, 9, 90)] })
-    // Level 2 is above the base: it moves down first, or level 0 joins it.
+    // Level 2 moves down first, or level 0 joins it.
     expect(choice!.outputLevel).toBeLessThanOrEqual(3)
     expect(choice!.inputs).toContain(between.number)
   })
 
   test('only moves a table that overlaps nothing below, unless it has tombstones to drop', () => {
     const big = table(0, 9, 20_000)
-    expect(choose({ 3: [table(20, 30, 150)], 6: [big] })).toMatchObject({ outputLevel: 4, move: true })
-    expect(choose({ 3: [table(20, 30, 150, 1)], 6: [big] })).toMatchObject({
-      outputLevel: 4,
+    expect(choose({ 5: [table(20, 30, 2500)], 6: [big] })).toMatchObject({ outputLevel: 6, move: true })
+    expect(choose({ 5: [table(20, 30, 2500, 1)], 6: [big] })).toMatchObject({
+      outputLevel: 6,
       move: false,
       bottom: true,
     })
@@ -237,8 +293,14 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
       let levels = [level0.map(({ width, gap, size, dead }) => table(gap, gap + width, size, dead)), ...sorted.map(run)]
       for (let step = 0; ; step++) {
         expect(step).toBeLessThan(500)
-        const choice = chooseCompaction(levels, idle, options, Infinity, 1)
-        if (choice === undefined) break
+        const choice = chooseCompaction(
+          levels,
+          idle,
+          { ...options, isTableByTable: level0.length % 3 === 0 },
+          Infinity,
+          1,
+        )
+        if (choice === undefined) return void expect(compactionDebt(levels, options)).toBe(0)
         const inputs = new Set(choice.inputs)
         const taken = levels.map((tables) => tables.filter(({ number }) => inputs.has(number)))
         const left = levels.map((tables) => tables.filter(({ number }) => !inputs.has(number)))
@@ -257,21 +319,21 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
         if (choice.bottom)
           for (const below of left.slice(choice.outputLevel + 1))
             for (const other of below) for (const input of all) expect(overlap(input, other)).toBe(false)
-        // Do as a compaction does: make one table of all inputs, at the bottom without tombstones and expired records.
-        const keys = all.flatMap(({ smallestKey, largestKey }) => [smallestKey, largestKey]).sort(compareBytes)
-        const merged: PolicyTable = {
-          number: ++numbers,
-          fileBytes: all.reduce((sum, { fileBytes }) => sum + fileBytes, 0),
-          entries: all.reduce((sum, { entries }) => sum + entries, 0),
-          tombstones: choice.bottom && !choice.move ? 0 : all.reduce((sum, { tombstones }) => sum + tombstones, 0),
-          smallestSequence: 1,
-          largestSequence: 9,
-          smallestKey: keys[0]!,
-          largestKey: keys.at(-1)!,
-        }
+        // Do as a compaction does: make a table between each two cuts, at the bottom without tombstones and expired records.
+        const keys = all.flatMap(({ smallestKey, largestKey }) => [smallestKey[0]!, largestKey[0]!])
+        const [first, end] = [Math.min(...keys), Math.max(...keys) + 1]
+        const starts = [first, ...(choice.cuts ?? []).map(([key]) => key!).filter((key) => key > first && key < end)]
+        const part = (field: 'fileBytes' | 'entries' | 'tombstones') =>
+          all.reduce((sum, each) => sum + each[field], 0) / starts.length
+        const merged = starts.map((start, i) => ({
+          ...table(start, (starts[i + 1] ?? end) - 1, part('fileBytes'), choice.bottom ? 0 : part('tombstones')),
+          entries: part('entries'),
+        }))
         levels = left
-        for (const other of levels[choice.outputLevel]!) expect(overlap(merged, other)).toBe(false)
-        levels[choice.outputLevel]!.push(merged)
+        for (const output of choice.move ? all : merged) {
+          for (const other of levels[choice.outputLevel]!) expect(overlap(output, other)).toBe(false)
+          levels[choice.outputLevel]!.push(output)
+        }
       }
     }),
     { numRuns: 200 },

@@ -1,47 +1,32 @@
-import type { TableExpiry } from '../../manifest/manifest-state.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
-import { overlap, type SpannedTable, spanOf, type TableSpan, union } from './table-span.js'
-
-/** What the choice of a compaction needs to know of a table. */
-export interface PolicyTable extends SpannedTable, TableExpiry {
-  number: number
-  fileBytes: number
-  entries: number
-  tombstones: number
-  smallestSequence: number
-  largestSequence: number
-  /** Records that only snapshots saw when the table was written. */
-  olderVersions?: number
-}
+import {
+  bytesOf,
+  type CompactionChoice,
+  hasDeletions,
+  type Levels,
+  type PolicyTable,
+  runBytesOf,
+} from './policy-tables.js'
+import { chooseCrowded, chooseCut, chooseFullest, chooseSinking, crossesCut, cutsOf, slicesOf } from './slice-policy.js'
+import { overlap, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
 
 export interface PolicyOptions {
   /** Level 0 is compacted from this many tables on. */
   level0Tables: number
-  /** The target of the first level below 0 that has data, at least. */
+  /** Level 0 is merged straight into a last level of up to this size. A larger one has runs above it. */
   baseBytes: number
-  /** How many times larger each level is than the one above. */
+  /** How many times larger the last level is than the runs above it together. */
   growth: number
   /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
   level0InputsMax?: number
+  /** The disk may have no room for the merge of a slice. */
+  isTableByTable?: boolean
 }
 
-export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 << 20, growth: 10 }
-
-export interface CompactionChoice {
-  inputs: number[]
-  outputLevel: number
-  /** Nothing older lies below the inputs: tombstones and expired records can be dropped. */
-  bottom: boolean
-  /** The inputs only change their level: nothing is rewritten. */
-  move: boolean
-}
+export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 << 20, growth: 4 }
 
 /** A table of which all will have expired within this time is not rewritten: then it is dropped without being read. */
 const expiresSoonMs = 10 * 60_000
-
-type Levels = readonly (readonly PolicyTable[])[]
-
-const bytesOf = (tables: readonly PolicyTable[]) => tables.reduce((sum, table) => sum + table.fileBytes, 0)
 
 const spanOfAll = (tables: readonly PolicyTable[]): TableSpan => tables.map(spanOf).reduce(union)
 
@@ -50,38 +35,29 @@ const overlapping = (tables: readonly PolicyTable[], inputs: readonly PolicyTabl
   return tables.filter((table) => overlap(spanOf(table), span))
 }
 
-/**
- * Returns the target bytes of each level, and the base: the level that level 0 is compacted into. Targets are computed
- * from the last level upwards. So the last level always has most of the data (RocksDB's dynamic level bytes), and space
- * amplification stays near 1.1.
- */
-export function levelTargets(levels: Levels, options: PolicyOptions): { targets: number[]; base: number } {
-  const last = levels.length - 1
-  const targets = levels.map(() => 0)
-  let size = Math.max(options.baseBytes, ...levels.slice(1).map(bytesOf))
-  let base = last
-  for (; base > 1 && size > options.baseBytes; base--) {
-    targets[base] = size
-    size /= options.growth
-  }
-  targets[base] = Math.max(size, options.baseBytes)
-  return { targets, base }
-}
+/** The bytes that the runs may have, as a share of the last level. */
+const runShareMax = (levels: Levels, { baseBytes, growth }: PolicyOptions): number =>
+  bytesOf(levels.at(-1)!) > baseBytes ? 1 / growth : 0
 
-/** Bytes that compaction still has to move: level 0 if it is due, and what other levels have above their targets. */
+const runBytesMax = (levels: Levels, options: PolicyOptions): number =>
+  runShareMax(levels, options) * bytesOf(levels.at(-1)!)
+
+/** Each slice has a table of each run, so more slices would mean very many small files. */
+const slicesMax = 64
+
+const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
+  Math.max(baseBytes / 2, bytesOf(levels.at(-1)!) / slicesMax)
+
+/** Bytes that compaction still has to move: level 0 if it is due, and level 1 or what the runs have too much. */
 export function compactionDebt(levels: Levels, options: PolicyOptions): number {
-  const { targets, base } = levelTargets(levels, options)
-  return levels.slice(0, -1).reduce((debt, tables, level) => {
-    if (level === 0) return tables.length < options.level0Tables ? debt : debt + bytesOf(tables)
-    return debt + Math.max(bytesOf(tables) - (level < base ? 0 : targets[level]!), 0)
-  }, 0)
+  const level0 = levels[0]!.length < options.level0Tables ? 0 : bytesOf(levels[0]!)
+  return level0 + Math.max(bytesOf(levels[1]!), Math.ceil(runBytesOf(levels) - runBytesMax(levels, options)))
 }
 
 /**
- * Returns the most urgent compaction, or `undefined` if none is due. Depends on nothing but its arguments. A level is
- * the more urgent the further it is above its limit: tables in level 0, bytes in others. Tables that are mostly
- * tombstones or expired records come last. `oldestSnapshot` is the smallest snapshot sequence: tombstones and expired
- * records newer than it cannot be dropped.
+ * Returns the most urgent compaction, or `undefined` if none is due. Depends on nothing but its arguments. Tables that are
+ * mostly tombstones or expired records come last. `oldestSnapshot` is the smallest snapshot sequence: tombstones and
+ * expired records newer than it cannot be dropped.
  */
 export function chooseCompaction(
   levels: Levels,
@@ -90,61 +66,78 @@ export function chooseCompaction(
   oldestSnapshot = Infinity,
   now = 0,
 ): CompactionChoice | undefined {
-  const { targets, base } = levelTargets(levels, options)
-  const urgencies = levels
-    .slice(0, -1)
-    .map((tables, level) => ({ level, urgency: urgencyOf(tables, level, targets[level]!, base, options) }))
-    .filter(({ urgency }) => urgency >= 1)
-    .sort((a, b) => b.urgency - a.urgency)
-  for (const { level } of urgencies) {
-    const choice =
-      level === 0 ? chooseLevel0(levels, base, busy, options.level0InputsMax ?? 16) : chooseInLevel(levels, level, busy)
-    if (choice !== undefined) return choice
-  }
-  return chooseDead(levels, busy, oldestSnapshot) ?? chooseHalfExpired(levels, busy, oldestSnapshot, now)
+  const hasDebt = compactionDebt(levels, options) > 0
+  return (
+    (hasDebt ? chooseForDebt(levels, busy, options) : undefined) ??
+    chooseDead(levels, busy, oldestSnapshot) ??
+    chooseHalfExpired(levels, busy, oldestSnapshot, now) ??
+    (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined)
+  )
 }
 
-function urgencyOf(
-  tables: readonly PolicyTable[],
-  level: number,
-  target: number,
-  base: number,
+/** Level 1 is freed first. Then comes level 0 or the runs, whichever is further above its limit. */
+function chooseForDebt(
+  levels: Levels,
+  busy: ReadonlySet<number>,
   options: PolicyOptions,
-): number {
-  if (level === 0) return tables.length / options.level0Tables
-  // A level above the base has no target. If it has data from a time when the store was larger, that moves down.
-  if (level < base) return tables.length > 0 ? 1 : 0
-  return bytesOf(tables) / target
+): CompactionChoice | undefined {
+  const slices = slicesOf(levels)
+  const sliceBytes = sliceBytesOf(levels, options)
+  const share = runShareMax(levels, options)
+  const level0Urgency = levels[0]!.length / options.level0Tables
+  const runsUrgency = runBytesOf(levels) / runBytesMax(levels, options) || 0
+  const level0 = () =>
+    level0Urgency >= 1 ? chooseLevel0(levels, busy, options, cutsOf(slices, sliceBytes)) : undefined
+  const runs = () => (runsUrgency > 1 ? chooseFullest(slices, busy, share) : undefined)
+  const sinking = chooseSinking(slices, levels.length - 1)
+  if (options.isTableByTable) return sinking ?? level0()
+  return (
+    sinking ??
+    // From here on writers would be slowed, and a store of an earlier release has many tables to cut.
+    (level0Urgency >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
+    chooseCut(slices, busy, sliceBytes) ??
+    // Slices take turns, so the fullest has twice the share of all.
+    chooseCrowded(slices, busy, 2 * share) ??
+    (level0Urgency >= runsUrgency ? (level0() ?? runs()) : (runs() ?? level0()))
+  )
 }
 
 function chooseLevel0(
   levels: Levels,
-  base: number,
   busy: ReadonlySet<number>,
-  inputsMax: number,
+  options: PolicyOptions,
+  cuts: readonly Uint8Array[],
 ): CompactionChoice | undefined {
-  // Data above the base is newer than the base's and older than level 0's. So level 0 goes no further than to the first
-  // level that has data.
-  const firstWithData = levels.findIndex((tables, level) => level > 0 && tables.length > 0)
-  const outputLevel = firstWithData === -1 ? base : Math.min(base, firstWithData)
-  return choose(levels, 0, levels[0]!.slice(-inputsMax), outputLevel, busy)
+  const oldest = levels[0]!.slice(-(options.level0InputsMax ?? 16))
+  if (runShareMax(levels, options) === 0 && runBytesOf(levels) === 0)
+    return choose(levels, 0, oldest, levels.length - 1, busy)
+  const choice = choose(levels, 0, oldest, 1, busy)
+  return (
+    choice && {
+      ...choice,
+      cuts,
+      move: choice.move && oldest[0]!.rangeSpan === undefined && !crossesCut(oldest[0]!, cuts),
+    }
+  )
 }
 
-/** Chooses the table of a level that overlaps the fewest bytes in the next level, relative to its size. */
-function chooseInLevel(levels: Levels, level: number, busy: ReadonlySet<number>): CompactionChoice | undefined {
-  const below = levels[level + 1]!
-  const ranked = levels[level]!.filter((table) => !busy.has(table.number))
-    .map((table) => ({ table, cost: bytesOf(overlapping(below, [table])) / table.fileBytes }))
-    .sort((a, b) => a.cost - b.cost)
-  for (const { table } of ranked) {
-    const choice = choose(levels, level, [table], level + 1, busy)
-    if (choice !== undefined) return choice
-  }
+/** Merges one table of a run into the next level: of the deepest run if the runs are too large, or else of level 1. */
+function chooseOneTable(
+  levels: Levels,
+  busy: ReadonlySet<number>,
+  options: PolicyOptions,
+): CompactionChoice | undefined {
+  const deepest = runBytesOf(levels) > runBytesMax(levels, options) ? levels.length - 2 : 1
+  for (let level = deepest; level > 0; level--)
+    for (const table of levels[level]!) {
+      const choice = choose(levels, level, [table], level + 1, busy)
+      if (choice !== undefined) return choice
+    }
   return undefined
 }
 
 /**
- * Chooses a table of which more than half is tombstones, or that has deleted ranges, even if its level is not full: the
+ * Chooses a table of which more than half is tombstones, or that has deleted ranges, even if nothing else is due: the
  * records that it deletes take space below it. In the last level, it waits until all tombstones can be dropped, or else
  * it would be rewritten for ever.
  */
@@ -165,7 +158,7 @@ function chooseDead(levels: Levels, busy: ReadonlySet<number>, oldestSnapshot: n
 /**
  * Chooses a table of which half has expired, to be rewritten without that half. So what all of these compactions write
  * is less than what they drop. Where older records lie below the table, its expired ones are needed as tombstones, and
- * it waits for its level to be full.
+ * it waits for the merge of its slice.
  */
 function chooseHalfExpired(
   levels: Levels,
@@ -197,10 +190,7 @@ function choose(
   const bottom = levels.slice(outputLevel + 1).every((tables) => overlapping(tables, inputs).length === 0)
   // Several tables of level 0 may have the same key, so they are never just moved.
   const move =
-    level !== outputLevel &&
-    below.length === 0 &&
-    chosen.length === 1 &&
-    !(bottom && (chosen[0]!.tombstones > 0 || chosen[0]!.rangeSpan !== undefined))
+    level !== outputLevel && below.length === 0 && chosen.length === 1 && !(bottom && hasDeletions(chosen[0]!))
   return { inputs: inputs.map((table) => table.number), outputLevel, bottom, move }
 }
 
@@ -221,11 +211,14 @@ export function chooseExpired(levels: Levels, now: number): number[] {
   const isExpired = ({ latestExpiry = Infinity }: PolicyTable) => latestExpiry <= now
   if (!levels.some((tables) => tables.some(isExpired))) return []
   const expired: number[] = []
-  const older: PolicyTable[] = []
-  // From the last level upwards. In level 0, the oldest table is the last one.
-  for (const table of levels.flat().reverse()) {
-    if (isExpired(table) && overlapping(older, [table]).length === 0) expired.push(table.number)
-    else older.push(table)
+  const deeper: PolicyTable[][] = []
+  // From the last level upwards. In level 0, each table is a run, and the oldest is the last one.
+  for (const run of [...levels[0]!.map((table) => [table]), ...levels.slice(1)].reverse()) {
+    const kept: PolicyTable[] = []
+    for (const table of run)
+      if (isExpired(table) && !deeper.some((tables) => overlapsRun(tables, spanOf(table)))) expired.push(table.number)
+      else kept.push(table)
+    deeper.push(kept)
   }
   return expired
 }
@@ -242,7 +235,14 @@ export function nextExpiry(levels: Levels, now: number): number {
   return next
 }
 
-/** Chooses everything that overlaps a range, to be rewritten into the last level that has data. */
+/** In a large store, makes a run of all of level 0. Otherwise its wide tables would draw every slice into `chooseRange`. */
+export function chooseBeforeRange(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
+  if (levels[0]!.length === 0 || runShareMax(levels, options) === 0) return undefined
+  const cuts = cutsOf(slicesOf(levels), sliceBytesOf(levels, options))
+  return { ...choose(levels, 0, levels[0]!, 1, new Set())!, cuts, move: false }
+}
+
+/** Chooses everything that overlaps a range, to be rewritten into the last level. */
 export function chooseRange(
   levels: Levels,
   overlapsRange: (table: PolicyTable) => boolean,
@@ -254,10 +254,9 @@ export function chooseRange(
     count = inputs.length
     inputs = overlapping(levels.flat(), inputs)
   }
-  const deepest = levels.findLastIndex((tables) => tables.length > 0)
   return {
     inputs: inputs.map((table) => table.number),
-    outputLevel: Math.max(deepest, levelTargets(levels, defaultPolicy).base),
+    outputLevel: levels.length - 1,
     bottom: true,
     move: false,
   }

@@ -1,4 +1,3 @@
-import { compareSlices } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CaskadeError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
@@ -12,7 +11,7 @@ import { type DamageGuard, type TableContents, TableCursor } from '../table/tabl
 import type { TableReader } from '../table/table-reader.js'
 import { shareDictionaries } from './input-dictionaries.js'
 import { LastKey } from './last-key.js'
-import { TableOutput } from './table-output.js'
+import { isFrom, TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
 /** A compaction whose inputs are open. */
@@ -57,7 +56,11 @@ export function runCompaction(
       job.tableBytes,
       job.tables,
       ranges.without(droppableTo).within(job.from, job.to),
-      { dictionaries: job.renewsDictionaries === true ? [] : dictionaries, buildsIndexes: job.buildsIndexes },
+      {
+        dictionaries: job.renewsDictionaries === true ? [] : dictionaries,
+        buildsIndexes: job.buildsIndexes,
+        cuts: job.cuts,
+      },
     )
     const maySkip: DamageGuard = (block) => deleted.coversBlock(block, job.snapshots)
     const throwIfAborted = (): void => {
@@ -96,9 +99,6 @@ function writeMerged({ job, tables, ranges, maySkip, droppableTo, throwIfAborted
 }
 
 const isSet = (flag: Int32Array | undefined) => flag !== undefined && Atomics.load(flag, 0) !== 0
-
-const isFrom = ({ keyBytes, keyStart, keyEnd }: RecordFields, key: Uint8Array) =>
-  compareSlices(keyBytes, keyStart, keyEnd, key, 0, key.length) >= 0
 
 function tombstoneOf({ keyBytes, keyStart, keyEnd, sequence }: RecordFields): RecordFields {
   return {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
-import { simulatedRewrites } from '../../testing/simulated-rewrites.js'
+import { simulatedCompactions, simulatedRewrites } from '../../testing/simulated-rewrites.js'
 import { defaultPolicy } from './compaction-policy.js'
 import { memtableBytesMaxFor, sizesFor } from './growth-policy.js'
 
@@ -10,13 +10,20 @@ const defaults = { memtableBytes: 64 * MiB, memtableBytesMax: memtableBytesMaxFo
 
 test.each([
   [10_000_000, 1.5],
-  [50_000_000, 5],
+  [50_000_000, 3],
 ])('with %i keys a write is rewritten at most %f times', (keys, most) => {
   expect(simulatedRewrites(keys, 8192 * MiB)).toBeLessThanOrEqual(most)
 })
 
-test('without growth it is more than twice as often', () => {
-  expect(simulatedRewrites(10_000_000, 0)).toBeGreaterThan(3)
+test('without growth it is half as often again', () => {
+  expect(simulatedRewrites(10_000_000, 0)).toBeGreaterThan(1.5 * simulatedRewrites(10_000_000, 8192 * MiB))
+})
+
+test('150,000,000 keys need few rewrites, little more space than their last level, and no long job', () => {
+  const { rewrites, space, largestJobBytes } = simulatedCompactions(150_000_000, 8192 * MiB)
+  expect(rewrites).toBeLessThan(3.6)
+  expect(space).toBeLessThan(1.35)
+  expect(largestJobBytes).toBeLessThan(1024 * MiB)
 })
 
 test.each([

@@ -11,8 +11,8 @@ export interface GrowthOptions {
 export const memtableBytesMaxFor = (memoryBytes: number): number => Math.min(256 << 20, Math.floor(memoryBytes / 32))
 
 /**
- * The memtable grows with the store, and the base level with it. A compaction of level 0 rewrites the whole base level, so
- * memtables four times as large cause a quarter of these compactions, and a base four times as large puts off the next level.
+ * The memtable grows with the store, and `baseBytes` with it. Memtables four times as large cause a quarter of the
+ * compactions of level 0, and leave a quarter of the runs to merge.
  */
 export function sizesFor(
   tablesBytes: number,

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { AppendFile, Storage } from '../../io/storage.js'
@@ -6,7 +7,7 @@ import { FoundRecord, kindDelete, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
 import type { OutputFile, WrittenTable } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
-import type { RangeTombstones } from '../range/range-tombstones.js'
+import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
 import { TableBuilder } from '../table/table-builder.js'
 import type { TableCursor } from '../table/table-cursor.js'
@@ -21,6 +22,8 @@ export interface OpenTable extends OutputFile {
   readonly dictionaries: readonly Uint8Array[]
   /** The next table begins when this one has so many bytes. */
   readonly bytesMax: number
+  /** It also begins at the first record from this key on. */
+  readonly cut: Uint8Array | undefined
   readonly expiry: ExpirySample
 }
 
@@ -36,6 +39,8 @@ interface OutputExtras {
   dictionaries?: readonly Uint8Array[]
   /** See `WrittenTable.index`. */
   buildsIndexes?: boolean | undefined
+  /** See `CompactJob`. */
+  cuts?: readonly Uint8Array[] | undefined
 }
 
 /**
@@ -54,6 +59,7 @@ export class TableOutput {
   /** Range tombstones of the next table and all after it. */
   #ranges: RangeTombstones
   readonly #buildsIndexes: boolean
+  readonly #cuts: readonly Uint8Array[]
   readonly #dictionaries: readonly Uint8Array[]
   /** That of the table before the current one. */
   #lastDictionary: Uint8Array | undefined
@@ -64,10 +70,11 @@ export class TableOutput {
     tableBytes: number,
     options: TableOptions,
     ranges: RangeTombstones,
-    { dictionaries = [], buildsIndexes = false }: OutputExtras = {},
+    { dictionaries = [], buildsIndexes = false, cuts = [] }: OutputExtras = {},
   ) {
     this.#buildsIndexes = buildsIndexes
     this.#dictionaries = dictionaries
+    this.#cuts = cuts
     this.#storage = storage
     this.#files = files
     this.#tableBytes = tableBytes
@@ -76,16 +83,18 @@ export class TableOutput {
   }
 
   /** Call before the first record of a key. Finishes the current table if it is full. */
-  splitIfFull({ keyBytes, keyStart, keyEnd }: RecordFields): void {
+  splitIfFull(record: RecordFields): void {
     const builder = this.#builder
-    if (builder !== undefined && builder.estimatedBytes >= this.#table!.bytesMax)
-      this.endTable(builder, keptCopy(keyBytes, keyStart, keyEnd))
+    if (builder === undefined) return
+    const { bytesMax, cut } = this.#table!
+    if (builder.estimatedBytes >= bytesMax || (cut !== undefined && isFrom(record, cut)))
+      this.endTable(builder, keyOf(record))
   }
 
   /** `view`: see `TableBuilder.add`. */
   add(record: RecordFields, hash: number, view?: DataView): void {
     if (this.#builder === undefined) {
-      const { file, number, dictionaries } = this.beginTable()
+      const { file, number, dictionaries } = this.beginTable(keyOf(record))
       this.#builder = new TableBuilder(file, this.#options, number, dictionaries)
     }
     this.#builder.add(record, hash, view)
@@ -104,11 +113,8 @@ export class TableOutput {
   }
 
   finish(): WrittenTable[] {
-    const range = this.#ranges.fragments[0]
-    // A table needs at least one record: add a tombstone for a key that the range deletes anyway.
-    if (this.#started === 0 && range !== undefined)
-      this.add(tombstone(range.lower, range.sequences[0]!), hashKey(range.lower, 0, range.lower.length))
     if (this.#builder !== undefined) this.endTable(this.#builder)
+    while (!this.#ranges.isEmpty) this.#writeRangesAlone()
     // Sync the directory too, or a power cut could leave a manifest that lists tables which have lost their names.
     const path = this.#files[0]?.path
     if (this.#written.length > 0 && path !== undefined) this.#storage.syncDirectory(dirname(path))
@@ -138,28 +144,57 @@ export class TableOutput {
     for (const file of this.#files.slice(0, this.#started)) this.#storage.remove(file.path)
   }
 
-  beginTable(): OpenTable {
+  beginTable(firstKey: Uint8Array): OpenTable {
+    while (!this.#ranges.isEmpty) {
+      const cut = this.#nextCut(this.#ranges.fragments[0]!.lower)
+      if (cut === undefined || compareBytes(cut, firstKey) > 0) break
+      this.#writeRangesAlone()
+    }
+    return this.#open(firstKey)
+  }
+
+  /** Writes a table for the range tombstones up to the next cut, where there are no records. */
+  #writeRangesAlone(): void {
+    const { lower, sequences } = this.#ranges.fragments[0]!
+    const { file, number } = this.#open(lower)
+    const builder = new TableBuilder(file, this.#options, number)
+    // A table needs at least one record: add a tombstone for a key that the range deletes anyway.
+    builder.add(tombstone(lower, sequences[0]!), hashKey(lower, 0, lower.length))
+    this.endTable(builder)
+  }
+
+  /** Where the next table ends if it begins with this key. The last file takes all that is left. */
+  #nextCut(key: Uint8Array): Uint8Array | undefined {
+    return this.#started + 1 < this.#files.length ? this.#cuts.find((cut) => compareBytes(cut, key) > 0) : undefined
+  }
+
+  #open(firstKey: Uint8Array): OpenTable {
+    const cut = this.#nextCut(firstKey)
     const { path, number } = this.#files[this.#started++]!
     this.#storage.remove(path)
     const file = this.#storage.create(path)
     // Tables that share a dictionary are cheaper to compact together.
     const dictionaries = new Set([...this.#dictionaries, ...(this.#lastDictionary ? [this.#lastDictionary] : [])])
     const bytesMax = this.#started < this.#files.length ? this.#tableBytes : Infinity
-    this.#table = { path, number, file, dictionaries: [...dictionaries], bytesMax, expiry: new ExpirySample() }
+    this.#table = { path, number, file, dictionaries: [...dictionaries], bytesMax, cut, expiry: new ExpirySample() }
     return this.#table
   }
 
-  /** `next`: the first key of the next table. Range tombstones end there, so that tables of a level do not overlap. */
+  /**
+   * `next`: the first key of the next table. Range tombstones end there, so that tables of a level do not overlap, or at a
+   * cut before it.
+   */
   endTable(writer: TableWriter, next?: Uint8Array): void {
-    const { path, number, file, expiry } = this.#table!
-    const summary = writer.finish(this.#ranges.within(undefined, next))
+    const { path, number, file, expiry, cut } = this.#table!
+    const end = next === undefined || (cut !== undefined && compareBytes(cut, next) < 0) ? cut : next
+    const summary = writer.finish(this.#ranges.within(undefined, end))
     const { dictionary, olderVersions, derivedKeys } = writer
     file.sync()
     file.close()
     this.#table = undefined
     this.#builder = undefined
     this.#lastDictionary = dictionary
-    if (next !== undefined) this.#ranges = this.#ranges.within(next, undefined)
+    this.#ranges = end === undefined ? noRanges : this.#ranges.within(end, undefined)
     this.#written.push({
       ...summary,
       ...expiry.of(summary),
@@ -170,6 +205,11 @@ export class TableOutput {
     })
   }
 }
+
+const keyOf = ({ keyBytes, keyStart, keyEnd }: RecordFields): Uint8Array => keptCopy(keyBytes, keyStart, keyEnd)
+
+export const isFrom = ({ keyBytes, keyStart, keyEnd }: RecordFields, key: Uint8Array): boolean =>
+  compareSlices(keyBytes, keyStart, keyEnd, key, 0, key.length) >= 0
 
 function tombstone(key: Uint8Array, sequence: number): RecordFields {
   return Object.assign(new FoundRecord(), { keyBytes: key, keyEnd: key.length, kind: kindDelete, sequence })

@@ -39,3 +39,14 @@ export function endsBefore({ upper, closed }: TableSpan, key: Uint8Array): boole
   const order = compareBytes(upper, key)
   return order < 0 || (order === 0 && !closed)
 }
+
+/** Whether the span overlaps one of the tables, which are in key order and do not overlap each other. */
+export function overlapsRun(tables: readonly SpannedTable[], span: TableSpan): boolean {
+  let low = 0
+  for (let high = tables.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (endsBefore(spanOf(tables[middle]!), span.lower)) low = middle + 1
+    else high = middle
+  }
+  return low < tables.length && overlap(spanOf(tables[low]!), span)
+}

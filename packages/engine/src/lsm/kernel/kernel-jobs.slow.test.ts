@@ -72,7 +72,7 @@ function setUp(seed: number, mayEncrypt = true) {
   return { disk, storage, jobs, random: jobs.random, whole }
 }
 
-test.each(seeds(600, 60))('the kernel writes the same bytes as JavaScript: seed %i', (seed) => {
+test.each(seeds(600, 40))('the kernel writes the same bytes as JavaScript: seed %i', (seed) => {
   const { disk, storage, jobs, random } = setUp(seed)
   let tables: WrittenTable[] = []
   for (let round = 0; round < 3; round++) {

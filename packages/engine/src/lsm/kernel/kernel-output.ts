@@ -91,9 +91,11 @@ export class KernelOutput implements KernelHost {
   }
 
   beginTable(key: number, keyBytes: number): number {
-    this.#table = this.#output.beginTable()
+    const firstKey = this.#kernel.copyOut(key, keyBytes)
+    this.#table = this.#output.beginTable(firstKey)
+    this.#kernel.code.setCut(...this.#kernel.copyIn(this.#table.cut))
     this.#file = new TableFile(this.#table.file, this.#table.number, this.#options)
-    this.#file.properties.smallestKey = this.#kernel.copyOut(key, keyBytes)
+    this.#file.properties.smallestKey = firstKey
     return this.#room
   }
 

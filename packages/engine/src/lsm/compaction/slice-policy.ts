@@ -1,0 +1,152 @@
+/*
+ * A large store has several sorted runs above its last level, one in each level ("lazy leveling": Dayan and Idreos, 2018).
+ * New runs are cut at the same keys, so the store falls into slices that are compacted one at a time. That keeps jobs
+ * short, and only one slice is on disk twice. docs/engine/lsm.md#large-stores
+ */
+import { compareBytes } from '../../bytes/bytes.js'
+import {
+  bytesOf,
+  type CompactionChoice,
+  hasDeletions,
+  type Levels,
+  type PolicyTable,
+  runBytesOf,
+} from './policy-tables.js'
+import { endsBefore, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
+
+/** Tables below level 0 that overlap no others. */
+export interface Slice {
+  span: TableSpan
+  /** Each is in key order. Level 0 is empty. */
+  readonly levels: PolicyTable[][]
+}
+
+/** The smallest slices, in key order. */
+export function slicesOf(levels: Levels): Slice[] {
+  const sorted = levels
+    .flatMap((tables, level) => (level === 0 ? [] : tables.map((table) => ({ table, level, span: spanOf(table) }))))
+    .sort((a, b) => compareBytes(a.span.lower, b.span.lower))
+  const slices: Slice[] = []
+  for (const { table, level, span } of sorted) {
+    const last = slices.at(-1)
+    if (last === undefined || endsBefore(last.span, span.lower)) slices.push({ span, levels: levels.map(() => []) })
+    else last.span = union(last.span, span)
+    slices.at(-1)!.levels[level]!.push(table)
+  }
+  return slices
+}
+
+const lastBytesOf = ({ levels }: Slice): number => bytesOf(levels.at(-1)!)
+
+/** Merging a slice into the last level rewrites the less for each new byte, the larger this is. */
+const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastBytesOf(slice)
+
+/** An earlier release or an ingested table may have made a slice so large. */
+const isTooLarge = (slice: Slice, sliceBytes: number): boolean => lastBytesOf(slice) > 2 * sliceBytes
+
+/** The starts of all groups but the first, if neighbours form groups of up to `bytesMax`. */
+function groupStarts(parts: readonly { start: Uint8Array; bytes: number }[], bytesMax: number): Uint8Array[] {
+  const starts: Uint8Array[] = []
+  let sum = 0
+  for (const { start, bytes } of parts) {
+    if (sum > 0 && sum + bytes > bytesMax) {
+      starts.push(start)
+      sum = 0
+    }
+    sum += bytes
+  }
+  return starts
+}
+
+/** The keys at which runs are cut: between slices, and between the last level's tables of one that is too large. */
+export function cutsOf(slices: readonly Slice[], sliceBytes: number): Uint8Array[] {
+  const parts = slices.flatMap((slice) =>
+    isTooLarge(slice, sliceBytes)
+      ? slice.levels
+          .at(-1)!
+          .map((table, i) => ({ start: (i === 0 ? slice.span : spanOf(table)).lower, bytes: table.fileBytes }))
+      : [{ start: slice.span.lower, bytes: lastBytesOf(slice) }],
+  )
+  return groupStarts(parts, sliceBytes)
+}
+
+/** Whether the table has records on both sides of some cut. */
+export const crossesCut = ({ smallestKey, largestKey }: PolicyTable, cuts: readonly Uint8Array[]): boolean =>
+  cuts.some((cut) => compareBytes(smallestKey, cut) < 0 && compareBytes(cut, largestKey) <= 0)
+
+const numbersOf = (tables: readonly PolicyTable[]): number[] => tables.map(({ number }) => number)
+
+/** Moves all tables of one level down that overlap nothing in the next. The deepest go first. */
+export function chooseSinking(slices: readonly Slice[], last: number): CompactionChoice | undefined {
+  for (let outputLevel = last; outputLevel > 1; outputLevel--) {
+    const sinking = slices
+      .flatMap(({ levels }) =>
+        levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table))),
+      )
+      // Tombstones are dropped on the way into the last level.
+      .filter((table) => outputLevel < last || !hasDeletions(table))
+    if (sinking.length > 0) return { inputs: numbersOf(sinking), outputLevel, bottom: false, move: true }
+  }
+  return undefined
+}
+
+/** Rewrites a table in its level, so that a slice that is too large comes apart. */
+export function chooseCut(
+  slices: readonly Slice[],
+  busy: ReadonlySet<number>,
+  sliceBytes: number,
+): CompactionChoice | undefined {
+  const large = slices.filter((slice) => isTooLarge(slice, sliceBytes))
+  const cuts = large.length === 0 ? [] : cutsOf(slices, sliceBytes)
+  for (const { levels } of large)
+    for (const [outputLevel, tables] of levels.slice(0, -1).entries()) {
+      const table = tables.find((each) => !busy.has(each.number) && crossesCut(each, cuts))
+      if (table !== undefined) return { inputs: [table.number], outputLevel, bottom: false, move: false, cuts }
+    }
+  return undefined
+}
+
+function mergeDownTo({ levels }: Slice, outputLevel: number): CompactionChoice {
+  const bottom = levels.slice(outputLevel + 1).every((tables) => tables.length === 0)
+  return { inputs: numbersOf(levels.slice(0, outputLevel + 1).flat()), outputLevel, bottom, move: false }
+}
+
+/** The deepest level down to which no table of the slice is busy. */
+function deepestFree({ levels }: Slice, busy: ReadonlySet<number>): number {
+  const first = levels.findIndex((tables) => tables.some(({ number }) => busy.has(number)))
+  return (first === -1 ? levels.length : first) - 1
+}
+
+/**
+ * Frees level 1 of a slice for the next run. Merges its two newest runs, and each further one that is no larger than those
+ * above it together; or all of the slice, if its runs have `share` of its last level.
+ */
+export function chooseCrowded(
+  slices: readonly Slice[],
+  busy: ReadonlySet<number>,
+  share: number,
+): CompactionChoice | undefined {
+  const slice = slices.find((each) => each.levels[1]!.length > 0 && deepestFree(each, busy) > 1)
+  if (slice === undefined) return undefined
+  const deepest = deepestFree(slice, busy)
+  if (runShareOf(slice) >= share) return mergeDownTo(slice, deepest)
+  const bytes = slice.levels.map(bytesOf)
+  let outputLevel = 2
+  for (let sum = bytes[1]! + bytes[2]!; outputLevel < deepest && bytes[outputLevel + 1]! <= sum; )
+    sum += bytes[++outputLevel]!
+  return mergeDownTo(slice, outputLevel)
+}
+
+/** Merges the slice into its last level whose runs are the largest in proportion, if they have more than `share` of it. */
+export function chooseFullest(
+  slices: readonly Slice[],
+  busy: ReadonlySet<number>,
+  share: number,
+): CompactionChoice | undefined {
+  const due = slices.filter(
+    (slice) => runShareOf(slice) > share && deepestFree(slice, busy) === slice.levels.length - 1,
+  )
+  if (due.length === 0) return undefined
+  const fullest = due.reduce((a, b) => (runShareOf(b) > runShareOf(a) ? b : a))
+  return mergeDownTo(fullest, fullest.levels.length - 1)
+}
