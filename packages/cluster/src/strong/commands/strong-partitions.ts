@@ -570,6 +570,9 @@ export class StrongPartitions implements ColdReceiver {
     return this.#leaders[partition] === this.#options.self
   }
 
+  /** @deprecated Writes no longer need this hint, and it does nothing. */
+  prefetch(_partitions: Int32Array, _count: number): void {}
+
   /**
    * The store for a command that runs where it is parsed, if this node leads its partition and no earlier command is in its
    * way. Otherwise the command must be submitted. Call `endHere` when it has run, before anything else.

@@ -127,6 +127,8 @@ export class LeadingBlocks {
     const { progress, first, row, reads, term } = owner.office!
     if (this.#needsSync(owner) || owner.waits.length > 0 || reads.length > 0 || owner.locks!.isAny) return false
     if (progress.length === 0 || progress.length !== row.owners.length - 1 || !row.owners.includes(self)) return false
+    // A new learner has no progress before the partition has been looked at, and packing would put that off.
+    if (this.#leading.followersOf(owner, owner.office!).length !== progress.length) return false
     for (const { member, flow } of progress)
       if (!row.owners.includes(member) || !flow.isLevel(partition, commit + 1, first)) return false
     while (this.#groupOf.length <= partition) this.#groupOf.push(none)

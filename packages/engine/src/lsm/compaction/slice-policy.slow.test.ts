@@ -6,7 +6,9 @@ import { SeededRandom } from '../../testing/seeded-random.js'
 
 const keys = 20_000
 const keyOf = (number: number) => Buffer.from(String(number).padStart(6, '0'))
-const options = { tableBytes: 8 << 10, policy: { level0Tables: 4, baseBytes: 64 << 10, growth: 4 } }
+// The sample for a dictionary is larger than these tables, and would make their sizes uneven.
+const tables = { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } as const
+const options = { tables, tableBytes: 8 << 10, policy: { level0Tables: 4, baseBytes: 64 << 10, growth: 4 } }
 
 /** A store with some twenty slices, and what it should have. */
 async function filled(seed: number) {
