@@ -136,3 +136,20 @@ test('packed entries count for the limit of what is not committed, also after th
   history.work(100, all)
   expect(takesMore()).toBe(true)
 })
+
+test('a learner gets its copy, although the turn in which it was added has failed and writes go on', () => {
+  const history = withBlocks({ rates: [1, 1, 1, 1], owners: all })
+  const leader = history.member(1)
+  history.write(1, 'a')
+  history.work(100, all)
+  history.partition.learners = [4]
+  for (const member of history.members) history.tell(member)
+  vi.spyOn(leader.storage, 'commit').mockImplementationOnce(() => {
+    throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
+  })
+  history.turn(1)
+  history.write(1, 'b')
+  // Its first answer to a heartbeat would also make the leader look, but in a cluster that has come long before.
+  history.work(300, [...all, 4], (message, to) => to === 4 && !('partition' in message))
+  expect(Object.keys(history.member(4).store.contents(1)).sort()).toEqual(['a', 'b'])
+})
