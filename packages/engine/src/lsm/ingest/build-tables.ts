@@ -20,7 +20,8 @@ export async function buildTables(
   signal: AbortSignal,
 ): Promise<WrittenTable[]> {
   const written: WrittenTable[] = []
-  let batch = new RecordBatch()
+  // They take turns: V8 does not count shared memory, so new ones would pile up.
+  let [batch, sent] = [new RecordBatch(), new RecordBatch()]
   /** The last key of the batch before. */
   let lastKey: Uint8Array | undefined
   let building = Promise.resolve()
@@ -31,7 +32,8 @@ export async function buildTables(
     await building
     const { bytes } = batch
     lastKey = new Uint8Array(batch.lastKey)
-    batch = new RecordBatch()
+    ;[batch, sent] = [sent, batch]
+    batch.clear()
     turnEnd = turnBytes
     building = build(bytes).then((tables) => void written.push(...tables))
     // It is awaited later. Until then an error is not an unhandled rejection.

@@ -51,6 +51,11 @@ export class RecordBatch {
     this.#end = end
   }
 
+  /** Keeps its memory. */
+  clear(): void {
+    this.#end = 0
+  }
+
   #grow(needed: number): void {
     const larger = new Uint8Array(new SharedArrayBuffer(Math.max(needed, 2 * this.#bytes.length)))
     larger.set(this.bytes)
