@@ -5,9 +5,9 @@ import { areFramesValid } from '../../log/frame-windows.js'
 import { keyLengthAt, valueLengthAt } from '../../log/segment-format.js'
 import { recordEnd, recordKeyStart } from '../../log/segment-record.js'
 import type { Flush, FlushSteps } from '../compaction/flush-run.js'
+import { sortRecords } from '../memtable/memtable-sort.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { type KernelInput, KernelOutput } from './kernel-output.js'
-import { sortRecords } from '../memtable/memtable-sort.js'
 import { bytesBehindKeys, sortInKernel } from './kernel-sort.js'
 
 /** The kernel gets so many records at a time, or fewer if they have `windowBytes`. */
