@@ -128,20 +128,26 @@ async function warmUp(subjects: readonly Subject[], way: Way): Promise<void> {
 
 /**
  * Writes until our nodes have compacted often enough, and as many records to the others. The time of the other threads
- * counts from the start of the processes, because the first flushes are those of the filling.
+ * counts from the end of the first compaction, if there is a second. Before that, most of it is V8 compiling the program.
  */
 async function measureLongRun(bench: string, subjects: readonly Subject[]): Promise<void> {
   const way = { pipeline: 64, connections, reads: 0 }
-  let wanted = 0
+  /** The writes of our nodes up to each compaction. */
+  const wanted: number[] = []
   for (const subject of compactions === 0 ? [] : subjects.filter(({ cluster }) => cluster.compactors !== undefined)) {
     const { cluster, name } = subject
-    const isDone = async () => (isRelease(subject) ? (await cluster.usage()).compactions! >= compactions : n >= wanted)
     let n = keys
-    while (!(await isDone())) n += sum((await load(cluster, way, forSeconds(0.5))).map(({ written }) => written))
-    wanted ||= n
-    const { cpuUs, mainUs } = await cluster.usage()
-    subject.threadsUsPerWrite = Math.max(0, cpuUs - mainUs) / n
-    report({ bench, subject: name, writes: n, threadsUsPerWrite: rounded(subject.threadsUsPerWrite) })
+    let start = { n: 0, us: 0 }
+    for (let count = 1; count <= compactions; count++) {
+      const isDone = async () =>
+        isRelease(subject) ? (await cluster.usage()).compactions! >= count : n >= wanted[count]!
+      while (!(await isDone())) n += sum((await load(cluster, way, forSeconds(0.5))).map(({ written }) => written))
+      wanted[count] ??= n
+      const { cpuUs, mainUs } = await cluster.usage()
+      if (n > start.n) subject.threadsUsPerWrite = Math.max(0, cpuUs - mainUs - start.us) / (n - start.n)
+      if (count === 1) start = { n, us: cpuUs - mainUs }
+    }
+    report({ bench, subject: name, writes: n, threadsUsPerWrite: rounded(subject.threadsUsPerWrite!) })
   }
 }
 
