@@ -33,6 +33,7 @@ test('where an entry lies does not depend on the entries of other nodes in the p
   const owner = { partition: 0, journal: { last: 0 }, commit: 0 } as Owner
   const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]
   const [first, between, second] = [one, other, one].map((builder) => builder.entry(owner, 1, 1, false))
+  expect([second!.number, second!.follows(first!), second!.follows(between!)]).toEqual([1, true, false])
   expect([first!.from, between!.from, second!.bytes === first!.bytes && second!.from === first!.to]).toEqual([
     0,
     0,

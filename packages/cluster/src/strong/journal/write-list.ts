@@ -5,6 +5,15 @@ import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
 import { type Entry, NumberedEntry, SealedEntry } from './entry.js'
 import type { Owner } from './owner.js'
 
+/** What `WriteListBuilder.entry` returns to other programs. A leader keeps these fields in its `EntryRing`. */
+interface PlacedEntry extends NumberedEntry {
+  readonly partition: number
+  readonly number: number
+  isCommitted: boolean
+  /** Whether it lies right after the other one in memory. */
+  follows(other: NumberedEntry): boolean
+}
+
 /*
  * The writes of a command, one after another (docs/cluster/strong-formats.md#strong-format):
  *
@@ -88,9 +97,11 @@ export class WriteListBuilder {
   }
 
   /** The next entry of the owner's journal, as an object of its own. */
-  entry({ partition, journal, commit }: Owner, term: number, time: number, hasHidden: boolean): NumberedEntry {
+  entry({ partition, journal, commit }: Owner, term: number, time: number, hasHidden: boolean): PlacedEntry {
     Object.assign(this.sealed, { partition, number: journal.last + 1, term, time })
-    return this.seal(commit, hasHidden).keep()
+    const entry = this.seal(commit, hasHidden).keep()
+    const follows = (other: NumberedEntry): boolean => entry.bytes === other.bytes && entry.from === other.to
+    return Object.assign(entry, { partition, number: journal.last + 1, isCommitted: false, follows })
   }
 
   /** Copies the writes into `sealed`, whose header the caller has filled in. See `sealEntry`. */
