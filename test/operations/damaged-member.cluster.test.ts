@@ -119,7 +119,10 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
     const value = `value ${round}`
     await cluster.write(value)
     // Node 2 has applied the writes, and synced its journal.
-    await vi.waitFor(() => placeOf('.', `${value} of ${keys.at(-1)};`), patience)
+    for (const key of [keys[100], keys.at(-1)]) await vi.waitFor(() => placeOf('.', `${value} of ${key};`), patience)
+    // The journal notes how far the store is only with its next record.
+    await cluster.send(1, [['SET', 'later', `after ${value};`]])
+    await vi.waitFor(() => placeOf('.', `after ${value};`), patience)
     await cluster.send(2, [['WAITAOF', '1', '0', '60000']])
     await cluster.nodes[2]!.signal('SIGKILL')
     harm(`${value} of ${keys[100]};`)
