@@ -89,7 +89,9 @@ export class Lua {
   /** Room for a short string or a structure of C. */
   readonly scratch: number
   #check = () => {}
-  #workLeft = 0
+  /** By all scripts so far. Loops are counted in steps of `workPerCheck`. */
+  workDone = 0
+  #nextCheckAt = 0
 
   constructor() {
     modules ??= compileModules()
@@ -151,14 +153,14 @@ export class Lua {
   /** From now on `check` is called regularly during long work. It stops the work by throwing. */
   watch(check: () => void): void {
     this.#check = check
-    this.#workLeft = uncheckedWork
+    this.#nextCheckAt = this.workDone + uncheckedWork
   }
 
   /** Counts work that was done outside of the interpreter. */
   work(rounds: number): void {
-    this.#workLeft -= rounds
-    if (this.#workLeft > 0) return
-    this.#workLeft = workPerCheck
+    this.workDone += rounds
+    if (this.workDone < this.#nextCheckAt) return
+    this.#nextCheckAt = this.workDone + workPerCheck
     this.#check()
   }
 

@@ -78,6 +78,7 @@ export class Interpreter {
     this.#setList('KEYS', args, firstScriptKey, keyCount)
     this.#setList('ARGV', args, firstScriptKey + keyCount, args.count - firstScriptKey - keyCount)
     lua.pushKept(compiled)
+    client.node.mark = client.node.monotonic()
     if (lua.c.lua_pcall(lua.state, 0, 1, stack.handler) === 0)
       new ResultWriter(lua, out, client.out.protocol, client.node.limits.outputBytesMax).write()
     else {

@@ -8,6 +8,11 @@ import { sha1Of } from './script-cache.js'
 import type { ScriptClient } from './script-client.js'
 
 const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 }
+/** The work of a command, and what each millisecond of it adds. */
+const commandWork = 200
+const workPerCommandMs = workPerCheck / 2
+/** Less work of Lua takes a few microseconds, which count for the next command. That saves reading the clock. */
+const untimedWork = 2000
 const loggedBytesMax = 1024
 const notOneString = 'ERR wrong number or type of arguments'
 
@@ -38,6 +43,7 @@ const hasOneString = (lua: Lua) => lua.top === 1 && lua.type(1) === luaType.stri
 export function redisLibrary(client: ScriptClient): Library {
   const { node, out } = client
   const args = new CommandArguments()
+  let workAtMark = 0
 
   /** Pushes the reply. False: it is an error. */
   const call = (lua: Lua): boolean => {
@@ -46,9 +52,15 @@ export function redisLibrary(client: ScriptClient): Library {
       pushNamed(lua, 'err', `ERR ${problem}`)
       return false
     }
-    // A command may take long, so each one counts as enough work for a check of the time.
-    lua.work(workPerCheck)
+    lua.work(args.count)
+    if (lua.workDone - workAtMark > untimedWork) node.mark = node.monotonic()
+    const started = node.mark
     client.call(args)
+    // Most commands have read the clock at their end. Refused ones and listings at a leader have not.
+    if (node.mark === started) node.mark = node.monotonic()
+    // A slow command cannot be told from a stall, so a few of them must not make a script long.
+    lua.work(Math.min(commandWork + workPerCommandMs * (node.mark - started), workPerCheck) | 0)
+    workAtMark = lua.workDone
     lua.top = 0
     pushReply(lua, out.bytes, 0)
     return out.bytes[0] !== 0x2d

@@ -2,7 +2,8 @@ import { type PartitionStore, protocolOf } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
-import { type Command, type CommandContext, firstScriptKey, hasArity, keyIndexes } from '../command.js'
+import { type Command, type CommandContext, firstScriptKey, hasArity } from '../command.js'
+import { CommandRequest } from '../command-request.js'
 import { findCommand, listsAtLeader, refuse, refused, runCommand, runOnKeys } from '../command-run.js'
 import { listAtLeader } from '../leader-listing.js'
 import { limitReply } from '../own-limits.js'
@@ -44,6 +45,7 @@ export class ScriptClient {
   /** The script has reached for a key that only a transaction can fetch. */
   needsTransaction = false
   readonly #session: Session
+  readonly #keys = new CommandRequest()
   #request!: ScriptRequest
   #context!: CommandContext
   readonly #counter = { writtenBytes: 0 }
@@ -74,6 +76,7 @@ export class ScriptClient {
     this.out.protocol = 2
   }
 
+  /** For statistics, the command begins at `node.mark`. */
   call(args: CommandArguments): void {
     const { node, out } = this
     const command = findCommand(node, args)
@@ -84,7 +87,7 @@ export class ScriptClient {
     else if (command!.usesStore === true && this.#context.partition !== undefined)
       listAtLeader(node, command!, this.#session.database, args, out)
     else if (command!.runOnKeys === undefined) runCommand(this.#session, command!, args, out)
-    else runOnKeys(node, command!, this.#context, this.#session.database, args, out)
+    else runOnKeys(node, command!, this.#context, this.#session.database, args, out, node.mark)
     const bytesMax = node.limits.transactionBytesMax
     if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
   }
@@ -120,16 +123,24 @@ export class ScriptClient {
     // Nodes of the release before cannot fetch a key for a script.
     const fetchesKeys = protocolOf(node.topology!) >= 6
     if (fetchesKeys && (storeBelow(this.#context.store) as PartitionStore).isSpanning === true) return undefined
-    const missing = keyIndexes(command, args).find((index) => !this.#hasKey(command, args, index))
+    const missing = this.#missingKey(command, args)
     if (missing === undefined && command.usesOtherKeys?.(args) !== true) return undefined
     this.needsTransaction = fetchesKeys
     return `ERR Script attempted to access a non local key in a cluster node: pass '${args.shown(missing ?? 1, 128)}' in KEYS`
   }
 
+  /** The index of the first key that would have to be fetched. */
+  #missingKey(command: Command, args: CommandArguments): number | undefined {
+    if (command.firstKey === 0 && command.findKeys === undefined) return undefined
+    const keys = this.#keys.of(this.#session, command, args)
+    for (let i = 0; i < keys.keyCount; i++)
+      if (!this.#hasKey(command, args, keys.argumentOf(i))) return keys.argumentOf(i)
+    return undefined
+  }
+
   /** Whether the store of a script in a cluster has the key without fetching it. */
   #hasKey(command: Command, called: CommandArguments, index: number): boolean {
     const { context, args, keyCount } = this.#request
-    if (this.node.partitionCount === 1) return true
     if (keyCount === 0) return false
     if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
       return true

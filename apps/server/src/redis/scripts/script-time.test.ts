@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { postponed } from '../command.js'
 import { ScriptTime } from './script-time.js'
@@ -116,4 +116,72 @@ test('the scripts that are compiled in one turn share the time limit', () => {
   expect(now).toBeLessThan(300)
   endTurn()
   expect(compile).not.toThrow()
+})
+
+describe.each([30, 60, 10_000])('a stall of %i ms', (stallMs) => {
+  function machine() {
+    const clocks = { now: 0, processorMs: 0 }
+    const time = new ScriptTime({
+      monotonic: () => clocks.now,
+      processorMs: () => clocks.processorMs,
+      afterTurn: () => {},
+      firstAttemptMs: () => 50,
+      limitMs: () => 200,
+    })
+    const pass = (ms: number, processorMs = ms) => {
+      clocks.now += ms
+      clocks.processorMs += processorMs
+    }
+    const work = () => {
+      pass(5)
+      time.check()
+    }
+    const run = (attempt: () => void) => time.run({}, new CommandArguments(), attempt)
+    const exec = (count: number, attempt: (i: number) => void) =>
+      time.together(() => {
+        for (let i = 0; i < count; i++) run(() => attempt(i))
+      })
+    return { clocks, time, pass, work, run, exec }
+  }
+
+  test('makes later scripts wait for the next turn, and stops none', () => {
+    const { pass, work, run } = machine()
+    const attempt = vi.fn(work)
+    run(() => pass(stallMs, 0))
+    expect(() => {
+      for (;;) run(attempt)
+    }).toThrow()
+    expect(attempt.mock.results.filter(({ type }) => type === 'throw')).toEqual([])
+  })
+
+  test('leaves time for compiling', () => {
+    const { time, pass, work } = machine()
+    time.runOnce(() => pass(stallMs, 0))
+    expect(() => time.runOnce(work)).not.toThrow()
+  })
+
+  test('in each short script of an EXEC does not end it', () => {
+    const { pass, work, exec } = machine()
+    expect(() => exec(100, (i) => (i < 99 ? pass(stallMs, 0.1) : work()))).not.toThrow()
+  })
+
+  test('in which other threads run does not end an EXEC of short scripts', () => {
+    const { pass, exec } = machine()
+    expect(() => exec(100, (i) => pass(i === 0 ? stallMs : 0.1))).not.toThrow()
+  })
+
+  test('does not let an EXEC of short scripts go on without end', () => {
+    const { clocks, pass, exec } = machine()
+    expect(() => exec(1e5, (i) => pass(i === 0 ? stallMs : 0.1, 0.1))).toThrow('did not end within')
+    expect(clocks.now - stallMs).toBeLessThan(210)
+  })
+
+  test('in each step of an endless script leaves room for a short one', () => {
+    const { time, pass, run } = machine()
+    const starved = () => {
+      for (; ; time.check()) pass(stallMs, 1)
+    }
+    expect(() => run(starved)).toThrow()
+    expect(() => run(() => pass(0.1))).not.toThrow()
+  })
 })

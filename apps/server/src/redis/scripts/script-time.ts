@@ -21,6 +21,16 @@ interface Unfinished {
   isKilled: boolean
 }
 
+/** An EXEC with scripts. */
+interface Exec {
+  readonly startedAt: number
+  /** At its start. */
+  readonly processorMs: number
+  /** How much of the time limit it had used at `chargedAt`. */
+  chargedMs: number
+  chargedAt: number
+}
+
 /** When scripts have taken so long in a turn of the event loop, the others wait. */
 const turnMsMax = 50
 /** If long ones have used that time, short ones still have so much together, and each of them `shortMs`. */
@@ -28,8 +38,10 @@ const reserveMs = 20
 const shortMs = 2
 /** Each attempt has so many times as long as the one before. */
 const growth = 4
-/** So many scripts of an EXEC still begin after its time: the process may only have waited for a processor. */
-const lateScriptsMax = 10
+/** Where several scripts share the time limit, a stall of any length takes at most this part of it. */
+const stallShareMax = 1 / 10
+/** Stalls end no EXEC before it has had the processor for this part of the time limit. */
+const execShareMin = 1 / 4
 /** So often an attempt gets back the time in which the process has waited for a processor. */
 const extensionsMax = 2
 const timeIsOver = Symbol('the time of the attempt is over')
@@ -37,6 +49,9 @@ const timeIsOver = Symbol('the time of the attempt is over')
 /**
  * Decides when scripts run, and for how long. A node does nothing else while a script runs. So a long script is stopped, its
  * writes are taken back, and after a pause for other clients and for SCRIPT KILL it begins again, with more time.
+ *
+ * The process may stall at any moment, so the clock alone only makes scripts wait. A script is stopped only in `check`, which
+ * one that does little work never calls.
  */
 export class ScriptTime {
   readonly #options: ScriptTimeOptions
@@ -44,13 +59,16 @@ export class ScriptTime {
   readonly #unfinished = new Map<string, Unfinished>()
   #turnMs = 0
   #usedReserveMs = 0
-  /** One script has taken half of this turn, or more. */
+  /** In this turn a script was stopped, or has had the processor for half of the turn. */
   #hasLongScript = false
   #compilingMs = 0
   /** Scripts that were stopped, and have not been short since. */
   readonly #long = new WeakSet<object>()
-  /** How long the latest attempt was. */
-  #latestMs = 0
+  /** For how long the latest attempt has had the processor, and for how long it has waited for one. */
+  #ranMs = 0
+  #stalledMs = 0
+  /** The latest attempt has called `check`. */
+  #hasWorked = false
   /** Until then, only first attempts run. */
   #pauseEndsAt = 0
   #deadline = 0
@@ -59,15 +77,16 @@ export class ScriptTime {
   #readAt = Number.NEGATIVE_INFINITY
   #processorMs = 0
   #isInExec = false
-  #exec: { readonly deadline: number; lateScripts: number } | undefined
+  #exec: Exec | undefined
 
   constructor(options: ScriptTimeOptions) {
     this.#options = options
   }
 
-  /** The script must call it regularly. */
+  /** A script must call it regularly, once it has done more work than a short one. */
   readonly check = (): void => {
     const now = this.#options.monotonic()
+    this.#hasWorked = true
     if (now <= this.#deadline) return
     this.#deadline += this.#waitedMs(now)
     if (now > this.#deadline || ++this.#extensions > extensionsMax) throw timeIsOver
@@ -76,10 +95,24 @@ export class ScriptTime {
   /** For how long the process has not run since the last call. */
   #waitedMs(now: number): number {
     const processorMs = this.#options.processorMs()
-    const waitedMs = now - this.#readAt - (processorMs - this.#processorMs)
+    const waitedMs = Math.max(0, now - this.#readAt - (processorMs - this.#processorMs))
     this.#readAt = now
     this.#processorMs = processorMs
-    return Math.max(0, waitedMs)
+    this.#stalledMs += waitedMs
+    return waitedMs
+  }
+
+  /** The time, with `#processorMs` nearly as new. A system call for each short script would cost too much. */
+  #readClocks(): number {
+    const now = this.#options.monotonic()
+    if (now - this.#readAt > shortMs) this.#waitedMs(now)
+    return now
+  }
+
+  /** How much of a shared time limit is used by a time that includes the latest attempt. */
+  #chargeFor(elapsedMs: number): number {
+    const workedMs = this.#hasWorked ? this.#ranMs : 0
+    return workedMs + Math.min(elapsedMs - workedMs, stallShareMax * this.#options.limitMs())
   }
 
   /** `attempt` runs the script of the command, and has no effect if it throws. This may throw `postponed`. */
@@ -99,7 +132,7 @@ export class ScriptTime {
     const hadMs = this.#unfinished.size === 0 ? 0 : this.#resume(hashOf(args))
     const allowedMs = Math.min(hadMs === 0 ? firstAttemptMs() : growth * hadMs, limitMs())
     if (this.#endsWithin(allowedMs, attempt)) {
-      if (this.#latestMs < shortMs) this.#long.delete(script)
+      if (this.#ranMs < shortMs) this.#long.delete(script)
       return
     }
     this.#long.add(script)
@@ -112,7 +145,7 @@ export class ScriptTime {
     try {
       if (!this.#endsWithin(this.#options.limitMs() - this.#compilingMs, attempt)) throw this.#tooLong()
     } finally {
-      this.#compilingMs += this.#latestMs
+      this.#compilingMs += this.#chargeFor(this.#ranMs + this.#stalledMs)
     }
   }
 
@@ -121,7 +154,7 @@ export class ScriptTime {
     if (this.#isInExec) this.#runInExec(compile)
     else if (this.#compilingMs >= turnMsMax) throw postponed
     else if (!this.#endsWithin(this.#options.limitMs(), compile)) throw this.#tooLong()
-    this.#compilingMs += this.#latestMs
+    this.#compilingMs += this.#chargeFor(this.#ranMs + this.#stalledMs)
   }
 
   /** Returns how long the last attempt of the command was, or 0. */
@@ -147,24 +180,25 @@ export class ScriptTime {
   }
 
   #endsWithin(allowedMs: number, attempt: () => void): boolean {
-    const { monotonic } = this.#options
-    const start = monotonic()
+    const start = this.#readClocks()
     this.#deadline = start + allowedMs
     this.#extensions = 0
-    // A system call for each short script would cost too much.
-    if (start - this.#readAt > 1) this.#waitedMs(start)
+    this.#stalledMs = 0
+    this.#hasWorked = false
     try {
       attempt()
       return true
     } catch (error) {
       if (error !== timeIsOver) throw error
+      this.#hasLongScript = true
       return false
     } finally {
-      const end = monotonic()
+      const end = this.#readClocks()
       const usedMs = end - start
-      this.#latestMs = usedMs
+      this.#stalledMs = Math.min(this.#stalledMs, usedMs)
+      this.#ranMs = usedMs - this.#stalledMs
       this.count(usedMs)
-      this.#hasLongScript ||= usedMs >= turnMsMax / 2
+      this.#hasLongScript ||= this.#ranMs >= turnMsMax / 2
       if (usedMs >= turnMsMax) this.#pauseEndsAt = Math.max(this.#pauseEndsAt, end + Math.min(usedMs, allowedMs))
     }
   }
@@ -209,17 +243,22 @@ export class ScriptTime {
   /** Inside `together`: throws `postponed` now, or no script of this EXEC will. */
   admitExec(): void {
     if (this.#exec !== undefined) return
-    const now = this.#options.monotonic()
+    const now = this.#readClocks()
     if (this.#turnMs >= turnMsMax || now < this.#pauseEndsAt) throw postponed
-    this.#exec = { deadline: now + this.#options.limitMs(), lateScripts: 0 }
+    this.#exec = { startedAt: now, processorMs: this.#processorMs, chargedMs: 0, chargedAt: now }
   }
 
   #runInExec(attempt: () => void): void {
     this.admitExec()
     const exec = this.#exec!
-    const leftMs = exec.deadline - this.#options.monotonic()
-    if (leftMs < 0) exec.lateScripts++
-    if (exec.lateScripts > lateScriptsMax || !this.#endsWithin(leftMs, attempt)) throw this.#tooLong()
+    const limitMs = this.#options.limitMs()
+    const ranMs = Math.min(this.#readClocks() - exec.startedAt, this.#processorMs - exec.processorMs)
+    if (exec.chargedMs > limitMs && ranMs > execShareMin * limitMs) throw this.#tooLong()
+    const hasEnded = this.#endsWithin(limitMs - ranMs, attempt)
+    const now = this.#options.monotonic()
+    exec.chargedMs += this.#chargeFor(now - exec.chargedAt)
+    exec.chargedAt = now
+    if (!hasEnded) throw this.#tooLong()
   }
 }
 
