@@ -210,6 +210,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       ...(config.password === undefined ? {} : { password: config.password }),
       users: { hasOwnSecret: hasOwnClusterSecret(config), unlocksDefault: config.unlockDefaultUser, log },
       valueBytesMax: config.valueBytesMax,
+      collectionCacheBytes: config.collectionCacheBytes,
       storeClock,
       limits: {
         clientsMax: config.maxClients,

@@ -35,6 +35,7 @@ export {
 } from './database/collections/collection-format.js'
 export * from './database/collections/collection-json.js'
 export * from './database/collections/members.js'
+export * from './database/collections/sorted-members.js'
 export * from './database/collections/stored-collections.js'
 export * from './database/collections/stream.js'
 export * from './database/collections/stream-group.js'

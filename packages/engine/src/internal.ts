@@ -1,6 +1,20 @@
 // What Caskade's other packages need of the engine. This entry promises nothing: any release may change it.
 
+export { Batches } from './batches.js'
+export { compareSlices } from './bytes/bytes.js'
+export {
+  entryParts,
+  hashBytes,
+  readEntry,
+  scoreAt,
+  scoreBytes,
+} from './database/collections/collection-format.js'
 export { Collector, restoreKey, runGarbageStep } from './database/collections/collector.js'
+export * from './database/collections/member-algebra.js'
+export * from './database/collections/page-cache.js'
+export * from './database/collections/page-loads.js'
+export { ScoredList } from './database/collections/scored-list.js'
+export type { TreeCursor } from './database/collections/tree-cursor.js'
 export * from './database/copy.js'
 export * from './database/ground.js'
 export { ClockJumps, hasAhead, isAheadOfClock, joinedSpans, withAhead } from './database/history/clock-lead-policy.js'

@@ -5,6 +5,7 @@
  * same store.
  */
 
+import type { Batches } from './batches.js'
 import type { StoreCatalog } from './catalog.js'
 import type { EncryptionOptions } from './key-ring.js'
 import type { Runtime } from './runtime.js'
@@ -240,6 +241,8 @@ export interface Store extends AsyncDisposable {
   readonly clock: StoreClock
   readonly capabilities: StoreCapabilities
   readonly directory: string
+  /** For the cache of collections. A store in memory has none. */
+  readonly batches?: Batches | undefined
   /** Only an LSM store has it. */
   readonly healing?: StoreHealing
   /**

@@ -1,3 +1,4 @@
+import type { PageCacheFigures } from '@caskade/engine/internal'
 import type { RespCounters } from '../redis/resp-counters.js'
 import type { HttpCounters } from './metrics/http-counters.js'
 
@@ -20,6 +21,7 @@ export interface RespFigures {
   readonly counters: Readonly<RespCounters>
   readonly connections: number
   readonly clientBytes: number
+  readonly collectionCache: PageCacheFigures
   commandFigures(): Iterable<CommandFigures>
   bucketsByKind(): number[][]
 }

@@ -3,7 +3,13 @@ import { hasEncryption } from './encryption-config.js'
 import type { Config } from './resolve-config.js'
 
 /** The settings whose defaults follow the memory. */
-export const sizedSettings = ['memtable-bytes', 'memtable-bytes-max', 'mapped-bytes', 'cache-bytes'] as const
+export const sizedSettings = [
+  'memtable-bytes',
+  'memtable-bytes-max',
+  'mapped-bytes',
+  'cache-bytes',
+  'collection-cache-bytes',
+] as const
 
 /** The memory of the nodes that a command starts, together. */
 export const memoryFrom = (config: Config): number => config.optionalNumber('memory-limit-bytes') ?? memoryLimitBytes()

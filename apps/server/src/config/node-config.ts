@@ -36,6 +36,7 @@ export interface NodeConfig {
   memtableBytesMax: number
   mappedBytes: number
   cacheBytes: number
+  collectionCacheBytes?: number
   mmap: 'auto' | 'off'
   /** The keys of the node's files. Absent: these are plain. */
   encryption?: EncryptionOptions | undefined
@@ -122,6 +123,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     memtableBytesMax: given.memtableBytes ?? memtableBytesMaxFor(memory),
     mappedBytes: mappedBytesFor(memory),
     cacheBytes: sizeForMemory(given.encryption === undefined ? number('cache-bytes') : encryptedCacheBytes, memory),
+    collectionCacheBytes: sizeForMemory(number('collection-cache-bytes'), memory),
     mmap: 'auto',
     valueBytesMax: number('value-bytes-max'),
     respHost: text('resp-host'),
@@ -169,6 +171,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     memtableBytesMax: sizeFrom(config, 'memtable-bytes-max'),
     mappedBytes: sizeFrom(config, 'mapped-bytes'),
     cacheBytes: sizeFrom(config, 'cache-bytes'),
+    collectionCacheBytes: sizeFrom(config, 'collection-cache-bytes'),
     mmap: config.text('mmap') as NodeConfig['mmap'],
     encryption: await encryptionFrom(config),
     valueBytesMax: config.number('value-bytes-max'),

@@ -148,6 +148,14 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'collection-cache-bytes',
+    type: 'bytes',
+    default: 67_108_864,
+    max: 1_073_741_824,
+    help: 'size of the cache for pages of hashes, lists, sets, sorted sets and streams; the default is less where memory is limited',
+    commands: server,
+  },
+  {
     name: 'mmap',
     type: { oneOf: ['auto', 'off'] },
     default: 'auto',

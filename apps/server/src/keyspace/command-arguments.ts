@@ -1,3 +1,5 @@
+import { sameSlices } from '@caskade/engine'
+
 const none = Buffer.alloc(0)
 const keptOffsetsMax = 1024
 
@@ -60,7 +62,7 @@ export class CommandArguments {
   }
 
   equal(a: number, b: number): boolean {
-    return this.view(a).equals(this.view(b))
+    return sameSlices(this.bytes, this.start(a), this.end(a), this.bytes, this.start(b), this.end(b))
   }
 
   add(start: number, end: number): void {

@@ -7,7 +7,7 @@ import type { OperationReader } from './operations.js'
  */
 
 /** A request waits for so many keys at most. Their blocks must all be in memory at the same time. */
-const loadedKeysMax = 1000
+export const loadedKeysMax = 1000
 
 /** Begins the loads of all keys, so that the disk works on them together. `load` is for the key with this index. */
 export function loadEach(

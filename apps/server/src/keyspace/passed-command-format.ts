@@ -166,6 +166,27 @@ export function encodeTransaction(watched: ReadonlyMap<string, number>, commands
   return writer.buffer.subarray(0, writer.length)
 }
 
+const together = new ByteWriter()
+
+/** As `encodeTransaction` without watched keys, for `count` commands from `first` on. */
+export function encodeCommands(
+  protocol: 2 | 3,
+  database: number,
+  commands: readonly CommandArguments[],
+  first: number,
+  count: number,
+): EncodedCommand {
+  together.clear()
+  together.u8(commandKind.transaction)
+  together.varint(0)
+  for (let i = first; i < first + count; i++) {
+    const { bytes, start, end } = encodeArguments(protocol, database, commands[i]!)
+    together.u32(end - start)
+    together.slice(bytes, start, end)
+  }
+  return { bytes: commandMemory.copy(together.buffer, 0, together.length), start: 0, end: together.length }
+}
+
 export interface PassedTransaction {
   readonly watched: readonly WatchedKey[]
   readonly commands: readonly Uint8Array[]

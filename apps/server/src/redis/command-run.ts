@@ -1,4 +1,6 @@
 import { notLent, type PartitionStore } from '@caskade/cluster'
+import type { RecordLoader } from '@caskade/engine'
+import { pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { inDatabase } from '../keyspace/key-view.js'
 import { blockingMs, isNothing } from './blocking/waiter.js'
@@ -27,16 +29,19 @@ import { refusedToUser } from './users/session-rights.js'
 const prefetchedMax = 64
 /** Estimated memory of a queued command besides its bytes. */
 const queuedCommandBytes = 300
+/** If pages leave the memory as fast as they come, a command reads them itself after so many waits. */
+const pageWaitsMax = 256
 const withoutData = /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config)(?:\|.*)?)$/
 const checked = new CommandRequest()
 const noAuth = 'NOAUTH Authentication required.'
 
 /**
  * Runs, queues or refuses one command, with checks in the same order as in Redis. The reply is in `out`, or comes later
- * if this returns a promise; then later commands of this connection must wait.
+ * if this returns a promise; then later commands of this connection must wait. `named`: the command with the name in `args`.
  */
 export function dispatch(
   session: Session,
+  named: Command | undefined,
   args: CommandArguments,
   out: ReplyWriter,
   isInCluster: boolean,
@@ -46,7 +51,7 @@ export function dispatch(
   // Waiting messages go first: the command may end their subscription, or change the protocol.
   if (session.subscriber !== undefined) out.raw(session.subscriber.take())
   const start = out.length
-  let command = node.commands.find(args.bytes, args.start(0), args.end(0))
+  let command = named
   let refusal: string | undefined
   if (command === undefined) {
     if (isCrossProtocol(args)) {
@@ -79,17 +84,35 @@ export function dispatch(
   const timeoutMs = command.waits && blockingMs(command, args)
   if (isInCluster && timeoutMs !== undefined) return block(session, command, args, timeoutMs)
   const { loader } = node.store
-  if (!isInCluster && loader?.isNeeded === true) {
-    session.loading = loadNext(loader, session, command, args)
-    if (session.loading !== undefined) return void postpone(session)
-  }
-  runCommand(session, command, args, out)
+  if (!isInCluster && loader?.isNeeded === true) runOrLoad(loader, session, command, args, out)
+  else runCommand(session, command, args, out)
   if (timeoutMs !== undefined && !session.isPostponed && isNothing(out.bytes, start)) {
     out.length = start
     return block(session, command, args, timeoutMs)
   }
   if (node.waiters.countAlone !== 0) node.waiters.serveNews()
   return session.replies === 'on' ? undefined : finish(session, out, command.confirms ? out.length : start)
+}
+
+/** Postpones the command while its keys, or pages of its collections, are on their way from the disk. */
+function runOrLoad(
+  loader: RecordLoader,
+  session: Session,
+  command: Command,
+  args: CommandArguments,
+  out: ReplyWriter,
+): void {
+  session.loading = loadNext(loader, session, command, args)
+  if (session.loading !== undefined) return void postpone(session)
+  const { loads } = session.node.collections.cache
+  if (session.pageWaits < pageWaitsMax) loads.begin(loader)
+  try {
+    runCommand(session, command, args, out)
+  } finally {
+    const loading = loads.end()
+    session.loading = session.isPostponed ? loading : undefined
+    session.pageWaits = session.loading === undefined ? 0 : session.pageWaits + 1
+  }
 }
 
 async function block(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
@@ -134,8 +157,11 @@ function finish(session: Session, out: ReplyWriter, start: number): undefined {
 }
 
 /** The command or subcommand that the arguments name. */
-export function findCommand({ commands }: RespNode, args: CommandArguments): Command | undefined {
-  const command = commands.find(args.bytes, args.start(0), args.end(0))
+export function findCommand(
+  { commands }: RespNode,
+  args: CommandArguments,
+  command = commands.find(args.bytes, args.start(0), args.end(0)),
+): Command | undefined {
   if (command?.variant?.applies(args) === true) return command.variant
   if (command?.children === undefined || args.count === 1) return command
   return command.children.find(args.bytes, args.start(1), args.end(1))
@@ -215,7 +241,7 @@ export const notTogether = ({ name }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes`
 
 /** Runs a command over keys. `context` has the whole store. */
-function runInDatabase(
+export function runInDatabase(
   node: RespNode,
   command: Command,
   context: CommandContext,
@@ -302,13 +328,15 @@ export function runOnKeys(
   const start = out.length
   const { errors } = out
   try {
-    if (command.isWrite) runAtomically(node, command, context, database, args, out)
+    if (command.isWrite && !(command.joinsGroup === true && context.collections.group.isOpen))
+      runAtomically(node, command, context, database, args, out)
     else runInDatabase(node, command, context, database, args, out)
   } catch (error) {
     out.length = start
     if (error === postponed) return void (context.store as PartitionStore).postpone()
-    // A script may go on after this error, but the transaction runs again anyway.
+    // A script may go on after these errors, but it has no effect and runs again anyway.
     if (error === notLent) return void out.error('ERR the key is in another partition')
+    if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
     // The command has met damage, and runs again at another owner.
     if (node.router.strong?.isHealing === true) return
     if (out.canBeUndone && isOwnFailure(error)) throw error
@@ -316,6 +344,28 @@ export function runOnKeys(
   }
   if (out.errors !== errors) countFailure(node, command, out)
   account(node, noClient, command, args, started)
+}
+
+/** As `runOnKeys`, at a leader. The command runs again if its keys, or pages of its collections, are on their way from the disk. */
+export function runLoaded(
+  node: RespNode,
+  command: Command,
+  database: number,
+  args: CommandArguments,
+  out: ReplyWriter,
+  started?: number,
+): void {
+  const context = node.leaderContext
+  const { loader } = context.store
+  if (loader === undefined) return void runOnKeys(node, command, context, database, args, out, started)
+  if (loadCommand(loader, command, database, args) !== undefined) return
+  const { loads } = node.collections.cache
+  loads.begin(loader)
+  try {
+    runOnKeys(node, command, context, database, args, out, started)
+  } finally {
+    void loads.end()
+  }
 }
 
 /** Runs the command and counts it. Errors it throws become its reply, unless they undo an EXEC or a script. */
@@ -336,7 +386,8 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
     }
   } catch (error) {
     out.length = start
-    if (error === postponed) return void postpone(session)
+    if (error === pageNotLoaded && session.executing) throw error
+    if (error === postponed || error === pageNotLoaded) return void postpone(session)
     if (out.canBeUndone && isOwnFailure(error)) throw error
     out.error(storeFailure(node, command.fullName, error))
   }
@@ -363,8 +414,14 @@ interface Client {
 
 const noClient: Client = { name: '', link: { address: '' } }
 
-function account(node: RespNode, client: Client, command: Command, args: CommandArguments, started: number): void {
-  const now = node.monotonic()
+export function account(
+  node: RespNode,
+  client: Client,
+  command: Command,
+  args: CommandArguments,
+  started: number,
+  now = node.monotonic(),
+): void {
   node.mark = now
   const microseconds = ((now - started) * 1000) | 0
   node.statistics.add(command.number, microseconds)

@@ -13,7 +13,7 @@ import { setCommands } from './collections/set-commands.js'
 import { sortCommands } from './collections/sort-commands.js'
 import { sortedSetAlgebra } from './collections/sorted-set-algebra.js'
 import { sortedSetCommands } from './collections/sorted-set-commands.js'
-import { keyCommand } from './collections/specs.js'
+import { groupedCommand, keyCommand } from './collections/specs.js'
 import { streamCommands } from './collections/stream-commands.js'
 import { streamReads } from './collections/stream-reads.js'
 import { type Command, CommandIndex, type CommandSpec, countedKeys, type Variant } from './command.js'
@@ -65,6 +65,8 @@ class AllFields {
   findKeys: unknown
   usesOtherKeys: unknown
   namesEvents: unknown
+  usesPages: unknown
+  joinsGroup: unknown
   waits: unknown
   keyFlags: unknown
   categories: unknown
@@ -102,6 +104,7 @@ class AllFields {
 const variantOf = (command: Command, variant: Variant): Command & Variant =>
   Object.assign(new AllFields(), command, variant, {
     ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, waits: undefined, firstKey: 0, lastKey: 0 },
+    joinsGroup: undefined,
     flagNames: variant.flags!.split(' '),
   })
 
@@ -116,10 +119,10 @@ export class CommandTable extends CommandIndex {
     const families: [group: string, category: string, specs: readonly CommandSpec[]][] = [
       ['string', '@string', stringsCommands],
       ['bitmap', '@bitmap', [...bitsCommands, ...bitfieldCommands]],
-      ['hash', '@hash', hashCommands.map(keyCommand)],
-      ['list', '@list', listCommands.map(keyCommand)],
-      ['set', '@set', setCommands.map(keyCommand)],
-      ['sorted-set', '@sortedset', [...sortedSetCommands, ...sortedSetAlgebra].map(keyCommand)],
+      ['hash', '@hash', hashCommands.map(groupedCommand)],
+      ['list', '@list', listCommands.map(groupedCommand)],
+      ['set', '@set', setCommands.map(groupedCommand)],
+      ['sorted-set', '@sortedset', [...sortedSetCommands.map(groupedCommand), ...sortedSetAlgebra.map(keyCommand)]],
       ['generic', '@keyspace', expiryCommands],
       ['generic', '@keyspace', keyspaceCommands],
       ['generic', '@keyspace', dumpCommands(() => this).map(keyCommand)],
@@ -130,7 +133,11 @@ export class CommandTable extends CommandIndex {
       [
         'stream',
         '@stream',
-        [...[...streamCommands, ...streamReads, ...pendingCommands].map(keyCommand), ...groupCommands],
+        [
+          ...streamCommands.map(groupedCommand),
+          ...[...streamReads, ...pendingCommands].map(keyCommand),
+          ...groupCommands,
+        ],
       ],
       ['generic', '', sortCommands.map(keyCommand)],
       ['server', '', serverCommands],

@@ -179,6 +179,10 @@ interface KeyCommandFields {
   usesOtherKeys?: (args: CommandArguments) => boolean
   /** It has no other events than those that it gives to `noteEvent`. */
   namesEvents?: boolean
+  /** It is a command over collections. */
+  usesPages?: boolean
+  /** In a write group, it leaves the writing of its collections to the group. */
+  joinsGroup?: boolean
   /** Of a blocking command. Its `runOnKeys` never waits, and answers null if there is nothing. */
   waits?: Waiting
   /** Whether its put keeps the expiry of the record, which is no event. */

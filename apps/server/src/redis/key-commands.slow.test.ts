@@ -98,7 +98,7 @@ class Subject {
   run({ command, args }: Call, store: CommandStore, clock: () => number): string {
     const random = () => this.#random.below(2 ** 30) / 2 ** 30
     const newId = () => Buffer.from(Array.from({ length: 8 }, () => this.#random.below(256)))
-    const collections = { ...collectionRules(random, undefined as never), newId, admit() {}, noteGarbage() {} }
+    const collections = { ...collectionRules(random, undefined as never, 0), newId, admit() {}, noteGarbage() {} }
     const context = { store, clock, now: clock(), valueBytesMax: 1 << 17, counters: this.counters, collections }
     this.#out.clear()
     try {

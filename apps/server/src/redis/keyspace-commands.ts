@@ -55,7 +55,7 @@ function del(context: CommandContext, args: CommandArguments, out: ReplyWriter):
       const record = store.borrow(args.bytes, args.start(i), args.end(i))
       if (record === undefined) continue
       if (collectionTypeOf(record.tag) !== undefined)
-        store.atomic(() => deleteCollection(new Call(context, args, out), i, record))
+        new Call(context, args, out).runAtomically((call) => deleteCollection(call, i, record))
       else store.deleteFrom(args.bytes, args.start(i), args.end(i))
       removed++
     }
@@ -74,7 +74,7 @@ function transfer(source: Call, entry: Entry, target: CommandStore, key: Uint8Ar
   const { context, args, out, heads } = source
   const { value, expiresAt, tag } = entry
   const type = collectionTypeOf(tag)
-  heads.atomic(() => {
+  source.runAtomically(() => {
     if (type === undefined) target.putSync(key, value, { expiresAt, tag, writtenAt: context.now })
     else {
       const collection = source.open(1, type)

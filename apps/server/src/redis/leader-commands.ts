@@ -15,8 +15,7 @@ import {
   readRedisCommand,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { loadCommand } from './command-loading.js'
-import { findCommand, listsAtLeader, runOnKeys } from './command-run.js'
+import { findCommand, listsAtLeader, runLoaded } from './command-run.js'
 import { listAtLeader } from './leader-listing.js'
 import { limitReply, wholeOrNothing } from './own-limits.js'
 import { ReplyError } from './record-type.js'
@@ -46,8 +45,7 @@ export function commandRunner(node: RespNode): { readonly run: RunCommand; reado
     if (command !== undefined && listsAtLeader(node, command)) listAtLeader(node, command, database, args, out)
     else if (command?.runOnKeys === undefined)
       limitReply(out, `ERR the leader of this key does not know the command '${args.shown(0, 128)}': update all nodes`)
-    else if (context.store.loader === undefined || !loadCommand(context.store.loader, command, database, args))
-      runOnKeys(node, command, context, database, args, out)
+    else runLoaded(node, command, database, args, out)
   }
   const versions = (bytes: Uint8Array) => {
     const database = readRedisCommand(bytes, args)

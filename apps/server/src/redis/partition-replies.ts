@@ -122,13 +122,13 @@ export class PartitionReplies implements Asker {
     return true
   }
 
-  /** The place of the next reply, that to a command of `bytes`. `start`: it has run, and its reply begins there in `out`. */
-  add(bytes: number, isSilent: boolean, start = this.#out.length): number {
+  /** The place of the next reply, that to a command of `bytes`. `start`: it has run, and `out` has its reply from there to `end`. */
+  add(bytes: number, isSilent: boolean, start = this.#out.length, end = this.#out.length): number {
     const place = this.nextPlace++
     const before = (this.#held?.length ?? 0) - this.heldFrom
     this.#replies[place] = awaited
     this.#bounds[4 * place] = before + start
-    this.#bounds[4 * place + 1] = before + this.#out.length
+    this.#bounds[4 * place + 1] = before + end
     this.#bounds[4 * place + 2] = 0
     this.#bounds[4 * place + 3] = 0
     this.#missing++

@@ -9,6 +9,9 @@ const bufferBytes = 128 * 1024
 /** Longer values are copied faster by Node. */
 const wideBytesMax = 256
 
+/** A longer text is copied faster by Node. */
+const loopedTextMax = 32
+
 const views = new WeakMap<Uint8Array, DataView>()
 
 /** Most values come from a few memtables and mapped tables. For short memory, making a view costs more than it saves. */
@@ -20,6 +23,23 @@ function viewOfLong(source: Uint8Array): DataView | undefined {
     views.set(source, view)
   }
   return view
+}
+
+function digitsOf(value: number): number {
+  let digits = 1
+  for (let bound = 10; value >= bound; bound *= 10) digits++
+  return digits
+}
+
+/** Writes a safe integer that is not negative, from `start` to `end`. */
+function writeDigits(bytes: Uint8Array, start: number, end: number, value: number): void {
+  const high = end - start > 9 ? Math.floor(value / 1e9) : 0
+  if (high !== 0) writeDigits(bytes, start, end - 9, high)
+  for (let at = end - 1, rest = (value - high * 1e9) | 0; at >= start && at >= end - 9; at--) {
+    const next = (rest / 10) | 0
+    bytes[at] = 48 + rest - next * 10
+    rest = next
+  }
 }
 
 export const doubleText = (value: number): string => numberText(value, 17)
@@ -116,13 +136,20 @@ export class ReplyWriter {
 
   #latin1(text: string): void {
     this.#reserve(text.length)
-    this.length += this.bytes.write(text, this.length, 'latin1')
+    this.#append(text)
+  }
+
+  #append(text: string): void {
+    const { bytes, length } = this
+    if (text.length > loopedTextMax) bytes.write(text, length, 'latin1')
+    else for (let i = 0; i < text.length; i++) bytes[length + i] = text.charCodeAt(i)
+    this.length = length + text.length
   }
 
   /** For a reply without a value. */
   #short(text: string): void {
     this.#reserveAnyway(text.length)
-    this.length += this.bytes.write(text, this.length, 'latin1')
+    this.#append(text)
   }
 
   /** Writes the type byte, a whole number in [0, 2^31) and the line end. */
@@ -196,6 +223,32 @@ export class ReplyWriter {
     this.length = length + size + 2
   }
 
+  /** As `bulk`, from memory that has a view. */
+  bulkIn(source: { readonly bytes: Uint8Array; readonly view: DataView }, start: number, end: number): void {
+    const size = end - start
+    if (size > wideBytesMax || this.length + 2 * wideBytesMax > this.bytes.length)
+      return void this.bulk(source.bytes, start, end)
+    this.#header(36, size)
+    const { length } = this
+    copyWide(source.view, source.bytes.length, start, end, this.#view, length)
+    this.#view.setUint16(length + size, 0x0d0a)
+    this.length = length + size + 2
+  }
+
+  /** A safe integer that is not negative, or two with a dash between them. */
+  bulkNumbers(first: number, second = -1): void {
+    const digits = digitsOf(first)
+    const size = second < 0 ? digits : digits + 1 + digitsOf(second)
+    this.#header(36, size)
+    this.#reserve(size + 2)
+    const { bytes, length } = this
+    writeDigits(bytes, length, length + digits, first)
+    bytes[length + digits] = 45
+    if (second >= 0) writeDigits(bytes, length + digits + 1, length + size, second)
+    this.#view.setUint16(length + size, 0x0d0a)
+    this.length = length + size + 2
+  }
+
   bulkBytes(value: Uint8Array): void {
     this.bulk(value, 0, value.length)
   }
@@ -209,6 +262,7 @@ export class ReplyWriter {
 
   double(value: number): void {
     if (this.protocol === 3) this.#latin1(`,${doubleText(value)}\r\n`)
+    else if (value > 0 && Number.isSafeInteger(value)) this.bulkNumbers(value)
     else this.bulkText(doubleText(value))
   }
 
@@ -239,6 +293,15 @@ export class ReplyWriter {
 
   set(count: number): void {
     this.#header(this.protocol === 3 ? 126 : 42, count)
+  }
+
+  /** Makes a set of the `count` elements that were written from `start` on. */
+  setFrom(start: number, count: number): void {
+    const end = this.length
+    this.set(count)
+    const header = this.bytes.toString('latin1', end, this.length)
+    this.bytes.copyWithin(start + header.length, start, end)
+    this.bytes.write(header, start, 'latin1')
   }
 
   /** `text` as latin1; in RESP3 a verbatim string. */

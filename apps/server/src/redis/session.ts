@@ -172,6 +172,8 @@ export class Session {
   closeAfterReply = false
   /** The latest command has had no effect and no reply. It must run again soon. */
   isPostponed = false
+  /** How often its next command has waited for pages. */
+  pageWaits = 0
   /** What the postponed command waits for, if that is the disk. */
   loading: Promise<unknown> | undefined
   /** Has written since its latest replies were sent. */

@@ -4,9 +4,10 @@ import { encodeArguments, encodeRedisCommand } from '../keyspace/passed-command-
 import { transactionKeysMax } from '../routing/partitions.js'
 import { atQuorum, severalPartitions } from '../routing/request.js'
 import { blockingMs } from './blocking/waiter.js'
+import type { Command } from './command.js'
 import { loadCommand } from './command-loading.js'
 import { CommandRequest } from './command-request.js'
-import { findCommand, refused, runOnKeys } from './command-run.js'
+import { refused, runLoaded, runOnKeys } from './command-run.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { submitMessage } from './pubsub/publish-commands.js'
 import { prepareAtQuorum } from './quorum-command.js'
@@ -30,13 +31,13 @@ const errorMark = 0x2d
  */
 export function submitCommand(
   session: Session,
+  command: Command | undefined,
   args: CommandArguments,
   replies: PartitionReplies,
   out: ReplyWriter,
   now: Now,
 ): boolean {
   const { node } = session
-  const command = findCommand(node, args)
   if (command === undefined || session.transaction !== undefined) return false
   if (command.waits !== undefined && blockingMs(command, args) !== undefined) return false
   const isMessage = command.runOnKeys === undefined
@@ -114,6 +115,8 @@ function readAtLeader(
 ): boolean {
   // Other databases store their keys with a prefix, and notifications wait for the leader's answer.
   if (request.database !== 0 || node.notifications.isOn) return false
+  // Such a read cannot wait for pages.
+  if (request.command.usesPages === true && node.store.loader?.isNeeded === true) return false
   const strong = node.router.strong!
   const store = strong.storeAtLeader(request, partition, now)
   if (store === undefined) return false
@@ -141,8 +144,8 @@ function runAtLeader(
   if (store === undefined) return false
   const start = out.length
   try {
-    if (store.loader === undefined || !loadCommand(store.loader, command, database, args))
-      runOnKeys(node, command, node.leaderContext.enter(store, partition), database, args, out, node.mark)
+    node.leaderContext.enter(store, partition)
+    runLoaded(node, command, database, args, out, node.mark)
   } finally {
     partitions.leave(store)
   }

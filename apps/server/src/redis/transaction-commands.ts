@@ -1,4 +1,5 @@
 import { CaskadeError } from '@caskade/engine'
+import { pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
 import { hasChanged, watchedVersionIn } from '../keyspace/operations.js'
@@ -128,7 +129,12 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   const { queue, broken } = transaction
   if (!broken && queue.some(({ command }) => command.script !== undefined)) session.node.scripts.time.admitExec()
   const changed = !broken && watchedChanged(session)
-  session.endTransaction()
+  // If it has to wait for a page, it runs again. Commands of the connection or the server must not.
+  const mayRunAgain = !broken && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
+  if (!mayRunAgain) {
+    void session.node.collections.cache.loads.end()
+    session.endTransaction()
+  }
   if (broken) {
     out.error('EXECABORT Transaction discarded because of previous errors.')
     return
@@ -144,8 +150,10 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
     node.effects.atomic(queue.some(({ command }) => command.isWrite) ? () => node.store.atomic(runAll) : runAll)
   } catch (error) {
     session.database = database
+    if (error !== pageNotLoaded) session.endTransaction()
     throw error
   }
+  session.endTransaction()
 }
 
 /** Whether the command goes to the leader with an EXEC. */

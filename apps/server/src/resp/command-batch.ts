@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import type { Pipeline } from '../redis/pipeline-group.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Parsed, RespParser } from './resp-parser.js'
 
@@ -10,8 +11,9 @@ const batchMax = 32
  * keys at once. All connections share one batch. A connection that stops after command `i` rewinds the parser to
  * `ends[i]`.
  */
-export class CommandBatch {
+export class CommandBatch implements Pipeline {
   count = 0
+  hasFailedGroup = false
   readonly args: CommandArguments[] = Array.from({ length: batchMax }, () => new CommandArguments())
   /** Position after each command. */
   readonly ends = new Int32Array(batchMax)
@@ -23,6 +25,7 @@ export class CommandBatch {
     // After AUTH other limits apply to the next command.
     const most = parser.unauthenticated ? 1 : batchMax
     this.count = 0
+    this.hasFailedGroup = false
     while (this.count < most) {
       const parsed = parser.next(bytes, end)
       if (parsed !== 'command') return parsed

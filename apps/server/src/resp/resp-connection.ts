@@ -1,13 +1,16 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { descriptorOf, isTls, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
+import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { mayLoad } from '../redis/client/dump-commands.js'
-import type { Reply } from '../redis/command.js'
-import { dispatch, loadAhead } from '../redis/command-run.js'
+import type { Command, Reply } from '../redis/command.js'
+import { dispatch, findCommand, loadAhead } from '../redis/command-run.js'
 import { noAnswerCodes, PartitionReplies } from '../redis/partition-replies.js'
+import { runGroup } from '../redis/pipeline-group.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import { type ConnectionFigures, type RespNode, Session, type SessionLink } from '../redis/session.js'
 import { submitCommand } from '../redis/submit-command.js'
+import { submitGroup } from '../redis/submit-group.js'
 import { kind } from '../routing/operation-kinds.js'
 import { Arrivals } from './arrivals.js'
 import { CommandBatch } from './command-batch.js'
@@ -245,6 +248,10 @@ export class RespConnection implements SessionLink, Replier {
     if (hasOwnMemory) batch.release()
   }
 
+  #named(args: CommandArguments): Command | undefined {
+    return this.#node.commands.find(args.bytes, args.start(0), args.end(0))
+  }
+
   #run(moreIsReady: boolean): void {
     const { session } = this
     const { bytes, end } = this.#received
@@ -259,7 +266,10 @@ export class RespConnection implements SessionLink, Replier {
       const parsed = batch.fill(parser, bytes, end)
       batch.prefetch(this.#node.store)
       for (let i = 0; i < batch.count; i++) {
-        const pending = dispatch(session, batch.args[i]!, out, false)
+        const named = this.#named(batch.args[i]!)
+        const grouped = named?.joinsGroup === true ? runGroup(session, batch, i, out) : 0
+        const pending = grouped > 0 ? undefined : dispatch(session, named, batch.args[i]!, out, false)
+        if (grouped > 0) i += grouped - 1
         if (pending !== undefined) {
           parser.rewind(batch.ends[i]!)
           this.#waitReading(this.#finishSliced(pending))
@@ -278,7 +288,7 @@ export class RespConnection implements SessionLink, Replier {
           this.#wait(Promise.resolve(this.#emit()).then(async () => void (await (loading ?? delay(postponedMs)))))
           return
         }
-        ran++
+        ran += grouped || 1
         if (out.length >= flushBytes) {
           const wait = this.#emit()
           if (wait !== undefined) {
@@ -339,7 +349,17 @@ export class RespConnection implements SessionLink, Replier {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.isClosed
         const hasRoom = !isFull && ran++ < commandsInARowMax
-        if (hasRoom && submitCommand(session, args, replies, out, now)) {
+        const named = this.#named(args)
+        const beginsGroup = hasRoom && named?.joinsGroup === true && named.isWrite
+        const group = beginsGroup
+          ? submitGroup(session, batch, i, this.#submittedMax - replies.count, replies, out, now)
+          : undefined
+        if (group !== undefined) {
+          if (this.#ended) return void out.clear()
+          this.#submittedWrites += group.writes
+          ran += group.count - 1
+          i += group.count - 1
+        } else if (hasRoom && submitCommand(session, findCommand(this.#node, args, named), args, replies, out, now)) {
           // If it was evicted, its replies in `out` must not reach the next connection.
           if (this.#ended) return void out.clear()
           if (session.lastCommand!.isWrite) this.#submittedWrites++
@@ -349,7 +369,7 @@ export class RespConnection implements SessionLink, Replier {
           isStopped = true
           break
         } else {
-          const pending = dispatch(session, args, out, true)
+          const pending = dispatch(session, named, args, out, true)
           if (pending !== undefined) {
             parser.rewind(batch.ends[i]!)
             this.#waitReading(this.#finishSliced(pending))

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
+import type { PageCacheFigures } from '@caskade/engine/internal'
 import { type Cancel, every } from '@caskade/engine/internal'
 import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
@@ -60,6 +61,8 @@ export interface RespServerOptions {
   users?: Omit<UsersOptions, 'password'>
   /** Longest value and longest argument, 64 KiB to 256 MiB; default 8 MiB. */
   valueBytesMax?: number
+  /** Size of the cache for pages of collections; default 64 MiB. */
+  collectionCacheBytes?: number
   limits?: Partial<RespLimits>
   /** The letters of Redis's `notify-keyspace-events`; default none. */
   keyspaceEvents?: string
@@ -110,7 +113,7 @@ export class RespServer {
       valueBytesMax,
       counters: new RespCounters(),
       scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(machineClock)),
-      collections: collectionRules(random, router),
+      collections: collectionRules(random, router, options.collectionCacheBytes),
       partitionCount: partitions?.count,
     }
     this.#node = {
@@ -185,6 +188,10 @@ export class RespServer {
       .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
       .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
+  }
+
+  get collectionCache(): PageCacheFigures {
+    return this.#node.collections.cache.figures
   }
 
   get counters(): Readonly<RespCounters> {

@@ -10,7 +10,7 @@ import { encodeRedisCommand } from '../keyspace/passed-command-format.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { argumentsOf, blockingMs } from '../redis/blocking/waiter.js'
 import { Waiters } from '../redis/blocking/waiters.js'
-import type { CollectionRules } from '../redis/collections/collection-rules.js'
+import { type CollectionRules, collectionRules } from '../redis/collections/collection-rules.js'
 import { LeaderContext } from '../redis/command.js'
 import { lockedKeys } from '../redis/command-request.js'
 import { findCommand } from '../redis/command-run.js'
@@ -68,11 +68,10 @@ export class SimulatedServer {
     this.router = router
     this.#partitions = partitions
     const collections: CollectionRules = {
+      ...collectionRules(random, router, 1 << 20),
       pageBytes,
-      random,
       newId: () => Buffer.from(Array.from({ length: 8 }, () => 256 * random())),
       admit() {},
-      noteGarbage: () => router.garbage.wake(),
     }
     // It has no connections, scripts, users or notifications.
     const node = {

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { checkBatchType, checkedStamp, checkKey, checkValue, checkWriteOptions } from '../arguments.js'
+import type { Batches } from '../batches.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import type { Storage, StorageLock } from '../io/storage.js'
@@ -347,6 +348,10 @@ export abstract class LogStore<S extends SegmentWriter> {
   atomic<T>(apply: () => T): T {
     this.admitWrite()
     return this.log.atomic(apply)
+  }
+
+  get batches(): Batches {
+    return this.log.batches
   }
 
   async put(key: Uint8Array, value: Uint8Array, options?: WriteOptions): Promise<number> {

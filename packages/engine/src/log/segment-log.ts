@@ -1,4 +1,5 @@
 import { applySync } from '../apply-sync.js'
+import { Batches } from '../batches.js'
 import { LimitError } from '../errors.js'
 import { SegmentChain, type SegmentChainHost } from './segment-chain.js'
 import { segmentBytesMax, segmentCapacityFor } from './segment-format.js'
@@ -15,6 +16,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   sequenceFloor = 0
   /** Whether the function given to `atomic` is running. */
   inAtomic = false
+  readonly batches: Batches = new Batches()
   /** Bytes written since the store was opened; throttling counts them. */
   bytesWritten = 0
   /** Called after each write, or atomic batch of them. */
@@ -54,6 +56,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     if (this.active.number === 0) this.replaceBlank(0)
     const { sequence } = this
     this.inAtomic = true
+    this.batches.begin()
     this.active.openFrame()
     try {
       const result = applySync(apply)
@@ -63,7 +66,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     } catch (error) {
       this.takeBack(0)
       this.active.abortFrame()
-      this.sequence = sequence
+      this.#goBackTo(sequence)
       throw error
     } finally {
       this.inAtomic = false
@@ -79,9 +82,14 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
       return applySync(apply)
     } catch (error) {
       this.takeBack(records)
-      this.sequence = sequence
+      this.#goBackTo(sequence)
       throw error
     }
+  }
+
+  #goBackTo(sequence: number): void {
+    if (this.sequence !== sequence) this.batches.takeBack()
+    this.sequence = sequence
   }
 
   override makeRoom(bytes: number): void {

@@ -121,6 +121,29 @@ export function createMetrics(sources: MetricSources): Metrics {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1e6
   })
+  const pages = () => sources.resp.collectionCache
+  gauge('caskade_collection_cache_bytes', 'Memory in use for pages of collections.', () => pages().bytes)
+  gauge('caskade_collection_cache_limit_bytes', 'The setting collection-cache-bytes.', () => pages().bytesMax)
+  counter(
+    'caskade_collection_cache_hits_total',
+    'Pages of collections that were found in the cache.',
+    () => pages().hits,
+  )
+  counter(
+    'caskade_collection_cache_misses_total',
+    'Pages of collections that were read from the store.',
+    () => pages().misses,
+  )
+  counter(
+    'caskade_collection_cache_evictions_total',
+    'Entries that left the cache to make room.',
+    () => pages().evictions,
+  )
+  counter(
+    'caskade_collection_page_writes_total',
+    'Pages of collections that commands have written.',
+    () => pages().writes,
+  )
   gauge(
     'caskade_backup_time_seconds',
     'When the latest backup was complete, in seconds since the epoch; before the first one, when the node started.',

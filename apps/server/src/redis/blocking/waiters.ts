@@ -115,6 +115,10 @@ export class Waiters {
       }
   }
 
+  get hasNews(): boolean {
+    return this.countAlone !== 0 && this.#written.size > 0
+  }
+
   /** Call it between two commands, so that no other client comes first. Serving may write further keys. */
   serveNews(): void {
     for (const key of this.#written) {

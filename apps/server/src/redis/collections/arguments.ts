@@ -44,7 +44,25 @@ export function readDouble(text: string): number {
   return Number(`${sign}1`) * Number(`0x${whole}${fraction}`) * 2 ** (Number(power) - 4 * fraction.length)
 }
 
+const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`))
+
+/** Up to 15 digits, with a point or without. Their division is rounded as `strtod` rounds. NaN: the text is another one. */
+export function readShortDecimal(bytes: Uint8Array, start: number, end: number): number {
+  if (start === end || end - start > 15) return Number.NaN
+  let digits = 0
+  let decimals = 0
+  for (let at = start; at < end; at++) {
+    const digit = bytes[at]! - 48
+    if (digit >= 0 && digit <= 9) digits = 10 * digits + digit
+    else if (bytes[at] === 46 && decimals === 0 && at + 1 < end) decimals = end - at - 1
+    else return Number.NaN
+  }
+  return digits / powersOfTen[decimals]!
+}
+
 export function doubleAt(args: CommandArguments, index: number, message = 'value is not a valid float'): number {
+  const short = readShortDecimal(args.bytes, args.start(index), args.end(index))
+  if (!Number.isNaN(short)) return short
   const integer = readInteger(args.bytes, args.start(index), args.end(index))
   if (Number.isSafeInteger(integer)) return integer
   const text = args.text(index)

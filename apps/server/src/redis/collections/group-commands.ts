@@ -192,7 +192,7 @@ function describe(call: Call): void {
     'recorded-first-entry-id': streamIdText(stream.idAtEnd(false)),
     ...(isFull
       ? {
-          entries: () => writeEntries(out, stream.range(0n, streamIdMax, limit)),
+          entries: () => writeEntries(out, stream, stream.ranks(0n, streamIdMax, limit)),
           groups: () => writeList(out, all, allFactsOf(out, limit)),
         }
       : { groups: all.length, 'first-entry': entryAtEnd(false), 'last-entry': entryAtEnd(true) }),

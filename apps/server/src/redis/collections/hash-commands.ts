@@ -1,9 +1,10 @@
 import { Fields } from '@caskade/engine'
+import { keyName } from '../../keyspace/keys.js'
 import { fitsInteger64, readInteger, readInteger64 } from '../integer-text.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from '../long-double.js'
 import { integerAt } from './arguments.js'
 import type { Call } from './call.js'
-import { randomMembers, scanMembers, type WriteValue } from './samples.js'
+import { randomMembers, scanMembers, type WriteValue, writeAllMembers } from './samples.js'
 import { anyOrder, anyResult, type CollectionSpec } from './specs.js'
 
 const fieldsOf = (call: Call) => new Fields(call.read(1, 'hash'))
@@ -17,7 +18,12 @@ function setFields(call: Call): number {
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
   let added = 0
-  for (let i = 2; i < args.count; i += 2) added += Number(fields.put(args.view(i), args.view(i + 1)))
+  call.loadMembers(fields, 2, 2)
+  for (let i = 2; i < args.count; i += 2) {
+    const isKnown = call.find(fields, i)
+    fields.putFound(isKnown, args.bytes, args.start(i + 1), args.end(i + 1))
+    if (!isKnown) added++
+  }
   call.save(hash, 'hset')
   return added
 }
@@ -26,9 +32,10 @@ function hsetnx(call: Call): void {
   const { args, out } = call
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
-  const isNew = fields.get(args.view(2)) === undefined && fields.put(args.view(2), args.view(3))
-  if (isNew) call.save(hash, 'hset')
-  out.integer(Number(isNew))
+  if (call.find(fields, 2)) return void out.integer(0)
+  fields.putFound(false, args.bytes, args.start(3), args.end(3))
+  call.save(hash, 'hset')
+  out.integer(1)
 }
 
 function hdel(call: Call): void {
@@ -36,7 +43,8 @@ function hdel(call: Call): void {
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
   let removed = 0
-  for (let i = 2; i < args.count; i++) removed += Number(fields.delete(args.view(i)))
+  call.loadMembers(fields, 2)
+  for (let i = 2; i < args.count; i++) if (fields.deleteFrom(args.bytes, args.start(i), args.end(i))) removed++
   if (removed > 0) call.save(hash, 'hdel')
   out.integer(removed)
 }
@@ -44,11 +52,18 @@ function hdel(call: Call): void {
 /** The values of all fields that the arguments name. */
 function writeValues(call: Call, fields: Fields): void {
   const { args, out } = call
+  const { cursor } = fields.tree
+  call.loadMembers(fields, 2)
   for (let i = 2; i < args.count; i++) {
-    const value = fields.get(args.view(i))
-    if (value === undefined) out.none()
-    else out.bulkBytes(value)
+    if (call.find(fields, i)) out.bulkIn(cursor, cursor.keyEnd, cursor.end)
+    else out.none()
   }
+}
+
+function hstrlen(call: Call): void {
+  const fields = fieldsOf(call)
+  const { cursor } = fields.tree
+  call.out.integer(call.find(fields, 2) ? cursor.end - cursor.keyEnd : 0)
 }
 
 function hmget(call: Call): void {
@@ -62,32 +77,43 @@ const all = (hasNames: boolean, hasValues: boolean) => (call: Call) => {
   const fields = fieldsOf(call)
   if (hasNames && hasValues) out.map(fields.size)
   else out.array(fields.size)
-  for (const { key, value } of fields.entries()) {
-    if (hasNames) out.bulkBytes(key)
-    if (hasValues) out.bulkBytes(value)
-  }
+  writeAllMembers(out, fields, hasNames, hasValues)
 }
 
+const zero = Buffer.from('0')
+const digits = new Uint8Array(32)
+
 /** Gives the field the value that `change` makes of its old one, and returns that. */
-function changeField(call: Call, event: string, change: (old: Buffer) => string): string {
+function changeField<Value>(
+  call: Call,
+  event: string,
+  change: (old: Uint8Array, start: number, end: number) => Value,
+): Value {
   const hash = call.open(1, 'hash')
   const fields = new Fields(hash)
-  const value = change(fields.get(call.args.view(2)) ?? Buffer.from('0'))
-  fields.put(call.args.view(2), Buffer.from(value))
+  const { cursor } = fields.tree
+  const isKnown = call.find(fields, 2)
+  const value = isKnown ? change(cursor.bytes, cursor.keyEnd, cursor.end) : change(zero, 0, 1)
+  const text = `${value}`
+  const bytes = text.length <= digits.length ? digits : new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
+  fields.putFound(isKnown, bytes, 0, text.length)
   call.save(hash, event)
   return value
 }
 
 function hincrby(call: Call): void {
   const { args, out } = call
-  integerAt(args, 3)
-  const value = changeField(call, 'hincrby', (old) => {
-    if (Number.isNaN(readInteger(old, 0, old.length))) throw new RangeError('hash value is not an integer')
-    const sum = readInteger64(old, 0, old.length) + BigInt(args.text(3))
+  const by = integerAt(args, 3)
+  const value = changeField(call, 'hincrby', (bytes, start, end) => {
+    const old = readInteger(bytes, start, end)
+    if (Number.isNaN(old)) throw new RangeError('hash value is not an integer')
+    if (Math.abs(old) + Math.abs(by) <= Number.MAX_SAFE_INTEGER) return old + by
+    const sum = readInteger64(bytes, start, end) + BigInt(args.text(3))
     if (!fitsInteger64(sum)) throw new RangeError('increment or decrement would overflow')
-    return `${sum}`
+    return sum
   })
-  out.integer(BigInt(value))
+  out.integer(value)
 }
 
 function hincrbyfloat(call: Call): void {
@@ -95,8 +121,8 @@ function hincrbyfloat(call: Call): void {
   const by = readLongDouble(text)
   if (by === undefined)
     throw new RangeError(isInfinity(text) ? 'value is NaN or Infinity' : 'value is not a valid float')
-  const value = changeField(call, 'hincrbyfloat', (bytes) => {
-    const oldText = bytes.toString('latin1', 0, 8192)
+  const value = changeField(call, 'hincrbyfloat', (bytes, start, end) => {
+    const oldText = keyName(bytes, start, Math.min(end, start + 8192))
     const old = readLongDouble(oldText)
     if (old === undefined && !isInfinity(oldText)) throw new RangeError('hash value is not a float')
     const sum = old && addLongDouble(old, by)
@@ -186,7 +212,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     name: 'hexists',
     arity: 3,
     summary: 'Tell whether a field exists',
-    call: (call) => call.out.integer(Number(fieldsOf(call).get(call.args.view(2)) !== undefined)),
+    call: (call) => call.out.integer(Number(call.find(fieldsOf(call), 2))),
   },
   {
     ...looks,
@@ -194,7 +220,7 @@ export const hashCommands: readonly CollectionSpec[] = [
     arity: 3,
     since: '3.2.0',
     summary: 'Get the length of the value of a field',
-    call: (call) => call.out.integer(fieldsOf(call).get(call.args.view(2))?.length ?? 0),
+    call: hstrlen,
   },
   { ...lists, name: 'hgetall', summary: 'Get all fields and values', call: all(true, true) },
   { ...lists, name: 'hkeys', summary: 'Get all fields', call: all(true, false) },

@@ -1,4 +1,4 @@
-import { type Collection, noPage, type Tree, type TreeEntry } from '@caskade/engine'
+import { type Collection, noPage, sameSlices, type Tree } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import {
   choiceAt,
@@ -18,20 +18,33 @@ type Side = 'left' | 'right'
 
 const treeOf = ({ trees }: Collection) => trees[0]!
 const sideAt = (args: CommandArguments, index: number) => choiceAt(args, index, 'left', 'right')
-const from = (tree: Tree, side: Side) => (side === 'left' ? tree.fromRank(0) : tree.beforeRank(tree.count))
-const push = (tree: Tree, side: Side, value: Uint8Array) =>
-  tree.insertAt(side === 'left' ? 0 : tree.count, noPage, value)
+const events = { left: { push: 'lpush', pop: 'lpop' }, right: { push: 'rpush', pop: 'rpop' } }
+const eventsAt = (side: Side) => (side === 'left' ? events.left : events.right)
 
-function writeElements({ out }: Call, entries: Iterator<TreeEntry, undefined>, count: number): void {
-  for (let i = 0; i < count; i++) out.bulkBytes(entries.next().value!.value)
+/** Adds an element that then has this rank, or `replaces` the one there. */
+function put({ cursor }: Tree, rank: number, replaces: boolean, args: CommandArguments, index: number): void {
+  cursor.seekRank(rank)
+  cursor.put(replaces, noPage, 0, 0, args.bytes, args.start(index), args.end(index))
+}
+
+/** So many from this rank on. `isBack`: the last one first. */
+function writeElements({ out }: Call, tree: Tree, rank: number, count: number, isBack = false): void {
+  const { cursor } = tree
+  // After `show`, a pop needs no second search.
+  if (count === 1) return void out.bulkIn(tree.show(rank), cursor.keyEnd, cursor.end)
+  if (count > 0) cursor.seekRank(isBack ? rank + count : rank)
+  for (let i = 0; i < count; i++) {
+    cursor.advance(isBack)
+    out.bulkIn(cursor, cursor.keyEnd, cursor.end)
+  }
 }
 
 const pushing = (side: Side, onlyExisting: boolean) => (call: Call) => {
   const { args, out } = call
   const list = call.open(1, 'list')
   if (list.exists || !onlyExisting) {
-    for (let i = 2; i < args.count; i++) push(treeOf(list), side, args.view(i))
-    call.save(list, `${side[0]}push`)
+    for (let i = 2; i < args.count; i++) put(treeOf(list), side === 'left' ? 0 : list.size, false, args, i)
+    call.save(list, eventsAt(side).push)
   }
   out.integer(list.size)
 }
@@ -40,10 +53,9 @@ const pushing = (side: Side, onlyExisting: boolean) => (call: Call) => {
 function pop(call: Call, list: Collection, side: Side, count: number): void {
   const tree = treeOf(list)
   const rank = side === 'left' ? 0 : tree.count - count
-  if (count === 1) call.out.bulkBytes(tree.at(rank).value)
-  else writeElements(call, from(tree, side), count)
+  writeElements(call, tree, rank, count, side === 'right')
   tree.deleteAt(rank, count)
-  if (count > 0) call.save(list, `${side[0]}pop`)
+  if (count > 0) call.save(list, eventsAt(side).pop)
 }
 
 const popping = (side: Side) => (call: Call) => {
@@ -94,8 +106,9 @@ function move(call: Call, fromSide: Side, toSide: Side, hasTimeout: boolean): vo
   const { value } = treeOf(source).at(rank)
   out.bulkBytes(value)
   treeOf(source).deleteAt(rank)
-  push(treeOf(target), toSide, value)
-  const [pushed, popped] = [`${toSide[0]}push`, `${fromSide[0]}pop`]
+  treeOf(target).insertAt(toSide === 'left' ? 0 : target.size, noPage, value)
+  const pushed = eventsAt(toSide).push
+  const popped = eventsAt(fromSide).pop
   if (target === source) return void call.save(source, pushed, popped)
   call.save(target, pushed)
   call.save(source, popped)
@@ -106,7 +119,7 @@ function lrange(call: Call): void {
   const tree = treeOf(call.read(1, 'list'))
   const { rank, count } = ranksOf(first, last, tree.count)
   call.out.array(count)
-  if (count > 0) writeElements(call, tree.fromRank(rank), count)
+  writeElements(call, tree, rank, count)
 }
 
 /** `undefined`: the list has no element with the index in argument 2. */
@@ -119,7 +132,7 @@ function lindex(call: Call): void {
   const list = call.read(1, 'list')
   const rank = list.exists ? rankIn(list, call.args) : undefined
   if (rank === undefined) call.out.none()
-  else call.out.bulkBytes(treeOf(list).at(rank).value)
+  else writeElements(call, treeOf(list), rank, 1)
 }
 
 function lset(call: Call): void {
@@ -127,7 +140,7 @@ function lset(call: Call): void {
   if (!list.exists) throw new RangeError('no such key')
   const rank = rankIn(list, call.args)
   if (rank === undefined) throw new RangeError('index out of range')
-  treeOf(list).replaceAt(rank, noPage, call.args.view(3))
+  put(treeOf(list), rank, true, call.args, 3)
   call.save(list, 'lset')
   call.out.ok()
 }
@@ -142,14 +155,25 @@ function ltrim(call: Call): void {
   call.out.ok()
 }
 
-/** The ranks of up to `count` elements with this value, among the first `lookedMax` from that side. */
-function find(tree: Tree, side: Side, wanted: Uint8Array, count: number, lookedMax = tree.count): number[] {
+/** The ranks of up to `count` elements that equal an argument, among the first `lookedMax` from that side. */
+function find(
+  tree: Tree,
+  side: Side,
+  args: CommandArguments,
+  index: number,
+  count: number,
+  lookedMax = tree.count,
+): number[] {
+  const { cursor, count: size } = tree
+  const isBack = side === 'right'
+  const start = args.start(index)
+  const end = args.end(index)
   const ranks: number[] = []
-  let looked = 0
-  for (const { value } of from(tree, side)) {
-    if (value.length === wanted.length && value.equals(wanted))
-      ranks.push(side === 'left' ? looked : tree.count - 1 - looked)
-    if (++looked === lookedMax || ranks.length === count) break
+  cursor.seekRank(isBack ? size : 0)
+  for (let looked = 0; looked < size && looked < lookedMax && ranks.length < count; looked++) {
+    cursor.advance(isBack)
+    if (sameSlices(cursor.bytes, cursor.keyEnd, cursor.end, args.bytes, start, end))
+      ranks.push(isBack ? size - 1 - looked : looked)
   }
   return ranks
 }
@@ -158,9 +182,9 @@ function linsert(call: Call): void {
   const { args, out } = call
   const isAfter = choiceAt(args, 2, 'before', 'after') === 'after'
   const list = call.open(1, 'list')
-  const [rank] = find(treeOf(list), 'left', args.view(3), 1)
+  const [rank] = find(treeOf(list), 'left', args, 3, 1)
   if (rank === undefined) return void out.integer(list.exists ? -1 : 0)
-  treeOf(list).insertAt(rank + Number(isAfter), noPage, args.view(4))
+  put(treeOf(list), rank + Number(isAfter), false, args, 4)
   call.save(list, 'linsert')
   out.integer(list.size)
 }
@@ -168,8 +192,14 @@ function linsert(call: Call): void {
 function lrem(call: Call): void {
   const count = integerAt(call.args, 2)
   const list = call.open(1, 'list')
-  const ranks = find(treeOf(list), count < 0 ? 'right' : 'left', call.args.view(3), Math.abs(count) || list.size)
-  for (const rank of count < 0 ? ranks : ranks.reverse()) treeOf(list).deleteAt(rank)
+  const ranks = find(treeOf(list), count < 0 ? 'right' : 'left', call.args, 3, Math.abs(count) || list.size)
+  if (count >= 0) ranks.reverse()
+  // Neighbours go together.
+  for (let i = 0, run = 1; i < ranks.length; i++, run++) {
+    if (i + 1 < ranks.length && ranks[i + 1] === ranks[i]! - 1) continue
+    treeOf(list).deleteAt(ranks[i]!, run)
+    run = 0
+  }
   if (ranks.length > 0) call.save(list, 'lrem')
   call.out.integer(ranks.length)
 }
@@ -192,7 +222,7 @@ function lpos(call: Call): void {
   const tree = treeOf(call.read(1, 'list'))
   const skipped = Math.abs(match) - 1
   const wanted = skipped + (count === 0 ? tree.count : (count ?? 1))
-  const ranks = find(tree, match < 0 ? 'right' : 'left', args.view(2), wanted, lookedMax || tree.count).slice(skipped)
+  const ranks = find(tree, match < 0 ? 'right' : 'left', args, 2, wanted, lookedMax || tree.count).slice(skipped)
   if (count !== undefined) out.array(ranks.length)
   else if (ranks.length === 0) out.none()
   for (const rank of ranks) out.integer(rank)

@@ -5,13 +5,28 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { integerAt, signedCountAt, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 
-/* Scans and random members, which are alike for hashes, sets and sorted sets. */
+/* Whole reads, scans and random members, which are alike for hashes, sets and sorted sets. */
 
 /** Writes the value of a member. */
 export type WriteValue = (out: ReplyWriter, value: Buffer) => void
 
+export function writeAllMembers(
+  out: ReplyWriter,
+  { tree, nameAt }: Members,
+  hasNames: boolean,
+  hasValues: boolean,
+): void {
+  const { cursor, count } = tree
+  cursor.seekRank(0)
+  for (let i = 0; i < count; i++) {
+    cursor.advance(false)
+    if (hasNames) out.bulkIn(cursor, cursor.keyStart + nameAt, cursor.keyEnd)
+    if (hasValues) out.bulkIn(cursor, cursor.keyEnd, cursor.end)
+  }
+}
+
 /** So many different members, or all if there are fewer. */
-export function distinctMembers(members: Members, count: number, random: () => number): TreeEntry[] {
+function distinctMembers(members: Members, count: number, random: () => number): TreeEntry[] {
   if (3 * count > members.size) {
     const all = [...members.entries()]
     for (let left = all.length; left > count; left--) {
@@ -32,7 +47,7 @@ export function distinctMembers(members: Members, count: number, random: () => n
 /** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. `values`: the option that asks for them. */
 export function randomMembers(call: Call, open: () => Members, values?: { word: string; write: WriteValue }): void {
   const { args, out } = call
-  const { random } = call.context.collections
+  const { random } = call
   if (args.count === 2) {
     const members = open()
     if (members.size === 0) out.none()

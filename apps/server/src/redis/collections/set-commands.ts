@@ -1,95 +1,115 @@
-import { type Collection, Members } from '@caskade/engine'
+import { type Collection, Members, noPage } from '@caskade/engine'
+import {
+  aggregates,
+  difference,
+  hashBytes,
+  intersection,
+  type MemberSource,
+  type SetOperation,
+  union,
+} from '@caskade/engine/internal'
 import { countAt, indexesFrom, integerFrom, limitFrom, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
-import { distinctMembers, randomMembers, scanMembers } from './samples.js'
+import { randomMembers, scanMembers, writeAllMembers } from './samples.js'
 import { anyOrder, anyResult, type CollectionSpec, noFixedKeys } from './specs.js'
 
 const membersOf = ({ trees }: Collection) => new Members(trees[0]!)
 const read = (call: Call, index = 1) => membersOf(call.read(index, 'set'))
-const has = (members: Members, member: Uint8Array) => members.get(member) !== undefined
 
-/** SADD and SREM. `change` tells whether it has changed the set. */
-const changing = (event: string, change: (members: Members, member: Buffer) => boolean) => (call: Call) => {
-  const { args, out } = call
+/** Of the member in an argument. Returns whether it has changed the set. */
+type Change = (call: Call, members: Members, index: number) => boolean
+
+const add: Change = (call, members, index) => {
+  const isNew = !call.find(members, index)
+  if (isNew) members.putFound(false, noPage, 0, 0)
+  return isNew
+}
+
+const remove: Change = ({ args }, members, index) => members.deleteFrom(args.bytes, args.start(index), args.end(index))
+
+/** SADD and SREM. */
+const changing = (event: string, change: Change) => (call: Call) => {
   const set = call.open(1, 'set')
   const members = membersOf(set)
   let changed = 0
-  for (let i = 2; i < args.count; i++) changed += Number(change(members, args.view(i)))
+  call.loadMembers(members, 2)
+  for (let i = 2; i < call.args.count; i++) if (change(call, members, i)) changed++
   if (changed > 0) call.save(set, event)
-  out.integer(changed)
+  call.out.integer(changed)
 }
-
-const add = (members: Members, member: Buffer) => !has(members, member) && members.put(member)
 
 function smove(call: Call): void {
   const { args, out } = call
-  const member = args.view(3)
   const source = call.open(1, 'set')
   if (!source.exists) return void out.integer(0)
-  if (args.equal(1, 2)) return void out.integer(Number(has(membersOf(source), member)))
+  if (args.equal(1, 2)) return void out.integer(Number(call.find(membersOf(source), 3)))
   const target = call.open(2, 'set')
-  if (!membersOf(source).delete(member)) return void out.integer(0)
+  if (!remove(call, membersOf(source), 3)) return void out.integer(0)
   call.save(source, 'srem')
-  if (add(membersOf(target), member)) call.save(target, 'sadd')
+  if (add(call, membersOf(target), 3)) call.save(target, 'sadd')
   out.integer(1)
 }
 
 function spop(call: Call): void {
   const { args, out } = call
   if (args.count > 3) throw syntaxError()
-  const count = args.count === 3 ? countAt(args, 2) : undefined
+  const wanted = args.count === 3 ? countAt(args, 2) : undefined
   const set = call.open(1, 'set')
-  const members = membersOf(set)
-  const taken = distinctMembers(members, count ?? 1, call.context.collections.random)
-  if (count !== undefined) out.set(taken.length)
-  else if (taken.length === 0) out.none()
-  for (const { key } of taken) {
-    out.bulkBytes(key)
-    members.delete(key)
-  }
-  if (taken.length > 0) call.save(set, 'spop')
+  const { size } = set
+  const tree = set.trees[0]!
+  const { cursor } = tree
+  const count = Math.min(wanted ?? 1, size)
+  if (wanted !== undefined) out.set(count)
+  else if (count === 0) out.none()
+  if (count === size) {
+    writeAllMembers(out, membersOf(set), true, false)
+    tree.deleteAt(0, size)
+  } else
+    for (let i = 0, random = call.random; i < count; i++) {
+      cursor.seekRandom(random)
+      out.bulkIn(cursor, cursor.keyStart + hashBytes, cursor.keyEnd)
+      cursor.remove()
+    }
+  if (count > 0) call.save(set, 'spop')
 }
 
 function smismember(call: Call): void {
   const { args, out } = call
   const members = read(call)
+  call.loadMembers(members, 2)
   out.array(args.count - 2)
-  for (let i = 2; i < args.count; i++) out.integer(Number(has(members, args.view(i))))
+  for (let i = 2; i < args.count; i++) out.integer(Number(call.find(members, i)))
 }
 
-/** Each member of the result comes once. */
-type Operation = (sets: readonly Members[]) => Iterable<Buffer>
-
-function* intersection(sets: readonly Members[]): Iterable<Buffer> {
-  const [smallest, ...others] = sets.toSorted((a, b) => a.size - b.size)
-  for (const { key } of smallest!.entries()) if (others.every((other) => has(other, key))) yield key
+function smembers(call: Call): void {
+  const members = read(call)
+  call.out.set(members.size)
+  writeAllMembers(call.out, members, true, false)
 }
 
-function* union(sets: readonly Members[]): Iterable<Buffer> {
-  const seen = new Set<string>()
-  for (const set of sets)
-    for (const { key } of set.entries()) if (seen.size < seen.add(key.toString('latin1')).size) yield key
-}
+const setsFrom = (call: Call, first: number, count = call.args.count - first): MemberSource[] =>
+  indexesFrom(first, count).map((index) => ({ tree: read(call, index).tree, weight: 1 }))
 
-function* difference([first, ...others]: readonly Members[]): Iterable<Buffer> {
-  for (const { key } of first!.entries()) if (!others.some((other) => has(other, key))) yield key
-}
-
-const setsFrom = (call: Call, first: number, count = call.args.count - first) =>
-  indexesFrom(first, count).map((index) => read(call, index))
-
-const answering = (operation: Operation) => (call: Call) => {
-  const members = [...operation(setsFrom(call, 1))]
-  call.out.set(members.length)
-  for (const member of members) call.out.bulkBytes(member)
-}
-
-const storing = (operation: Operation) => (call: Call) => {
-  const result = operation(setsFrom(call, 2))
-  const size = call.replace(1, 'set', call.args.text(0).toLowerCase(), (set) => {
-    const members = membersOf(set)
-    for (const member of result) members.put(member)
+const answering = (operation: SetOperation) => (call: Call) => {
+  const { out } = call
+  const start = out.length
+  let count = 0
+  operation(setsFrom(call, 1), aggregates.sum, (member) => {
+    out.bulkIn(member, member.keyStart + hashBytes, member.keyEnd)
+    count++
+    return false
   })
+  out.setFrom(start, count)
+}
+
+const storing = (operation: SetOperation) => (call: Call) => {
+  const sets = setsFrom(call, 2)
+  const size = call.replace(1, 'set', call.args.text(0).toLowerCase(), ({ trees: [tree] }) =>
+    operation(sets, aggregates.sum, ({ bytes, keyStart, keyEnd }) => {
+      tree!.append(bytes, keyStart, keyEnd, bytes, 0, 0)
+      return false
+    }),
+  )
   call.out.integer(size)
 }
 
@@ -99,7 +119,7 @@ function sintercard(call: Call): void {
   if (keyCount > args.count - 2) throw new RangeError("Number of keys can't be greater than number of args")
   const limit = limitFrom(args, 2 + keyCount)
   let count = 0
-  for (const _ of intersection(setsFrom(call, 2, keyCount))) if (++count === limit) break
+  intersection(setsFrom(call, 2, keyCount), aggregates.sum, () => ++count === limit)
   out.integer(count)
 }
 
@@ -127,7 +147,7 @@ export const setCommands: readonly CollectionSpec[] = [
     keyFlags: ['RW delete'],
     since,
     summary: 'Delete members',
-    call: changing('srem', (members, member) => members.delete(member)),
+    call: changing('srem', remove),
   },
   {
     name: 'smove',
@@ -161,7 +181,7 @@ export const setCommands: readonly CollectionSpec[] = [
     name: 'sismember',
     arity: 3,
     summary: 'Tell whether a value is a member',
-    call: (call) => call.out.integer(Number(has(read(call), call.args.view(2)))),
+    call: (call) => call.out.integer(Number(call.find(read(call), 2))),
   },
   {
     ...looks,
@@ -172,7 +192,7 @@ export const setCommands: readonly CollectionSpec[] = [
     summary: 'Tell for each value whether it is a member',
     call: smismember,
   },
-  { ...reads, name: 'smembers', arity: 2, tips: anyOrder, summary: 'Get all members', call: answering(intersection) },
+  { ...reads, name: 'smembers', arity: 2, tips: anyOrder, summary: 'Get all members', call: smembers },
   {
     ...reads,
     name: 'srandmember',

@@ -1,4 +1,12 @@
-import { type CollectionType, collectionTypeOf, Fields, Members, noPage, SortedMembers } from '@caskade/engine'
+import {
+  type CollectionType,
+  collectionTypeOf,
+  compareBytes,
+  Fields,
+  Members,
+  noPage,
+  SortedMembers,
+} from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyProblem } from '../../keyspace/keys.js'
 import { lookup } from '../command-replies.js'
@@ -55,7 +63,9 @@ function valueFor(call: Call, pattern: string, element: Buffer): Buffer | undefi
   if (record === undefined || collectionTypeOf(record.tag) !== (field === undefined ? undefined : 'hash'))
     return undefined
   if (field === undefined) return Buffer.from(record.bytes.subarray(record.valueStart, record.valueEnd))
-  return new Fields(call.of(key, 'hash', record)).get(Buffer.from(field, 'latin1'))
+  const value = new Fields(call.of(key, 'hash', record)).get(Buffer.from(field, 'latin1'))
+  call.closeLast()
+  return value
 }
 
 function elementsOf(call: Call): { type: CollectionType; elements: Buffer[] } {
@@ -78,8 +88,10 @@ function sorted(call: Call, elements: readonly Buffer[], by: string, isAlpha: bo
   })
   type Weighted = (typeof weighted)[number]
   const order = (a: Weighted, b: Weighted) => {
-    if (!isAlpha) return a.score === b.score ? a.element.compare(b.element) : a.score < b.score ? -1 : 1
-    return a.value && b.value ? a.value.compare(b.value) : Number(a.value !== undefined) - Number(b.value !== undefined)
+    if (!isAlpha) return a.score === b.score ? compareBytes(a.element, b.element) : a.score < b.score ? -1 : 1
+    return a.value && b.value
+      ? compareBytes(a.value, b.value)
+      : Number(a.value !== undefined) - Number(b.value !== undefined)
   }
   return weighted.sort((a, b) => sign * order(a, b)).map(({ element }) => element)
 }

@@ -1,7 +1,9 @@
-import type { ScoredMember, SortedMembers } from '@caskade/engine'
+import type { SortedMembers } from '@caskade/engine'
+import { scoreAt, scoreBytes } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { readInteger } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { integerAt, type Ranks, ranksOf, readDouble, syntaxError } from './arguments.js'
+import { integerAt, type Ranks, ranksOf, readDouble, readShortDecimal, syntaxError } from './arguments.js'
 
 /* The ranges of sorted sets: by rank, by score, or by the bytes of members with equal scores. */
 
@@ -13,11 +15,21 @@ export type Range = (members: SortedMembers) => Ranks
 /** How many members are before a bound. */
 type Bound = (members: SortedMembers) => number
 
+/** Of an argument, without so many first bytes. */
+function boundScore(args: CommandArguments, index: number, skipped: number): number {
+  const short = readShortDecimal(args.bytes, args.start(index) + skipped, args.end(index))
+  if (!Number.isNaN(short)) return short
+  if (args.is(index, '+inf')) return Number.POSITIVE_INFINITY
+  if (args.is(index, '-inf')) return Number.NEGATIVE_INFINITY
+  const integer = readInteger(args.bytes, args.start(index) + skipped, args.end(index))
+  if (Number.isSafeInteger(integer)) return integer
+  const text = args.text(index).slice(skipped)
+  return text === '' ? 0 : readDouble(text.trimStart())
+}
+
 function scoreBound(args: CommandArguments, index: number, isMax: boolean): Bound {
-  const text = args.text(index)
-  const isOpen = text[0] === '('
-  const number = text.slice(Number(isOpen))
-  const score = number === '' ? 0 : readDouble(number.trimStart())
+  const isOpen = args.length(index) > 0 && args.bytes[args.start(index)] === 0x28
+  const score = boundScore(args, index, Number(isOpen))
   if (Number.isNaN(score)) throw new RangeError('min or max is not a float')
   return (members) => (isOpen === isMax ? members.rankOf(score) : members.rankAfter(score))
 }
@@ -55,10 +67,13 @@ export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, 
     }
   }
   const bound = kind === 'score' ? scoreBound : lexBound
-  const [min, max] = [bound(args, index + Number(isBack), false), bound(args, index + Number(!isBack), true)]
+  const min = bound(args, index + Number(isBack), false)
+  const max = bound(args, index + Number(!isBack), true)
   return (members) => {
+    const end = max(members)
+    // This search comes last, since the first member is mostly read next.
     const rank = min(members)
-    return { rank, count: Math.max(0, max(members) - rank) }
+    return { rank, count: Math.max(0, end - rank) }
   }
 }
 
@@ -71,17 +86,22 @@ export interface RangeForm {
 
 export interface Selection {
   readonly hasScores: boolean
-  of(members: SortedMembers): { count: number; found: Iterable<ScoredMember> }
+  readonly isBack: boolean
+  readonly range: Range
 }
 
 /** Of ZRANGE and its variants, whose bounds begin at `index`. */
 export function selectionAt(args: CommandArguments, index: number, form: RangeForm): Selection {
   let { kind, isBack } = form
-  let [hasScores, offset, limit] = [false, 0, -1]
+  let hasScores = false
+  let offset = 0
+  let limit = -1
   for (let i = index + 2; i < args.count; i++) {
     if (!form.stores && args.is(i, 'withscores')) hasScores = true
-    else if (args.is(i, 'limit') && i + 2 < args.count) [offset, limit] = [integerAt(args, ++i), integerAt(args, ++i)]
-    else if (isBack === undefined && args.is(i, 'rev')) isBack = true
+    else if (args.is(i, 'limit') && i + 2 < args.count) {
+      offset = integerAt(args, ++i)
+      limit = integerAt(args, ++i)
+    } else if (isBack === undefined && args.is(i, 'rev')) isBack = true
     else if (kind === undefined && args.is(i, 'bylex')) kind = 'lex'
     else if (kind === undefined && args.is(i, 'byscore')) kind = 'score'
     else throw syntaxError()
@@ -95,20 +115,39 @@ export function selectionAt(args: CommandArguments, index: number, form: RangeFo
   const skipped = kind === 'rank' ? 0 : offset < 0 ? Number.POSITIVE_INFINITY : offset
   return {
     hasScores,
-    of(members) {
+    isBack: isBack === true,
+    range(members) {
       const all = range(members)
       const count = Math.max(0, Math.min(all.count - skipped, limit < 0 ? all.count : limit))
       const rank = isBack ? all.rank + all.count - skipped - count : all.rank + skipped
-      return { count, found: members.range(rank, count, isBack) }
+      return { rank, count }
     },
   }
 }
 
-export function writeMembers(out: ReplyWriter, count: number, found: Iterable<ScoredMember>, hasScores: boolean): void {
+/** Begins an array of members. Returns whether each is an array with its score. */
+export function beginMembers(out: ReplyWriter, count: number, hasScores: boolean): boolean {
   out.array(hasScores && out.protocol === 2 ? 2 * count : count)
-  for (const { member, score } of found) {
-    if (hasScores && out.protocol === 3) out.array(2)
-    out.bulkBytes(member)
-    if (hasScores) out.double(score)
+  return hasScores && out.protocol === 3
+}
+
+/** `isBack`: the highest first. */
+export function writeMembers(
+  out: ReplyWriter,
+  { byScore }: SortedMembers,
+  { rank, count }: Ranks,
+  isBack: boolean,
+  hasScores: boolean,
+  isPaired: boolean,
+): void {
+  const { cursor } = byScore
+  if (count > 1) cursor.seekRank(isBack ? rank + count : rank)
+  for (let i = 0; i < count; i++) {
+    // After `show`, a pop needs no second search.
+    if (count === 1) byScore.show(rank)
+    else cursor.advance(isBack)
+    if (isPaired) out.array(2)
+    out.bulkIn(cursor, cursor.keyStart + scoreBytes, cursor.keyEnd)
+    if (hasScores) out.double(scoreAt(cursor.view, cursor.keyStart))
   }
 }

@@ -1,29 +1,24 @@
-import { Members, type ScoredMember, SortedMembers, scoreOf, valueTag } from '@caskade/engine'
+import { valueTag } from '@caskade/engine'
+import {
+  aggregates,
+  difference,
+  hashBytes,
+  intersection,
+  type MemberSource,
+  ScoredList,
+  type SetOperation,
+  scoreBytes,
+  union,
+} from '@caskade/engine/internal'
 import { lookup } from '../command-replies.js'
 import { choiceAt, doubleAt, indexesFrom, integerAt, limitFrom, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
-import { writeMembers } from './sorted-ranges.js'
+import { beginMembers } from './sorted-ranges.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
 
 /* Unions, intersections and differences of sorted sets. The members of a plain set have the score 1. */
 
-interface Source {
-  readonly members: Members
-  readonly scoreOf: (value: Buffer) => number
-  weight: number
-}
-
-type Aggregate = (a: number, b: number) => number
-type Operation = (sources: readonly Source[], aggregate: Aggregate) => Iterable<ScoredMember>
-
-const numberOf = (value: number) => (Number.isNaN(value) ? 0 : value)
-const aggregates = {
-  sum: (a, b) => numberOf(a + b),
-  min: (a, b) => (Number.isNaN(b) ? a : Math.min(a, b)),
-  max: (a, b) => (Number.isNaN(b) ? a : Math.max(a, b)),
-} satisfies Record<string, Aggregate>
-
-function sourcesOf(call: Call, keyCountAt: number): Source[] {
+function sourcesOf(call: Call, keyCountAt: number): MemberSource[] {
   const { args, context } = call
   const count = integerAt(args, keyCountAt)
   if (count < 1) throw new RangeError(`at least 1 input key is needed for '${args.text(0).toLowerCase()}' command`)
@@ -32,49 +27,16 @@ function sourcesOf(call: Call, keyCountAt: number): Source[] {
     const record = lookup(context, args, index)
     const isSet = record?.tag === valueTag.set
     const { trees } = call.of(args.view(index), isSet ? 'set' : 'zset', record)
-    return { members: new Members(trees.at(-1)!), scoreOf: isSet ? () => 1 : scoreOf, weight: 1 }
+    return { tree: trees.at(-1)!, weight: 1 }
   })
 }
 
-/** Sums depend on their order, which is this one in Redis. */
-const bySize = (sources: readonly Source[]) => sources.toSorted((a, b) => a.members.size - b.members.size)
-
-function union(sources: readonly Source[], aggregate: Aggregate): Iterable<ScoredMember> {
-  const found = new Map<string, ScoredMember>()
-  for (const { members, scoreOf, weight } of bySize(sources))
-    for (const { key, value } of members.entries()) {
-      const name = key.toString('latin1')
-      const [before, score] = [found.get(name), numberOf(weight * scoreOf(value))]
-      found.set(name, { member: key, score: before === undefined ? score : aggregate(before.score, score) })
-    }
-  return found.values()
-}
-
-function* intersection(sources: readonly Source[], aggregate: Aggregate): Iterable<ScoredMember> {
-  const [first, ...others] = bySize(sources) as [Source, ...Source[]]
-  for (const { key, value } of first.members.entries()) {
-    let score = numberOf(first.weight * first.scoreOf(value))
-    const isInAll = others.every(({ members, scoreOf, weight }) => {
-      const other = members.get(key)
-      if (other !== undefined) score = aggregate(score, weight * scoreOf(other))
-      return other !== undefined
-    })
-    if (isInAll) yield { member: key, score }
-  }
-}
-
-function* difference([first, ...others]: readonly Source[]): Iterable<ScoredMember> {
-  for (const { key, value } of first!.members.entries())
-    if (others.every(({ members }) => members.get(key) === undefined))
-      yield { member: key, score: first!.scoreOf(value) }
-}
-
-const combining = (operation: Operation, stores: boolean) => (call: Call) => {
+const combining = (operation: SetOperation, stores: boolean) => (call: Call) => {
   const { args, out } = call
   const keyCountAt = stores ? 2 : 1
   const sources = sourcesOf(call, keyCountAt)
   const isWeighted = operation !== difference
-  let aggregate: Aggregate = aggregates.sum
+  let aggregate = aggregates.sum
   let hasScores = false
   for (let i = keyCountAt + sources.length + 1; i < args.count; i++) {
     if (isWeighted && args.is(i, 'weights') && i + sources.length < args.count)
@@ -84,24 +46,30 @@ const combining = (operation: Operation, stores: boolean) => (call: Call) => {
     else if (!stores && args.is(i, 'withscores')) hasScores = true
     else throw syntaxError()
   }
-  const result = [...operation(sources, aggregate)]
-  result.sort((a, b) => (a.score === b.score ? a.member.compare(b.member) : a.score < b.score ? -1 : 1))
-  if (stores) out.integer(storeMembers(call, args.text(0).toLowerCase(), result))
-  else writeMembers(out, result.length, result, hasScores)
+  const result = new ScoredList()
+  operation(sources, aggregate, (member, score) => {
+    result.add(member, hashBytes, score)
+    return false
+  })
+  if (stores) return storeMembers(call, args.text(0).toLowerCase(), result)
+  const order = result.byScore()
+  const isPaired = beginMembers(out, order.length, hasScores)
+  for (const index of order) {
+    if (isPaired) out.array(2)
+    out.bulkIn(result, result.bounds[index]! + scoreBytes, result.bounds[index + 1]!)
+    if (hasScores) out.double(result.scoreOf(index))
+  }
 }
 
-/** Makes them the content of the first key, and returns their number. They must differ. */
-export const storeMembers = (call: Call, event: string, found: Iterable<ScoredMember>): number =>
-  call.replace(1, 'zset', event, (set) => {
-    const members = new SortedMembers(set)
-    for (const { member, score } of found) members.put(member, score, undefined)
-  })
+/** Makes them the content of the first key, and answers their number. */
+export const storeMembers = (call: Call, event: string, members: ScoredList): void =>
+  call.out.integer(call.replace(1, 'zset', event, (set) => members.fill(set)))
 
 function zintercard(call: Call): void {
   const sources = sourcesOf(call, 1)
   const limit = limitFrom(call.args, 2 + sources.length)
   let count = 0
-  for (const _ of intersection(sources, aggregates.sum)) if (++count === limit) break
+  intersection(sources, aggregates.sum, () => ++count === limit)
   call.out.integer(count)
 }
 

@@ -1,16 +1,19 @@
-import { type Collection, type ScoredMember, SortedMembers, scoreOf } from '@caskade/engine'
+import { type Collection, SortedMembers, scoreOf } from '@caskade/engine'
+import { ScoredList, scoreAt, scoreBytes } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { doubleText } from '../reply-writer.js'
 import { countAt, doubleAt, indexesFrom, popOfKeysAt, syntaxError, timeoutAt } from './arguments.js'
 import type { Call } from './call.js'
 import { randomMembers, scanMembers } from './samples.js'
-import { type RangeForm, type RangeKind, rangeAt, selectionAt, writeMembers } from './sorted-ranges.js'
+import { beginMembers, type RangeForm, type RangeKind, rangeAt, selectionAt, writeMembers } from './sorted-ranges.js'
 import { storeMembers } from './sorted-set-algebra.js'
 import { anyResult, type CollectionSpec, noFixedKeys } from './specs.js'
 
 type Side = 'min' | 'max'
 
 const read = (call: Call, index = 1) => new SortedMembers(call.read(index, 'zset'))
+const scoreIn = (members: SortedMembers, args: CommandArguments, index: number) =>
+  members.score(args.bytes, args.start(index), args.end(index))
 const addOptions = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const
 type AddOptions = Partial<Record<(typeof addOptions)[number], true>>
 
@@ -36,22 +39,24 @@ function add(call: Call, options: AddOptions): void {
   const { args, out } = call
   const first = readAddOptions(args, options)
   const { nx, xx, gt, lt, ch, incr } = options
-  const scores: number[] = []
-  for (let i = first; i < args.count; i += 2) scores.push(doubleAt(args, i))
+  const firstScore = doubleAt(args, first)
+  for (let i = first + 2; i < args.count; i += 2) doubleAt(args, i)
   const set = call.open(1, 'zset')
   const members = new SortedMembers(set)
-  let [added, updated] = [0, 0]
+  let added = 0
+  let updated = 0
   let latest: number | undefined
-  for (const [i, given] of scores.entries()) {
-    const member = args.view(first + 2 * i + 1)
-    const old = members.score(member)
+  call.loadMembers(members.byName, first + 1, 2)
+  for (let i = first; i < args.count; i += 2) {
+    const given = i === first ? firstScore : doubleAt(args, i)
+    const old = scoreIn(members, args, i + 1)
     if (old === undefined ? xx : nx) continue
     const score = incr && old !== undefined ? old + given : given
     if (Number.isNaN(score)) throw new RangeError('resulting score is not a number (NaN)')
     if (old !== undefined && ((gt && score <= old) || (lt && score >= old))) continue
     latest = score
     if (score === old) continue
-    members.put(member, score, old)
+    members.putFound(args.bytes, args.start(i + 1), args.end(i + 1), score, old)
     if (old === undefined) added++
     else updated++
   }
@@ -65,8 +70,9 @@ const writeScore = ({ out }: Call, score: number | undefined) => (score === unde
 function zmscore(call: Call): void {
   const { args, out } = call
   const members = read(call)
+  call.loadMembers(members.byName, 2)
   out.array(args.count - 2)
-  for (let i = 2; i < args.count; i++) writeScore(call, members.score(args.view(i)))
+  for (let i = 2; i < args.count; i++) writeScore(call, scoreIn(members, args, i))
 }
 
 const ranking = (isBack: boolean) => (call: Call) => {
@@ -82,7 +88,8 @@ function zrem(call: Call): void {
   const set = call.open(1, 'zset')
   const members = new SortedMembers(set)
   let removed = 0
-  for (let i = 2; i < args.count; i++) removed += Number(members.delete(args.view(i)))
+  call.loadMembers(members.byName, 2)
+  for (let i = 2; i < args.count; i++) if (members.deleteFrom(args.bytes, args.start(i), args.end(i))) removed++
   if (removed > 0) call.save(set, 'zrem')
   out.integer(removed)
 }
@@ -100,36 +107,43 @@ const removing = (kind: RangeKind) => (call: Call) => {
 const counting = (kind: RangeKind) => (call: Call) => call.out.integer(rangeAt(call.args, 2, kind)(read(call)).count)
 
 const ranging = (form: RangeForm) => (call: Call) => {
-  const selection = selectionAt(call.args, 2, form)
-  const { count, found } = selection.of(read(call))
-  writeMembers(call.out, count, found, selection.hasScores)
+  const { range, isBack, hasScores } = selectionAt(call.args, 2, form)
+  const members = read(call)
+  const ranks = range(members)
+  writeMembers(call.out, members, ranks, isBack, hasScores, beginMembers(call.out, ranks.count, hasScores))
 }
 
 function zrangestore(call: Call): void {
-  const { found } = selectionAt(call.args, 3, { stores: true }).of(read(call, 2))
-  call.out.integer(storeMembers(call, 'zrangestore', found))
+  const { range } = selectionAt(call.args, 3, { stores: true })
+  const members = read(call, 2)
+  const { rank, count } = range(members)
+  const { cursor } = members.byScore
+  const found = new ScoredList()
+  if (count > 0) cursor.seekRank(rank)
+  for (let i = 0; i < count; i++) {
+    cursor.advance(false)
+    found.add(cursor, scoreBytes, scoreAt(cursor.view, cursor.keyStart))
+  }
+  storeMembers(call, 'zrangestore', found)
 }
 
-/** Removes up to so many members. */
-function pop(call: Call, set: Collection, side: Side, wanted: number): ScoredMember[] {
-  const taken = new SortedMembers(set).pop(wanted, side === 'max')
-  if (taken.length > 0) call.save(set, side === 'min' ? 'zpopmin' : 'zpopmax')
-  return taken
-}
-
-function writePair({ out }: Call, { member, score }: ScoredMember): void {
-  out.bulkBytes(member)
-  out.double(score)
+/** Writes the members that it removes, with their scores. The set must have so many. */
+function pop(call: Call, set: Collection, side: Side, count: number, isPaired: boolean): void {
+  const members = new SortedMembers(set)
+  const rank = side === 'min' ? 0 : set.size - count
+  writeMembers(call.out, members, { rank, count }, side === 'max', true, isPaired)
+  members.deleteAt(rank, count)
+  if (count > 0) call.save(set, side === 'min' ? 'zpopmin' : 'zpopmax')
 }
 
 const popping = (side: Side) => (call: Call) => {
   const { args, out } = call
   if (args.count > 3) throw syntaxError()
   const wanted = args.count === 3 ? countAt(args, 2) : undefined
-  const taken = pop(call, call.open(1, 'zset'), side, wanted ?? 1)
-  if (wanted !== undefined) return writeMembers(out, taken.length, taken, true)
-  out.array(2 * taken.length)
-  for (const each of taken) writePair(call, each)
+  const set = call.open(1, 'zset')
+  const count = Math.min(wanted ?? 1, set.size)
+  if (wanted === undefined) out.array(2 * count)
+  pop(call, set, side, count, wanted !== undefined && beginMembers(out, count, true))
 }
 
 /** From the first of the keys that exists. `wanted`: the members come as an array. */
@@ -138,15 +152,11 @@ function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: numb
   for (const index of keys) {
     const set = call.open(index, 'zset')
     if (!set.exists) continue
-    const taken = pop(call, set, side, wanted ?? 1)
+    const count = Math.min(wanted ?? 1, set.size)
     out.array(wanted === undefined ? 3 : 2)
     out.bulkBytes(set.key)
-    if (wanted !== undefined) out.array(taken.length)
-    for (const each of taken) {
-      if (wanted !== undefined) out.array(2)
-      writePair(call, each)
-    }
-    return
+    if (wanted !== undefined) out.array(count)
+    return void pop(call, set, side, count, wanted !== undefined)
   }
   out.noneArray()
 }
@@ -209,7 +219,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     name: 'zscore',
     since,
     summary: 'Get the score of a member',
-    call: (call) => writeScore(call, read(call).score(call.args.view(2))),
+    call: (call) => writeScore(call, scoreIn(read(call), call.args, 2)),
   },
   { ...gets, name: 'zmscore', arity: -3, since: '6.2.0', summary: 'Get the scores of members', call: zmscore },
   { ...gets, name: 'zrank', summary: 'Count the members before one', call: ranking(false) },
@@ -266,6 +276,7 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     keyFlags: ['OW update', 'RO access'],
     since: '6.2.0',
     summary: 'Store the result of ZRANGE',
+    joinsGroup: false,
     call: zrangestore,
   },
   {

@@ -1,18 +1,19 @@
-import { Stream, type StreamId, sequenceMax, streamIdMax } from '@caskade/engine'
+import { copyBytes, encodeStreamId, Stream, type StreamId, viewOf } from '@caskade/engine'
+import { compareSlices } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
-import { boundAt, idAt, idOf, saveStream, writeEntries, writeId } from './stream-parts.js'
+import { boundAt, idAt, idOf, saveStream, writeEntries, writeIdAt } from './stream-parts.js'
 
 /** With `~` and without LIMIT, one command removes at most so many entries. */
 const roughLimit = 10_000
 
 interface AddOptions {
-  /** How many entries are too many. */
-  excess?: (stream: Stream) => number
+  /** The length to which it is trimmed, or the lowest id that stays. */
+  bound: number | StreamId | undefined
   isRough: boolean
-  limit?: number
+  limit: number | undefined
   onlyExisting: boolean
   /** Where the options end. */
   end: number
@@ -26,16 +27,15 @@ function notNegativeAt(args: CommandArguments, index: number, name: string): num
 
 /** Of XADD, where they end at the id, and of XTRIM. */
 function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
-  const options: AddOptions = { isRough: false, onlyExisting: false, end: 2 }
+  const options: AddOptions = { bound: undefined, isRough: false, limit: undefined, onlyExisting: false, end: 2 }
   for (let i = 2; i < args.count; options.end = ++i) {
     const hasMore = i + 1 < args.count
     const isByLength = args.is(i, 'maxlen')
     if (hasMore && (isByLength || args.is(i, 'minid'))) {
-      if (options.excess !== undefined)
+      if (options.bound !== undefined)
         throw new RangeError('syntax error, MAXLEN and MINID options at the same time are not compatible')
       if (i + 2 < args.count && (args.is(i + 1, '~') || args.is(i + 1, '='))) options.isRough = args.is(++i, '~')
-      const bound = isByLength ? notNegativeAt(args, ++i, 'MAXLEN') : idAt(args, ++i)
-      options.excess = (stream) => (typeof bound === 'number' ? stream.size - bound : stream.rankOf(bound))
+      options.bound = isByLength ? notNegativeAt(args, ++i, 'MAXLEN') : idAt(args, ++i)
     } else if (hasMore && args.is(i, 'limit')) options.limit = notNegativeAt(args, ++i, 'LIMIT')
     else if (!isAdding) throw syntaxError()
     else if (args.is(i, 'nomkstream')) options.onlyExisting = true
@@ -44,48 +44,70 @@ function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
       break
     }
   }
-  if (options.limit && options.excess === undefined)
+  if (options.limit && options.bound === undefined)
     throw new RangeError('syntax error, LIMIT cannot be used without specifying a trimming strategy')
-  if (!isAdding && options.excess === undefined)
+  if (!isAdding && options.bound === undefined)
     throw new RangeError('syntax error, XTRIM must be called with a trimming strategy')
   if (options.limit !== undefined && !options.isRough)
     throw new RangeError('syntax error, LIMIT cannot be used without the special ~ option')
   return options
 }
 
-/** The lowest and the highest id that the argument of XADD allows. `undefined`: the clock chooses it. */
-function wishedId(args: CommandArguments, index: number): [StreamId, StreamId] | undefined {
-  if (args.is(index, '*')) return undefined
-  const text = args.text(index)
-  const id = idOf(text.replace(/-\*$/, '-0'))
-  return [id, text.endsWith('*') ? id | sequenceMax : id]
+/** The lowest id that the argument of XADD allows. `undefined`: the clock chooses it. */
+const wishedId = (args: CommandArguments, index: number): StreamId | undefined =>
+  args.is(index, '*') ? undefined : idOf(args.text(index).replace(/-\*$/, '-0'))
+
+const idBytes = 16
+/** Of the entry that XADD adds. */
+const newId = new Uint8Array(idBytes)
+const newIdView = viewOf(newId)
+
+/** Puts the lowest id that is allowed into `newId`. Returns how many of its first bytes the argument has fixed. */
+function beginNewId({ args, context }: Call, index: number): number {
+  const wished = wishedId(args, index)
+  if (wished === undefined) {
+    const ms = Math.floor(context.clock())
+    newIdView.setUint32(0, ms / 2 ** 32)
+    newIdView.setUint32(4, ms)
+    newIdView.setFloat64(8, 0)
+    return 0
+  }
+  newId.set(encodeStreamId(wished))
+  if (args.bytes[args.end(index) - 1] === 0x2a) return idBytes / 2
+  if (wished === 0n) throw new RangeError('The ID specified in XADD must be greater than 0-0')
+  return idBytes
 }
 
-function trim(stream: Stream, { excess, isRough, limit = isRough ? roughLimit : 0 }: AddOptions): number {
-  const count = Math.min(excess?.(stream) ?? 0, limit || stream.size)
+/** Makes `newId` the one after the last id, unless it is higher. */
+function raiseNewId(last: Uint8Array, fixedBytes: number): void {
+  let at = idBytes - 1
+  while (at >= 0 && last[at] === 255) at--
+  if (at < 0) throw new RangeError('The stream has exhausted the last possible ID, unable to add more items')
+  if (compareSlices(newId, 0, idBytes, last, 0, idBytes) > 0) return
+  if (at < fixedBytes || compareSlices(newId, 0, fixedBytes, last, 0, fixedBytes) !== 0)
+    throw new RangeError('The ID specified in XADD is equal or smaller than the target stream top item')
+  copyBytes(last, 0, idBytes, newId, 0)
+  for (; at < idBytes; at++) newId[at]!++
+}
+
+function trim(stream: Stream, { bound, isRough, limit = isRough ? roughLimit : 0 }: AddOptions): number {
+  if (bound === undefined) return 0
+  const count = Math.min(typeof bound === 'number' ? stream.size - bound : stream.rankOf(bound), limit || stream.size)
   return count > 0 ? stream.trim(count, isRough) : 0
 }
 
 function xadd(call: Call): void {
-  const { args, out, context } = call
+  const { args, out } = call
   const options = addOptions(args, true)
   const fieldCount = args.count - options.end - 1
   if (fieldCount < 2 || fieldCount % 2 === 1) throw new RangeError("wrong number of arguments for 'xadd' command")
-  const [lowest, highest] = wishedId(args, options.end) ?? [BigInt(Math.floor(context.clock())) << 64n, streamIdMax]
-  if (highest === 0n) throw new RangeError('The ID specified in XADD must be greater than 0-0')
+  const fixedBytes = beginNewId(call, options.end)
   const stream = new Stream(call.open(1, 'stream'))
   if (options.onlyExisting && !stream.collection.exists) return void out.none()
-  if (stream.lastId === streamIdMax)
-    throw new RangeError('The stream has exhausted the last possible ID, unable to add more items')
-  if (highest <= stream.lastId)
-    throw new RangeError('The ID specified in XADD is equal or smaller than the target stream top item')
-  const id = lowest > stream.lastId ? lowest : stream.lastId + 1n
-  stream.add(
-    id,
-    indexesFrom(options.end + 1, fieldCount).map((index) => args.view(index)),
-  )
-  saveStream(call, stream, ...(trim(stream, options) > 0 ? ['xadd', 'xtrim'] : ['xadd']))
-  writeId(out, id)
+  raiseNewId(stream.collection.attributeBytes, fixedBytes)
+  stream.addFrom(newId, args.bytes, args.offsets, options.end + 1, args.count)
+  saveStream(call, stream, 'xadd', trim(stream, options) > 0 ? 'xtrim' : undefined)
+  writeIdAt(out, newId, newIdView, 0)
 }
 
 function xtrim(call: Call): void {
@@ -115,7 +137,7 @@ const ranging = (isBack: boolean) => (call: Call) => {
   }
   const stream = new Stream(call.read(1, 'stream'))
   if (limit <= 0 && stream.collection.exists) out.noneArray()
-  else writeEntries(out, stream.range(first, last, limit, isBack))
+  else writeEntries(out, stream, stream.ranks(first, last, limit, isBack), isBack)
 }
 
 function xsetid(call: Call): void {

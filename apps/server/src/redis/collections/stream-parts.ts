@@ -1,6 +1,16 @@
-import { type Stream, type StreamEntry, type StreamId, sequenceMax, streamIdMax, streamIdText } from '@caskade/engine'
+import {
+  decodeStreamId,
+  type Stream,
+  type StreamEntry,
+  type StreamId,
+  sequenceMax,
+  streamIdMax,
+  streamIdText,
+} from '@caskade/engine'
+import { entryParts, readEntry } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { ReplyWriter } from '../reply-writer.js'
+import type { Ranks } from './arguments.js'
 import type { Call } from './call.js'
 
 /* Ids and entries in the arguments and replies of commands over streams. */
@@ -46,12 +56,36 @@ export function writeEntry(out: ReplyWriter, { id, fields }: StreamEntry): void 
   for (const field of fields) out.bulkBytes(field)
 }
 
-export function writeEntries(out: ReplyWriter, { count, entries }: ReturnType<Stream['range']>): void {
-  out.array(count)
-  for (const entry of entries) writeEntry(out, entry)
+/** Of an encoded one. Most halves fit into a number. */
+export function writeIdAt(out: ReplyWriter, bytes: Uint8Array, view: DataView, at: number): void {
+  const ms = view.getUint32(at) * 2 ** 32 + view.getUint32(at + 4)
+  const sequence = view.getUint32(at + 8) * 2 ** 32 + view.getUint32(at + 12)
+  if (ms + sequence > Number.MAX_SAFE_INTEGER) writeId(out, decodeStreamId(bytes, at))
+  else out.bulkNumbers(ms, sequence)
 }
 
-export function saveStream(call: Call, stream: Stream, ...events: string[]): void {
+/** `isBack`: the highest first. */
+export function writeEntries(out: ReplyWriter, { collection }: Stream, { rank, count }: Ranks, isBack = false): void {
+  const { cursor } = collection.trees[0]!
+  out.array(count)
+  if (count > 0) cursor.seekRank(isBack ? rank + count : rank)
+  for (let i = 0; i < count; i++) {
+    cursor.advance(isBack)
+    const { bytes, view, keyStart, keyEnd, end } = cursor
+    let pairs = 0
+    for (let at = keyEnd; at < end; pairs++) at = readEntry(bytes, at)
+    out.array(2)
+    writeIdAt(out, bytes, view, keyStart)
+    out.array(2 * pairs)
+    for (let at = keyEnd; at < end; ) {
+      at = readEntry(bytes, at)
+      out.bulkIn(cursor, entryParts.keyStart, entryParts.keyEnd)
+      out.bulkIn(cursor, entryParts.keyEnd, at)
+    }
+  }
+}
+
+export function saveStream(call: Call, stream: Stream, event?: string, secondEvent?: string): void {
   stream.store()
-  call.save(stream.collection, ...events)
+  call.save(stream.collection, event, secondEvent)
 }

@@ -4,7 +4,7 @@ import { ReplyError } from '../record-type.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
-import { idAt, saveStream, writeEntry, writeId } from './stream-parts.js'
+import { idAt, saveStream, writeEntries, writeEntry, writeId } from './stream-parts.js'
 
 /* XREAD and XREADGROUP */
 
@@ -59,24 +59,29 @@ function streamKeys(args: CommandArguments): number[] {
   }
 }
 
-/** An id alone: the entry was deleted after it was delivered. */
-type Found = [key: Uint8Array, entries: (StreamEntry | StreamId)[]]
+/** A stream that has entries for the client, and what writes them. */
+type Found = [key: Uint8Array, write: () => void]
 
 function writeFound({ out }: Call, streams: readonly Found[]): void {
   if (streams.length === 0) out.noneArray()
   else if (out.protocol === 3) out.map(streams.length)
   else out.array(streams.length)
-  for (const [key, entries] of streams) {
+  for (const [key, write] of streams) {
     if (out.protocol === 2) out.array(2)
     out.bulkBytes(key)
-    out.array(entries.length)
-    for (const entry of entries) {
-      if (typeof entry === 'object') writeEntry(out, entry)
-      else {
-        out.array(2)
-        writeId(out, entry)
-        out.noneArray()
-      }
+    write()
+  }
+}
+
+/** An id alone: the entry was deleted after it was delivered. */
+function writeDelivered({ out }: Call, entries: readonly (StreamEntry | StreamId)[]): void {
+  out.array(entries.length)
+  for (const entry of entries) {
+    if (typeof entry === 'object') writeEntry(out, entry)
+    else {
+      out.array(2)
+      writeId(out, entry)
+      out.noneArray()
     }
   }
 }
@@ -86,19 +91,18 @@ const after = (stream: Stream, id: StreamId, limit: number) => [...stream.range(
 function xread(call: Call): void {
   const { args } = call
   const { keys, limit } = readOptions(args)
-  const found = keys.map((index): Found => {
+  const found = keys.flatMap((index): Found[] => {
     const stream = new Stream(call.read(index, 'stream'))
     const at = index + keys.length
     if (args.is(at, '>'))
       throw new RangeError(
         'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
       )
-    return [args.view(index), args.is(at, '$') ? [] : after(stream, idAt(args, at), limit)]
+    if (args.is(at, '$')) return []
+    const ranks = stream.ranks(idAt(args, at) + 1n, streamIdMax, limit)
+    return ranks.count === 0 ? [] : [[args.view(index), () => writeEntries(call.out, stream, ranks)]]
   })
-  writeFound(
-    call,
-    found.filter(([, entries]) => entries.length > 0),
-  )
+  writeFound(call, found)
 }
 
 function xreadgroup(call: Call): void {
@@ -135,8 +139,8 @@ function xreadgroup(call: Call): void {
       },
     )
     group.store()
-    saveStream(call, stream, ...(isNew ? ['xgroup-createconsumer'] : []))
-    return [[args.view(index), [...fresh, ...again]]]
+    saveStream(call, stream, isNew ? 'xgroup-createconsumer' : undefined)
+    return [[args.view(index), () => writeDelivered(call, [...fresh, ...again])]]
   })
   writeFound(call, found)
 }

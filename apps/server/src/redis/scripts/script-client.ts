@@ -80,6 +80,9 @@ export class ScriptClient {
   call(args: CommandArguments): void {
     const { node, out } = this
     const command = findCommand(node, args)
+    const { group } = node.collections
+    if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
+      group.writeFor(command, args)
     const refusal = command ? this.#refused(command, args) : 'ERR Unknown Redis command called from script'
     out.clear()
     node.counters.commands++
@@ -88,6 +91,7 @@ export class ScriptClient {
       listAtLeader(node, command!, this.#session.database, args, out)
     else if (command!.runOnKeys === undefined) runCommand(this.#session, command!, args, out)
     else runOnKeys(node, command!, this.#context, this.#session.database, args, out, node.mark)
+    if (group.isOpen && group.isFull) group.write()
     const bytesMax = node.limits.transactionBytesMax
     if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
   }

@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { mayGroup } from '../collections/write-group.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespNode } from '../session.js'
 import type { User } from '../users/user.js'
@@ -80,7 +81,13 @@ export class Scripts {
       this.#use((interpreter) => {
         // Compiling does not count for the attempt, which may be short.
         if (!interpreter.hasCompiled(script)) this.time.prepare(() => interpreter.compile(script))
-        const run = () => interpreter.run(script, request, now, out)
+        const interpret = () => {
+          interpreter.run(script, request, now, out)
+          context.collections.cache.loads.throwIfWaiting()
+        }
+        const run = mayGroup(this.#node(), context.store)
+          ? () => context.collections.group.around(interpret)
+          : interpret
         const attempt = mayWrite ? () => context.store.atomic(run) : run
         this.time.run(script, args, () => this.#node().effects.atomic(attempt))
       })

@@ -20,7 +20,7 @@ import {
   wallMsOf,
   writtenAtOf,
 } from '@caskade/engine'
-import { kindOf, tagIs } from '@caskade/engine/internal'
+import { Batches, kindOf, tagIs } from '@caskade/engine/internal'
 import type { SealedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type OpenRecord } from './locks.js'
@@ -31,7 +31,7 @@ import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 /** The store as a command sees it. Its writes return the version that the records will have. */
 export type CommandStore = Pick<
   Store,
-  'borrow' | 'getEntry' | 'putFrom' | 'putSync' | 'deleteFrom' | 'deleteSync' | 'atomic' | 'loader'
+  'borrow' | 'getEntry' | 'putFrom' | 'putSync' | 'deleteFrom' | 'deleteSync' | 'atomic' | 'loader' | 'batches'
 >
 
 /** The same in a strong partition, whose time never goes back. If its `loader` has to load a key, the command is postponed. */
@@ -127,6 +127,8 @@ export class CommandView implements PartitionStore {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #hiddenPrefix: (partition: number) => Uint8Array
   readonly #records: RecordReader & Partial<Pick<Store, 'clock'>>
+  /** Each run of a command is one. */
+  readonly batches: Batches = new Batches()
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
   /** Where the last write of each key is, among the writes before `#ownEnd`. The others are added when a command reads. */
@@ -251,6 +253,7 @@ export class CommandView implements PartitionStore {
     this.seen = 0
     this.effect = undefined
     if (this.#writes.count > 0) this.clear()
+    this.batches.begin()
   }
 
   get partition(): number {
@@ -280,8 +283,9 @@ export class CommandView implements PartitionStore {
     return this.#writes.seal(commit, this.wroteHidden)
   }
 
-  /** Forgets the writes and the effect. */
-  clear(): void {
+  /** Forgets the writes and the effect. `isSealed`: they are in an entry. */
+  clear(isSealed = false): void {
+    if (!isSealed && this.#writes.count > 0) this.batches.takeBack()
     this.effect = undefined
     this.#writes.clear()
     this.#derived?.takeBack()
@@ -534,6 +538,7 @@ export class CommandView implements PartitionStore {
     try {
       return apply()
     } catch (error) {
+      if (this.#writes.count > count) this.batches.takeBack()
       this.#writes.cut(length, count)
       this.#derived?.takeBack(mark)
       this.#forgetOwn()

@@ -165,7 +165,7 @@ export class Leading {
       Math.trunc(numbers[line + column.commit]!),
     )
     this.#pending.expect(entry)
-    view.clear()
+    view.clear(true)
     return entry
   }
 
@@ -193,6 +193,8 @@ export class Leading {
     const time = Math.max(owner.time + 1, hybridTimeOf(this.#parts.now.wallMs))
     const writes = office.lostAfter === undefined && !office.hasKeptDamage ? noWrites : this.#view.resetOf(owner, time)
     this.#data.append(owner, { term: office.term, time, writes })
+    // Since it has last led, its entries may have been replaced, and its records learned again.
+    this.#view.batches.forgetAll()
     office.leads = true
     office.first = owner.journal.last
   }

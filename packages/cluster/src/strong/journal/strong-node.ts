@@ -331,6 +331,7 @@ export class StrongNode {
     try {
       this.#leadingBlocks.add(running, this.#leading.seal(), id, deadlineMs)
     } catch (error) {
+      view.batches.takeBack()
       this.refusals.refused(error)
       throw error
     }

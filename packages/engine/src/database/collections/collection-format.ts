@@ -28,16 +28,19 @@ export const idBytes = 8
 export const linkBytes = 8
 export const noPage: Buffer = Buffer.alloc(0)
 
-export interface TreeHead {
+export interface TreeRoot {
   count: number
-  /** 0: its only leaf is in the head. */
+  /** Not above 0: its only leaf is in the head. */
   root: number
-  leaf: Buffer
   /** Levels of inner pages. */
   height: number
   /** What the counts on the way to the first leaf lack, and those on the way to the last one. */
   lackingFirst: number
   lackingLast: number
+}
+
+interface TreeHead extends TreeRoot {
+  leaf: Buffer
 }
 
 export interface Head {
@@ -49,14 +52,7 @@ export interface Head {
   readonly trees: TreeHead[]
 }
 
-export const emptyTree = (): TreeHead => ({
-  count: 0,
-  root: 0,
-  leaf: noPage,
-  height: 0,
-  lackingFirst: 0,
-  lackingLast: 0,
-})
+export const emptyRoot = (root: number): TreeRoot => ({ count: 0, root, height: 0, lackingFirst: 0, lackingLast: 0 })
 
 /** The records of a collection can be read, but do not fit together. */
 export class DamagedCollection extends CaskadeError {}
@@ -88,7 +84,7 @@ function readVarint(bytes: Uint8Array, at: number): number {
   return value >>> 0
 }
 
-// Pages
+// Copies of keys and values
 
 const poolBytes = 256 << 10
 let pool: ArrayBufferLike = noPage.buffer
@@ -112,7 +108,7 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
   return copy
 }
 
-/** Memory for pages is used again after `run`, while the processor still has it. So no view of a page may outlive it. */
+/** The memory of copies is used again after `run`, while the processor still has it. So none of them may outlive it. */
 export function withShortLivedPages<Argument>(run: (argument: Argument) => void, argument: Argument): void {
   const poolBefore = pool
   const pooledBefore = pooled
@@ -122,6 +118,8 @@ export function withShortLivedPages<Argument>(run: (argument: Argument) => void,
     pooled = pool === poolBefore ? pooledBefore : 0
   }
 }
+
+// Pages
 
 /** Where the parts of the entry are that `readEntry` has read last. Its value ends with the entry. */
 export const entryParts = { keyStart: 0, keyEnd: 0 }
@@ -141,83 +139,121 @@ export function readEntry(page: Uint8Array, at: number): number {
   return keyStart + keyLength + valueLength
 }
 
-export const entryBytes = ({ length: key }: Uint8Array, { length: value }: Uint8Array): number =>
-  varintBytes(key) + varintBytes(value) + key + value
+/** By the lengths of its key and its value. */
+export const entryBytes = (key: number, value: number): number => varintBytes(key) + varintBytes(value) + key + value
 
-/** Returns where it ends. */
-export function writeEntry(page: Uint8Array, at: number, key: Uint8Array, value: Uint8Array): number {
-  const keyStart = writeVarint(page, writeVarint(page, at, key.length), value.length)
-  return append(value, page, append(key, page, keyStart))
-}
-
-const append = (part: Uint8Array, to: Uint8Array, at: number): number => copyBytes(part, 0, part.length, to, at)
-
-export function encodeEntry(key: Uint8Array, value: Uint8Array): Buffer {
-  const entry = newPage(entryBytes(key, value))
-  writeEntry(entry, 0, key, value)
-  return entry
-}
-
-const link = Buffer.alloc(linkBytes)
-
-/** An entry of an inner page. */
-export function encodeLink(key: Uint8Array, child: number, count: number): Buffer {
-  writeU32(link, writeU32(link, 0, child), count)
-  return encodeEntry(key, link)
-}
+/** Begins an entry. Returns where its key goes. */
+export const writeLengths = (page: Uint8Array, at: number, key: number, value: number): number =>
+  writeVarint(page, writeVarint(page, at, key), value)
 
 /** Of the entry of an inner page that ends there. */
 export const childBefore = (page: Uint8Array, end: number): number => u32At(page, end - linkBytes)
 export const countBefore = (page: Uint8Array, end: number): number => u32At(page, end - 4)
-export const setCountBefore = (page: Buffer, end: number, count: number): void => void writeU32(page, end - 4, count)
+export const setCountBefore = (page: Uint8Array, end: number, count: number): void =>
+  void writeU32(page, end - 4, count)
+export const setLinkBefore = (page: Uint8Array, end: number, child: number, count: number): void =>
+  void writeU32(page, writeU32(page, end - linkBytes, child), count)
 
-// Heads
+// Members
 
-export function encodeHead({ attributes, id, nextPage, trees }: Head): Buffer {
-  let length = 1 + varintBytes(attributes.length) + attributes.length + (id ? varintBytes(nextPage) + idBytes : 1)
-  for (const { count, root, leaf, height } of trees)
-    length +=
-      varintBytes(count) +
-      varintBytes(root) +
-      (root === 0 ? varintBytes(leaf.length) + leaf.length : varintBytes(height) + 8)
-  const bytes = newPage(length)
+export const hashBytes = 4
+export const scoreBytes = 8
+
+const signBit = 1 << 31
+const double = new DataView(new ArrayBuffer(scoreBytes))
+
+/** The bytes have the order of the numbers. -0 becomes 0. */
+export function writeScore(view: DataView, at: number, score: number): void {
+  double.setFloat64(0, score + 0)
+  const flipped = double.getInt32(0) >> 31
+  view.setInt32(at, double.getInt32(0) ^ (flipped | signBit))
+  view.setInt32(at + 4, double.getInt32(4) ^ flipped)
+}
+
+export function scoreAt(view: DataView, at: number): number {
+  const flipped = ~view.getInt32(at) >> 31
+  double.setInt32(4, view.getInt32(at) ^ (flipped | signBit), true)
+  double.setInt32(0, view.getInt32(at + 4) ^ flipped, true)
+  return double.getFloat64(0, true)
+}
+
+// Heads. These functions return where their part ends.
+
+/** Besides its attributes and leaves. */
+export const headBytesMax = 80
+
+/** All before the trees. The id begins at `id[idStart]`. */
+export function writeHeadStart(
+  bytes: Uint8Array,
+  attributes: Uint8Array,
+  attributesLength: number,
+  nextPage: number,
+  id: Uint8Array,
+  idStart: number,
+): number {
   bytes[0] = format
-  let at = append(attributes, bytes, writeVarint(bytes, 1, attributes.length))
-  at = id === undefined ? writeVarint(bytes, at, 0) : append(id, bytes, writeVarint(bytes, at, nextPage))
-  for (const { count, root, leaf, height, lackingFirst, lackingLast } of trees) {
-    at = writeVarint(bytes, writeVarint(bytes, at, count), root)
-    if (root === 0) at = append(leaf, bytes, writeVarint(bytes, at, leaf.length))
-    else at = writeU32(bytes, writeU32(bytes, writeVarint(bytes, at, height), lackingFirst), lackingLast)
+  const attributesEnd = copyBytes(attributes, 0, attributesLength, bytes, writeVarint(bytes, 1, attributesLength))
+  const at = writeVarint(bytes, attributesEnd, nextPage)
+  return nextPage === 0 ? at : copyBytes(id, idStart, idStart + idBytes, bytes, at)
+}
+
+/** Without the bytes of its leaf, which follow. */
+export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leafLength: number): number {
+  const { count, root, height, lackingFirst, lackingLast } = tree
+  const at = writeVarint(bytes, writeVarint(bytes, start, count), Math.max(0, root))
+  if (root <= 0) return writeVarint(bytes, at, leafLength)
+  return writeU32(bytes, writeU32(bytes, writeVarint(bytes, at, height), lackingFirst), lackingLast)
+}
+
+/** What `readHeadStart` and `readTree` have found last. A leaf ends with its tree. */
+export const headParts = { attributesStart: 0, attributesEnd: 0, nextPage: 0, idStart: 0, leafStart: 0 }
+
+export function readHeadStart(bytes: Uint8Array, start: number, end: number): number {
+  if (start === end || bytes[start] !== format)
+    throw damagedCollection(`its head has the format ${bytes[start]}, and this release knows ${format}`)
+  headParts.attributesStart = skipBytes(readVarint(bytes, start + 1), end)
+  headParts.attributesEnd = varintEnd
+  headParts.nextPage = readVarint(bytes, varintEnd)
+  headParts.idStart = skipBytes(headParts.nextPage === 0 ? 0 : idBytes, end)
+  return varintEnd
+}
+
+/** Where the id begins. -1: the head has none, or is damaged. */
+export function idInHead(head: Uint8Array): number {
+  try {
+    readHeadStart(head, 0, head.length)
+  } catch {
+    return -1
   }
-  return bytes
+  return headParts.nextPage === 0 ? -1 : headParts.idStart
+}
+
+/** Into a root that is empty. */
+export function readTree(bytes: Uint8Array, start: number, end: number, tree: TreeRoot): number {
+  tree.count = readVarint(bytes, start)
+  tree.root = readVarint(bytes, varintEnd)
+  if (tree.root === 0) headParts.leafStart = skipBytes(readVarint(bytes, varintEnd), end)
+  else {
+    tree.height = readVarint(bytes, varintEnd)
+    const at = skipBytes(8, end)
+    tree.lackingFirst = u32At(bytes, at) | 0
+    tree.lackingLast = u32At(bytes, at + 4) | 0
+  }
+  return varintEnd
 }
 
 /** The result has copies. */
 export function decodeHead(bytes: Uint8Array, start = 0, end = bytes.length): Head {
-  if (start === end || bytes[start] !== format)
-    throw damagedCollection(`its head has the format ${bytes[start]}, and this release knows ${format}`)
-  const attributes = takeBytes(bytes, readVarint(bytes, start + 1), end)
-  const nextPage = readVarint(bytes, varintEnd)
-  const head: Head = {
-    attributes,
-    id: nextPage === 0 ? undefined : takeBytes(bytes, idBytes, end),
-    nextPage,
-    trees: [],
+  let at = readHeadStart(bytes, start, end)
+  const { attributesStart, attributesEnd, nextPage, idStart } = headParts
+  const id = nextPage === 0 ? undefined : copyOf(bytes, idStart, at)
+  const trees: TreeHead[] = []
+  while (at < end) {
+    const tree = emptyRoot(0)
+    at = readTree(bytes, at, end, tree)
+    trees.push({ ...tree, leaf: tree.root === 0 ? copyOf(bytes, headParts.leafStart, at) : noPage })
   }
-  while (varintEnd < end) {
-    const tree = emptyTree()
-    tree.count = readVarint(bytes, varintEnd)
-    tree.root = readVarint(bytes, varintEnd)
-    if (tree.root === 0) tree.leaf = takeBytes(bytes, readVarint(bytes, varintEnd), end)
-    else {
-      tree.height = readVarint(bytes, varintEnd)
-      const at = skipBytes(8, end)
-      tree.lackingFirst = u32At(bytes, at) | 0
-      tree.lackingLast = u32At(bytes, at + 4) | 0
-    }
-    head.trees.push(tree)
-  }
-  return head
+  return { attributes: copyOf(bytes, attributesStart, attributesEnd), id, nextPage, trees }
 }
 
 /** Moves `varintEnd` over so many bytes of a head, and returns where they begin. */
@@ -227,19 +263,25 @@ function skipBytes(length: number, end: number): number {
   return varintEnd - length
 }
 
-const takeBytes = (bytes: Uint8Array, length: number, end: number): Buffer =>
-  copyOf(bytes, skipBytes(length, end), varintEnd)
-
 // Keys of hidden records
 
 /** Of the key of an owner record, and of the prefix of the pages of a collection. */
 export const ownerKeyBytes: number = hiddenPrefixBytes + slotMarkBytes + idBytes
 const pagePrefix = hiddenPrefix(hiddenSpace.page)
 
-/** What the keys of its pages begin with, and then so many spare bytes. `key`: of the collection. */
-export function pagesPrefix(key: Uint8Array, id: Uint8Array, spareBytes = 0): Buffer {
-  const prefix = newPage(ownerKeyBytes + spareBytes)
-  append(id, prefix, writeSlotMark(prefix, append(pagePrefix, prefix, 0), slotMark(slotOfKey(key, 0, key.length))))
+/** Where such a key has the id. */
+export const idAt: number = ownerKeyBytes - idBytes
+
+/** Writes the part of a page's key that comes before the id. `key`: of the collection. */
+export function writePagesSlot(prefix: Uint8Array, key: Uint8Array): void {
+  writeSlotMark(prefix, copyBytes(pagePrefix, 0, hiddenPrefixBytes, prefix, 0), slotMark(slotOfKey(key, 0, key.length)))
+}
+
+/** What the keys of its pages begin with. */
+export function pagesPrefix(key: Uint8Array, id: Uint8Array): Buffer {
+  const prefix = newPage(ownerKeyBytes)
+  writePagesSlot(prefix, key)
+  prefix.set(id, idAt)
   return prefix
 }
 

@@ -1,21 +1,28 @@
-import { hiddenSpace } from '../../hidden-key-format.js'
-import { kindOf } from '../../spaces.js'
-import type { BorrowedRecord, Store } from '../../store.js'
+import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
+import { versionOf } from '../../bytes/hybrid-time.js'
+import type { BorrowedRecord } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
 import {
   copyOf,
   damagedCollection,
-  decodeHead,
-  emptyTree,
-  encodeHead,
-  type Head,
-  inSpace,
-  noPage,
-  pageNumberBytesMax,
+  emptyRoot,
+  headBytesMax,
+  headParts,
+  idAt,
   pagesPrefix,
-  writePageNumber,
+  readHeadStart,
+  readTree,
+  type TreeRoot,
+  writeHeadStart,
+  writeTree,
 } from './collection-format.js'
-import { type PageSlice, type Pages, Tree } from './tree.js'
+import type { CollectionPlace } from './collection-place.js'
+import { leafInHead, Pages } from './pages.js'
+import { Scratch } from './scratch.js'
+import { awaitSubtrees } from './subtrees.js'
+import { Tree } from './tree.js'
+
+export type { CollectionPlace, CollectionRecords } from './collection-place.js'
 
 /** For each type: whether its trees are counted. */
 const treesOf = {
@@ -35,145 +42,136 @@ export const collectionTypeOf = (tag: number): CollectionType | undefined => typ
 
 export const defaultPageBytes = 1024
 
-/** A store, or what a command sees of it. */
-export type CollectionRecords = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
+/** So many removed pages are always deleted at once. */
+const deletedPagesMax = 256
+/** To spare the deletion of a page, so many bytes may be written again, up to the most. */
+const movedBytesPerPage = 512
+const movedBytesMax = 4 << 20
 
-/** Where collections are. All that a command does with them must be inside one `atomic`. */
-export interface CollectionPlace {
-  /** Has the heads. It may add a prefix to their keys. */
-  readonly heads: CollectionRecords
-  /** Has the pages and the owner records, under their own keys. */
-  readonly hidden: CollectionRecords
-  /** The key of a head, as `hidden` would have it. */
-  storedKey(key: Uint8Array): Uint8Array
-  /** Returns 8 random bytes. */
-  newId(): Buffer
-  readonly pageBytes: number
-  /** Is called for each page that is read or written. It may throw, to end a command that takes too long. */
-  onPage?(): void
-}
+const encoded = new Scratch()
 
-interface KnownPage {
-  readonly page: number
-  /** Empty: it is removed. */
-  bytes: Buffer
-  isChanged: boolean
-}
-
-/** A command that looks at more pages probably looks at the same ones again, so it keeps copies. */
-const peeksMax = 16
-
-/** The trees under one key, for one command. Changes stay in memory until `save`. docs/engine/collections.md */
-export class Collection implements Pages {
-  readonly key: Uint8Array
+/** The trees under one key. Changes stay in memory until `save`. docs/engine/collections.md */
+export class Collection {
   readonly type: CollectionType
+  readonly tag: number
   readonly trees: readonly Tree[]
+  key: Uint8Array = noBytes
   /** 0: never. */
-  expiresAt: number
+  expiresAt = 0
   /** Whether its key has a record. */
-  exists: boolean
-  readonly #place: CollectionPlace
-  readonly #head: Head
-  /** Whether its owner record is in the store. */
-  #isOwned: boolean
-  /** Of the page that was used last. */
-  #pageKey: Buffer | undefined
-  #known: Map<number, KnownPage> | undefined
-  #changed: KnownPage[] = []
-  #peeks = 0
+  exists = false
+  /** Its first `attributesLength` bytes are the `attributes`. */
+  attributeBytes: Uint8Array = new Uint8Array(40)
+  attributesLength = 0
+  readonly #pages: Pages
+  readonly #roots: readonly TreeRoot[]
 
   /** `record`: its head, which must be of this type. Without one it is empty. `key` must stay as it is. */
   constructor(place: CollectionPlace, key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined) {
-    const head = record && decodeHead(record.bytes, record.valueStart, record.valueEnd)
-    if (head !== undefined && head.trees.length !== treesOf[type].length)
-      throw damagedCollection('its head lacks a tree')
     this.type = type
-    this.expiresAt = record?.expiresAt ?? 0
-    this.exists = record !== undefined
-    this.#place = place
+    this.tag = valueTag[type]
+    this.#pages = new Pages(place, () => this.#pages.place.storedKey(this.key))
+    this.#roots = treesOf[type].map((_, i) => emptyRoot(leafInHead(i)))
+    this.trees = this.#roots.map((root, i) => new Tree(root, this.#pages, treesOf[type][i]!))
+    this.open(place, key, record)
+  }
+
+  /** Uses a closed one again, for a place with the same cache. */
+  open(place: CollectionPlace, key: Uint8Array, record: BorrowedRecord | undefined): void {
+    this.#pages.place = place
     this.key = key
-    this.#head = head ?? { attributes: noPage, id: undefined, nextPage: 0, trees: treesOf[type].map(emptyTree) }
-    this.#isOwned = this.#head.id !== undefined
-    this.trees = this.#head.trees.map((tree, i) => new Tree(tree, this, treesOf[type][i]!))
+    this.exists = record !== undefined
+    this.expiresAt = record === undefined ? 0 : record.expiresAt
+    if (record !== undefined) this.#readHead(record)
+  }
+
+  #readHead(record: BorrowedRecord): void {
+    const { bytes, valueEnd } = record
+    const pages = this.#pages
+    let at = readHeadStart(bytes, record.valueStart, valueEnd)
+    this.#setAttributes(bytes, headParts.attributesStart, headParts.attributesEnd)
+    if (headParts.nextPage !== 0) pages.open(headParts.nextPage, bytes, headParts.idStart, versionOf(record))
+    for (let i = 0; i < this.#roots.length; i++) {
+      const root = this.#roots[i]!
+      if (at === valueEnd) throw damagedCollection('its head lacks a tree')
+      at = readTree(bytes, at, valueEnd, root)
+      if (root.root === 0) {
+        root.root = leafInHead(i)
+        pages.openLeaf(root.root, bytes, headParts.leafStart, at)
+      } else if (pages.nextPage === 0) throw damagedCollection('its head has pages and no id')
+    }
+    if (at !== valueEnd) throw damagedCollection('its head has too many trees')
+  }
+
+  /** Gives its memory back to the cache. What was not saved is lost, and it is empty. */
+  close(): void {
+    this.#pages.close()
+    this.attributesLength = 0
+    for (let i = 0; i < this.trees.length; i++) this.trees[i]!.cursor.clear()
+  }
+
+  get place(): CollectionPlace {
+    return this.#pages.place
+  }
+
+  /** It must show the same records, and have the same cache. */
+  set place(place: CollectionPlace) {
+    this.#pages.place = place
   }
 
   /** Its members. */
   get size(): number {
-    return this.#head.trees[0]!.count
+    return this.#roots[0]!.count
   }
 
   /** What its type keeps in the head. Empty at first. */
   get attributes(): Buffer {
-    return this.#head.attributes
+    return copyOf(this.attributeBytes, 0, this.attributesLength)
   }
 
   set attributes(attributes: Buffer) {
-    this.#head.attributes = attributes
+    this.#setAttributes(attributes, 0, attributes.length)
+  }
+
+  #setAttributes(source: Uint8Array, start: number, end: number): void {
+    if (end - start > this.attributeBytes.length) this.attributeBytes = new Uint8Array(end - start)
+    this.attributesLength = copyBytes(source, start, end, this.attributeBytes, 0)
   }
 
   /** What the keys of its pages begin with. `undefined`: it is small, and has no hidden record. */
   get pagesPrefix(): Buffer | undefined {
-    const { id } = this.#head
-    return id && pagesPrefix(this.#place.storedKey(this.key), id)
+    return this.#pages.nextPage === 0 ? undefined : this.#pages.prefix
   }
 
-  get #keyRoom(): Buffer {
-    this.#pageKey ??= pagesPrefix(this.#place.storedKey(this.key), this.#head.id!, pageNumberBytesMax)
-    return this.#pageKey
-  }
-
-  // Pages
+  // Pages by their numbers
 
   get pageBytes(): number {
-    return this.#place.pageBytes
+    return this.#pages.pageBytes
   }
 
-  #borrow(page: number): BorrowedRecord {
-    this.#place.onPage?.()
-    const key = this.#keyRoom
-    const record = this.#place.hidden.borrow(key, 0, writePageNumber(key, page))
-    if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${page} is missing`)
-    return record
-  }
-
-  peek(page: number): PageSlice {
-    if (this.#known?.has(page) !== true && ++this.#peeks <= peeksMax) return this.#borrow(page)
-    const bytes = this.read(page)
-    return { bytes, valueStart: 0, valueEnd: bytes.length }
+  /** Without a copy. Valid until the next call. */
+  peek(page: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
+    return this.#pages.peek(page)
   }
 
   read(page: number): Buffer {
-    const known = this.#known?.get(page)
-    if (known !== undefined) return known.bytes
-    const { bytes, valueStart, valueEnd } = this.#borrow(page)
-    return this.#keep(page, copyOf(bytes, valueStart, valueEnd)).bytes
-  }
-
-  #keep(page: number, bytes: Buffer): KnownPage {
-    const known = { page, bytes, isChanged: false }
-    this.#known ??= new Map()
-    this.#known.set(page, known)
-    return known
+    return this.#pages.copyOf(page)
   }
 
   write(page: number, bytes: Buffer): void {
-    const known = this.#known?.get(page) ?? this.#keep(page, bytes)
-    known.bytes = bytes
-    if (!known.isChanged) this.#changed.push(known)
-    known.isChanged = true
+    for (const { cursor } of this.trees) cursor.reset()
+    if (bytes.length === 0) this.remove(page)
+    else this.#pages.set(page, bytes)
   }
 
   add(bytes: Buffer): number {
-    const head = this.#head
-    head.id ??= this.#place.newId()
-    const page = Math.max(1, head.nextPage)
-    head.nextPage = page + 1
+    const page = this.#pages.add()
     this.write(page, bytes)
     return page
   }
 
   remove(page: number): void {
-    this.write(page, noPage)
+    this.#pages.remove(page)
   }
 
   *pageNumbers(): Generator<number, undefined> {
@@ -184,43 +182,51 @@ export class Collection implements Pages {
 
   /** Writes the head, and each changed page once. A collection without members is deleted, unless it is a stream. */
   save(): void {
-    const head = this.#head
+    const pages = this.#pages
     const isGone = this.size === 0 && this.type !== 'stream'
-    if (head.id !== undefined) {
+    if (pages.nextPage !== 0) {
       // The head is written with each change, so it stays short.
-      for (const tree of head.trees)
-        if (tree.leaf.length > 0) Object.assign(tree, { root: this.add(tree.leaf), leaf: noPage })
-      this.#saveHidden(!isGone)
+      for (let i = 0; i < this.trees.length; i++) if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.leaveHead()
+      pages.write(!isGone)
     }
-    if (isGone) {
-      if (this.exists) this.#place.heads.deleteFrom(this.key, 0, this.key.length)
-      this.#forgetId()
-    } else put(this.#place.heads, this.key, encodeHead(head), this.expiresAt, valueTag[this.type])
+    if (!isGone) this.#writeHead()
+    else {
+      if (this.exists) pages.place.heads.deleteFrom(this.key, 0, this.key.length)
+      pages.close()
+    }
     this.exists = !isGone
   }
 
-  #saveHidden(isOwned: boolean): void {
-    const place = this.#place
-    const key = this.#keyRoom
-    for (const known of this.#changed) {
-      place.onPage?.()
-      const { page, bytes } = known
-      const keyEnd = writePageNumber(key, page)
-      if (bytes.length === 0) place.hidden.deleteFrom(key, 0, keyEnd)
-      else place.hidden.putFrom(key, 0, keyEnd, bytes, 0, bytes.length, 0, valueTag.page, 0)
-      known.isChanged = false
+  #writeHead(): void {
+    const { key, trees, attributesLength } = this
+    const pages = this.#pages
+    const bytes = encoded.withRoom(headBytesMax + attributesLength + trees[0]!.headBytes + (trees[1]?.headBytes ?? 0))
+    let at = writeHeadStart(bytes, this.attributeBytes, attributesLength, pages.nextPage, pages.key, idAt)
+    for (let i = 0; i < trees.length; i++) {
+      const length = trees[i]!.headBytes
+      const leaf = pages.find(leafInHead(i))
+      at = encoded.copyViewed(pages.memory, leaf, leaf + length, writeTree(bytes, at, this.#roots[i]!, length))
     }
-    this.#changed = []
-    if (isOwned === this.#isOwned) return
-    const ownerKey = inSpace(key, hiddenSpace.owner)
-    if (isOwned) put(place.hidden, ownerKey, place.storedKey(this.key), 0, valueTag.page)
-    else place.hidden.deleteFrom(ownerKey, 0, ownerKey.length)
-    this.#isOwned = isOwned
+    const version = pages.place.heads.putFrom(key, 0, key.length, bytes, 0, at, this.expiresAt, this.tag, 0)
+    if (pages.nextPage !== 0) pages.label(version)
   }
 
-  #forgetId(): void {
-    this.#head.id = this.#pageKey = this.#known = undefined
-    this.#head.nextPage = 0
+  /**
+   * After a change that has removed most of its pages, it is cheaper to write the others under a new id than to delete these.
+   * True: `save` will do so, and leave the old id to the collector. Not without `batches`: a transaction would have to fetch the pages.
+   */
+  leaveRemovedPages(): boolean {
+    const pages = this.#pages
+    if (pages.removed.length <= deletedPagesMax || pages.place.batches === undefined) return false
+    const kept: number[] = []
+    let left = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)
+    const isUnchanged = (number: number) => pages.find(number) === 0 || !pages.memory.isHeld(pages.find(number))
+    for (const number of this.pageNumbers())
+      if (isUnchanged(number) && kept.push(number) * pages.pageBytes > left) return false
+    awaitSubtrees(pages, kept, 0, 0)
+    for (let i = 0; i < kept.length && left >= 0; i++) left -= pages.memory.lengthOf(pages.at(kept[i]!))
+    if (left >= 0) pages.moveOut(kept)
+    return left >= 0
   }
 
   /**
@@ -228,10 +234,10 @@ export class Collection implements Pages {
    * False: they are left to the collector.
    */
   deletePages(): boolean {
-    if (this.#head.trees.some(({ height }) => height > 1)) return false
-    if (this.#head.id === undefined) return true
+    if (this.#pages.nextPage === 0) return true
+    if (this.#roots.some(({ height }) => height > 1)) return false
     for (const page of [...this.pageNumbers()]) this.remove(page)
-    this.#saveHidden(false)
+    this.#pages.write(false)
     return true
   }
 
@@ -240,15 +246,35 @@ export class Collection implements Pages {
    * change their owner, and the result is true: then only delete the old head. Otherwise all pages are copied.
    */
   writeTo(place: CollectionPlace, key: Uint8Array, givesPages: boolean): boolean {
+    const pages = this.#pages
     const other = new Collection(place, key, this.type, undefined)
-    const { attributes, id, nextPage, trees } = this.#head
-    const isGiven = givesPages && id !== undefined && pagesPrefix(place.storedKey(key), id).equals(this.pagesPrefix!)
-    other.expiresAt = this.expiresAt
-    Object.assign(other.#head, { attributes, id: isGiven ? id : id && place.newId(), nextPage })
-    for (const [i, tree] of trees.entries()) Object.assign(other.#head.trees[i]!, tree)
-    if (!isGiven) for (const page of this.pageNumbers()) other.write(page, this.read(page))
-    other.save()
+    const prefix = this.pagesPrefix
+    const isGiven = givesPages && prefix?.equals(pagesPrefix(place.storedKey(key), prefix.subarray(idAt))) === true
+    try {
+      other.expiresAt = this.expiresAt
+      other.attributes = this.attributes
+      if (prefix !== undefined) other.#pages.begin(isGiven ? prefix.subarray(idAt) : place.newId(), pages.nextPage)
+      for (const [i, root] of this.#roots.entries()) {
+        Object.assign(other.#roots[i]!, root)
+        if (root.root < 0) other.#pages.set(root.root, pages.copyOf(root.root))
+        else if (!isGiven) awaitSubtrees(pages, [root.root], root.height, 0)
+      }
+      if (!isGiven) for (const number of this.pageNumbers()) this.#copyPage(number, other.#pages)
+      other.save()
+    } finally {
+      other.close()
+    }
     return isGiven
+  }
+
+  #copyPage(number: number, target: Pages): void {
+    const { bytes, valueStart, valueEnd } = this.#pages.peek(number)
+    if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)
+    else {
+      // A write may change what was borrowed.
+      const copy = encoded.withRoom(valueEnd - valueStart)
+      target.put(number, copy, 0, copyBytes(bytes, valueStart, valueEnd, copy, 0))
+    }
   }
 
   /** Reads all pages, and throws if one is missing or a count is wrong. */
@@ -256,8 +282,4 @@ export class Collection implements Pages {
     for (const tree of this.trees) tree.check()
     if (this.type === 'zset' && this.trees[1]!.count !== this.size) throw damagedCollection('its trees differ')
   }
-}
-
-function put(records: CollectionRecords, key: Uint8Array, value: Uint8Array, expiresAt: number, tag: number): void {
-  records.putFrom(key, 0, key.length, value, 0, value.length, expiresAt, tag, 0)
 }

@@ -8,7 +8,7 @@ import { rounds } from '../../testing/rounds.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
 import { Collection, type CollectionType } from './collection.js'
 import { noPage } from './collection-format.js'
-import { SortedMembers } from './members.js'
+import { SortedMembers } from './sorted-members.js'
 import { damagedCollections } from './stored-collections.js'
 
 const backends = {

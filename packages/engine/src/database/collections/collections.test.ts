@@ -3,7 +3,8 @@ import { hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
 import { MemoryStore } from '../../memory-store.js'
 import { rounds, SeededRandom } from '../../testing/index.js'
 import { Collection, type CollectionPlace, type CollectionType } from './collection.js'
-import { Fields, Members, SortedMembers } from './members.js'
+import { Fields, Members } from './members.js'
+import { SortedMembers } from './sorted-members.js'
 
 const none = Buffer.alloc(0)
 

@@ -1,49 +1,41 @@
 import { countBefore, entryParts, readEntry } from './collection-format.js'
 
-/* Where a page that is too long is cut. */
+/* Where a page that is too long is cut. A page, or a part of one, is `bytes` from `start` to `end`. */
 
 /** `first`, `last`: the page has grown at that end of its tree. Then the old entries stay together. */
 export type Growth = 'first' | 'last' | 'inside'
 
-/** Where the entries begin, and the end of the page. */
-export function boundsOf(page: Buffer): number[] {
+/** Where the entries begin, and where the last one ends, counted from `start`. */
+export function boundsOf(bytes: Uint8Array, start: number, end: number): number[] {
   const bounds = [0]
-  for (let at = 0; at < page.length; bounds.push(at)) at = readEntry(page, at)
+  for (let at = start; at < end; bounds.push(at - start)) at = readEntry(bytes, at)
   return bounds
 }
 
-/** Where it begins. */
-export function lastEntryOf(page: Buffer): number {
-  let last = 0
-  for (let at = 0; at < page.length; at = readEntry(page, at)) last = at
+/** Where the last entry begins. */
+export function entryBefore(bytes: Uint8Array, start: number, end: number): number {
+  let last = start
+  for (let at = start; at < end; at = readEntry(bytes, at)) last = at
   return last
 }
 
-/** An entry that is longer than `pageBytes` gets a leaf of its own. */
-export function splitLeaf(page: Buffer, pageBytes: number, growth: Growth): Buffer[] {
-  const bounds = boundsOf(page)
-  const pieces: Buffer[] = []
-  const add = (from: number, to: number): void => {
-    if (to - from < 2 || bounds[to]! - bounds[from]! <= pageBytes) {
-      if (to > from) pieces.push(page.subarray(bounds[from], bounds[to]))
-      return
-    }
-    const isWhole = from === 0 && to === bounds.length - 1
-    const cut = cutOf(bounds, from, to, 1, isWhole ? growth : 'inside')
-    add(from, cut)
-    add(cut, to)
-  }
-  add(0, bounds.length - 1)
-  return pieces
+/** The members in a page or below it. */
+export function membersOf(bytes: Uint8Array, start: number, end: number, isLeaf: boolean): number {
+  let count = 0
+  for (let at = start; at < end; count += isLeaf ? 1 : countBefore(bytes, at)) at = readEntry(bytes, at)
+  return count
+}
+
+/** The last cut first. An entry that is longer than `pageBytes` gets a leaf of its own. */
+export function leafCuts(bounds: readonly number[], pageBytes: number, from = 0, to = bounds.length - 1): number[] {
+  if (to - from < 2 || bounds[to]! - bounds[from]! <= pageBytes) return []
+  const cut = cutOf(bounds, from, to, 1, 'inside')
+  return [...leafCuts(bounds, pageBytes, cut, to), bounds[cut]!, ...leafCuts(bounds, pageBytes, from, cut)]
 }
 
 /** Each piece has two children or more, so a tree with long keys stays low too. */
-export function splitInner(page: Buffer, growth: Growth): Buffer[] {
-  const bounds = boundsOf(page)
-  if (bounds.length <= 4) return [page]
-  const cut = bounds[cutOf(bounds, 0, bounds.length - 1, 2, growth)]
-  return [page.subarray(0, cut), page.subarray(cut)]
-}
+export const innerCuts = (bounds: readonly number[], growth: Growth): number[] =>
+  bounds.length <= 4 ? [] : [bounds[cutOf(bounds, 0, bounds.length - 1, 2, growth)]!]
 
 /** Before which entry, with at least `least` on each side. */
 function cutOf(bounds: readonly number[], from: number, to: number, least: number, growth: Growth): number {
@@ -54,23 +46,12 @@ function cutOf(bounds: readonly number[], from: number, to: number, least: numbe
   return cut
 }
 
-/** The members in a page or below it. */
-export function membersOf(page: Buffer, isLeaf: boolean): number {
-  let count = 0
-  for (let at = 0; at < page.length; count += isLeaf ? 1 : countBefore(page, at)) at = readEntry(page, at)
-  return count
-}
-
-export function firstKeyOf(page: Buffer): Buffer {
-  readEntry(page, 0)
-  return page.subarray(entryParts.keyStart, entryParts.keyEnd)
-}
-
-/** The shortest key that is above those of one leaf, and not above those of the next. */
-export function separatorOf(before: Buffer, after: Buffer): Buffer {
-  const last = firstKeyOf(before.subarray(lastEntryOf(before)))
-  const first = firstKeyOf(after)
+/** How many bytes of the key of the entry at `after` are enough to be above the key of the entry at `before`. */
+export function separatorBytes(bytes: Uint8Array, before: number, after: number): number {
+  readEntry(bytes, before)
+  const { keyStart, keyEnd } = entryParts
+  readEntry(bytes, after)
   let same = 0
-  while (same < last.length && last[same] === first[same]) same++
-  return first.subarray(0, same + 1)
+  while (keyStart + same < keyEnd && bytes[keyStart + same] === bytes[entryParts.keyStart + same]) same++
+  return Math.min(same + 1, entryParts.keyEnd - entryParts.keyStart)
 }

@@ -1,6 +1,7 @@
 import { copyBytes } from '../../bytes/copy-bytes.js'
 import type { Collection } from './collection.js'
-import { entryBytes, entryParts, newPage, readEntry, writeEntry } from './collection-format.js'
+import { entryBytes, entryParts, newPage, readEntry, writeLengths } from './collection-format.js'
+import { Scratch } from './scratch.js'
 import type { Tree, TreeEntry } from './tree.js'
 
 /* docs/engine/collections.md#streams */
@@ -13,6 +14,12 @@ export const streamIdMax: StreamId = 2n ** 128n - 1n
 export const streamIdText = (id: StreamId): string => `${id >> 64n}-${id & sequenceMax}`
 
 const idBytes = 16
+/** In the attributes, which begin with the last id. */
+const deletedIdAt = idBytes
+const addedAt = 2 * idBytes
+const attributesLength = addedAt + 8
+
+const pairs = new Scratch()
 
 /** The methods of `Buffer` for such numbers take several times as long. */
 const idView = new DataView(new ArrayBuffer(idBytes))
@@ -30,7 +37,7 @@ export function encodeStreamId(id: StreamId): Buffer {
   return bytes
 }
 
-export function decodeStreamId(bytes: Buffer, at = 0): StreamId {
+export function decodeStreamId(bytes: Uint8Array, at = 0): StreamId {
   copyBytes(bytes, at, at + idBytes, idRoom, 0)
   return (idView.getBigUint64(0) << 64n) | idView.getBigUint64(8)
 }
@@ -59,30 +66,45 @@ function entryOf({ key, value }: TreeEntry): StreamEntry {
 /** The entries of a stream. Call `store` after a change, and then save the collection. */
 export class Stream {
   readonly collection: Collection
-  /** The highest id that it has ever had. */
-  lastId: StreamId = 0n
-  /** The highest one that `delete` has removed. */
-  deletedId: StreamId = 0n
-  /** How many entries it has ever had. */
-  added = 0
   readonly #tree: Tree
 
   constructor(collection: Collection) {
-    const { attributes, trees } = collection
     this.collection = collection
-    this.#tree = trees[0]!
-    if (attributes.length === 0) return
-    this.lastId = decodeStreamId(attributes)
-    this.deletedId = decodeStreamId(attributes, idBytes)
-    this.added = attributes.readDoubleLE(2 * idBytes)
+    this.#tree = collection.trees[0]!
+    if (collection.attributesLength === 0) collection.attributeBytes.fill(0)
+  }
+
+  /** The highest id that it has ever had. Its bytes are the first of the attributes. */
+  get lastId(): StreamId {
+    return decodeStreamId(this.collection.attributeBytes)
+  }
+
+  set lastId(id: StreamId) {
+    writeStreamId(this.collection.attributeBytes, 0, id)
+  }
+
+  /** The highest one that `delete` has removed. */
+  get deletedId(): StreamId {
+    return decodeStreamId(this.collection.attributeBytes, deletedIdAt)
+  }
+
+  set deletedId(id: StreamId) {
+    writeStreamId(this.collection.attributeBytes, deletedIdAt, id)
+  }
+
+  /** How many entries it has ever had. */
+  get added(): number {
+    copyBytes(this.collection.attributeBytes, addedAt, attributesLength, idRoom, 0)
+    return idView.getFloat64(0, true)
+  }
+
+  set added(count: number) {
+    idView.setFloat64(0, count, true)
+    copyBytes(idRoom, 0, 8, this.collection.attributeBytes, addedAt)
   }
 
   store(): void {
-    const attributes = newPage(2 * idBytes + 8)
-    writeStreamId(attributes, 0, this.lastId)
-    writeStreamId(attributes, idBytes, this.deletedId)
-    attributes.writeDoubleLE(this.added, 2 * idBytes)
-    this.collection.attributes = attributes
+    this.collection.attributesLength = attributesLength
   }
 
   get size(): number {
@@ -96,12 +118,24 @@ export class Stream {
 
   /** The id must be above `lastId`. */
   add(id: StreamId, fields: readonly Uint8Array[]): void {
+    let end = 0
+    const bounds = fields.flatMap(({ length }) => [end, (end += length)])
+    this.addFrom(encodeStreamId(id), Buffer.concat(fields), Int32Array.from(bounds), 0, fields.length)
+  }
+
+  /** The same with an encoded id, and the fields from `first` to before `end`. Field `i` is `source[bounds[2 * i], bounds[2 * i + 1])`. */
+  addFrom(id: Uint8Array, source: Uint8Array, bounds: Int32Array, first: number, end: number): void {
     let length = 0
-    for (let i = 0; i < fields.length; i += 2) length += entryBytes(fields[i]!, fields[i + 1]!)
-    const pairs = newPage(length)
-    for (let i = 0, at = 0; i < fields.length; i += 2) at = writeEntry(pairs, at, fields[i]!, fields[i + 1]!)
-    this.#tree.insertAt(this.size, encodeStreamId(id), pairs)
-    this.lastId = id
+    for (let i = 2 * first; i < 2 * end; i += 4)
+      length += entryBytes(bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
+    const bytes = pairs.withRoom(length)
+    for (let i = 2 * first, at = 0; i < 2 * end; i += 4) {
+      at = writeLengths(bytes, at, bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
+      at = copyBytes(source, bounds[i]!, bounds[i + 1]!, bytes, at)
+      at = copyBytes(source, bounds[i + 2]!, bounds[i + 3]!, bytes, at)
+    }
+    this.#tree.append(id, 0, idBytes, bytes, 0, length)
+    copyBytes(id, 0, idBytes, this.collection.attributeBytes, 0)
     this.added++
   }
 
@@ -137,13 +171,20 @@ export class Stream {
     limit: number,
     isBack = false,
   ): { count: number; entries: Iterable<StreamEntry> } {
-    const from = first === 0n ? 0 : this.rankOf(first)
-    const to = this.rankOf(last + 1n)
-    const count = Math.max(0, Math.min(limit, to - from))
+    const { rank, count } = this.ranks(first, last, limit, isBack)
+    if (count === 0) return { count, entries: [] }
     return {
       count,
-      entries: count === 0 ? [] : firstEntries(isBack ? this.#tree.beforeRank(to) : this.#tree.fromRank(from), count),
+      entries: firstEntries(isBack ? this.#tree.beforeRank(rank + count) : this.#tree.fromRank(rank), count),
     }
+  }
+
+  /** How many entries `range` has, and the lowest of their ranks. */
+  ranks(first: StreamId, last: StreamId, limit: number, isBack = false): { rank: number; count: number } {
+    const to = this.rankOf(last + 1n)
+    const from = first === 0n ? 0 : this.rankOf(first)
+    const count = Math.max(0, Math.min(limit, to - from))
+    return { rank: isBack ? to - count : from, count }
   }
 
   /** Whether `delete` has left a gap at this id or after it. */

@@ -1,0 +1,78 @@
+import {
+  type BorrowedRecord,
+  Collection,
+  type CollectionPlace,
+  type CollectionType,
+  copyBytes,
+  noPage,
+  valueTag,
+} from '@caskade/engine'
+import type { PageCache } from '@caskade/engine/internal'
+
+/** So many closed ones of each type are kept for later commands. */
+const sparesMax = 64
+const sharedKeyBytesMax = 256
+
+/** A collection that a command has opened. The object serves other keys after it is closed. */
+export class OpenCollection extends Collection {
+  database = 0
+  /** Whether the store has its head. In a group, `exists` tells what commands see. */
+  isStored = false
+  /** A command of the group has changed it. */
+  isChanged = false
+  readonly #keyRoom = Buffer.allocUnsafeSlow(sharedKeyBytesMax)
+  /** Views of the room, by their length. */
+  readonly #keys: (Buffer | undefined)[] = new Array(sharedKeyBytesMax + 1).fill(undefined)
+
+  /** It keeps a copy of the key: the arguments of a script's next command take the place of these. */
+  openKey(
+    place: CollectionPlace,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    record: BorrowedRecord | undefined,
+  ): void {
+    const length = end - start
+    if (length <= sharedKeyBytesMax) this.#keys[length] ??= this.#keyRoom.subarray(0, length)
+    const key = length <= sharedKeyBytesMax ? this.#keys[length]! : Buffer.allocUnsafe(length)
+    copyBytes(source, start, end, key, 0)
+    this.isStored = record !== undefined
+    this.isChanged = false
+    this.open(place, key, record)
+  }
+
+  hasKey(source: Uint8Array, start: number, end: number): boolean {
+    const { key } = this
+    if (key.length !== end - start) return false
+    // Keys mostly differ at their end.
+    for (let i = key.length - 1; i >= 0; i--) if (key[i] !== source[start + i]) return false
+    return true
+  }
+}
+
+/** Lends collections to commands, and owns the cache of their pages. */
+export class OpenCollections {
+  readonly cache: PageCache
+  /** By tag. */
+  #spares: OpenCollection[][] = []
+  #lent = 0
+
+  constructor(cache: PageCache) {
+    this.cache = cache
+  }
+
+  /** A closed one. `close` must follow. */
+  take(place: CollectionPlace, type: CollectionType): OpenCollection {
+    const collection = this.#spares[valueTag[type]]?.pop() ?? new OpenCollection(place, noPage, type, undefined)
+    this.#lent++
+    return collection
+  }
+
+  close(collection: OpenCollection): void {
+    collection.close()
+    this.#spares[collection.tag] ??= []
+    const spares = this.#spares[collection.tag]!
+    if (spares.length < sparesMax) spares.push(collection)
+    if (--this.#lent === 0 && this.cache.shrink()) this.#spares = []
+  }
+}

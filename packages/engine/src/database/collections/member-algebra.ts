@@ -1,0 +1,134 @@
+import { compareSlices } from '../../bytes/bytes.js'
+import { hashBytes, scoreAt } from './collection-format.js'
+import type { Tree } from './tree.js'
+import type { TreeCursor } from './tree-cursor.js'
+
+/* Unions, intersections and differences. All sets have their members in the order of the same hash, so these are merges. */
+
+export interface MemberSource {
+  /** That of a set, whose members have the score 1, or the second one of a sorted set. */
+  readonly tree: Tree
+  weight: number
+}
+
+export type Aggregate = (a: number, b: number) => number
+
+/** Gets each member of the result once, in the order of the keys. True: it needs no more. */
+export type VisitMember = (member: TreeCursor, score: number) => boolean
+
+export type SetOperation = (sources: readonly MemberSource[], aggregate: Aggregate, visit: VisitMember) => void
+
+/** A tree that has so many times more members than are looked up in it is searched, not scanned. */
+const searchedRatio = 16
+
+const zeroForNaN = (value: number): number => (Number.isNaN(value) ? 0 : value)
+
+export const aggregates: Readonly<Record<'sum' | 'min' | 'max', Aggregate>> = {
+  sum: (a, b) => zeroForNaN(a + b),
+  min: (a, b) => (Number.isNaN(b) ? a : Math.min(a, b)),
+  max: (a, b) => (Number.isNaN(b) ? a : Math.max(a, b)),
+}
+
+class Reader {
+  readonly cursor: TreeCursor
+  readonly place: number
+  /** Whether the cursor shows a member. */
+  hasMember = false
+  readonly #weight: number
+  readonly #isSearched: boolean
+
+  constructor({ tree, weight }: MemberSource, place: number, lookups = tree.count) {
+    this.cursor = tree.cursorAt(0)
+    this.place = place
+    this.#weight = weight
+    this.#isSearched = tree.count > searchedRatio * lookups
+    this.next()
+  }
+
+  next(): void {
+    this.hasMember = this.cursor.next()
+  }
+
+  get score(): number {
+    const { view, keyEnd, end } = this.cursor
+    return this.#weight * (keyEnd === end ? 1 : scoreAt(view, keyEnd))
+  }
+
+  /** Members must be asked for in their order. */
+  has(member: TreeCursor): boolean {
+    if (this.#isSearched) return this.cursor.seek(member.bytes, member.keyStart, member.keyEnd)
+    for (; this.hasMember; this.next()) {
+      const order = compare(this.cursor, member)
+      if (order >= 0) return order === 0
+    }
+    return false
+  }
+}
+
+function compare(a: TreeCursor, b: TreeCursor): number {
+  const first = a.view.getUint32(a.keyStart)
+  const second = b.view.getUint32(b.keyStart)
+  if (first !== second) return first < second ? -1 : 1
+  return compareSlices(a.bytes, a.keyStart + hashBytes, a.keyEnd, b.bytes, b.keyStart + hashBytes, b.keyEnd)
+}
+
+/** Sums depend on their order, which is this one in Redis. */
+const bySize = (sources: readonly MemberSource[]) => sources.toSorted((a, b) => a.tree.count - b.tree.count)
+
+const compareReaders = (a: Reader, b: Reader): number => compare(a.cursor, b.cursor) || a.place - b.place
+
+/** The child of a place in a heap that comes first. It may lie behind the end. */
+function firstChild(heap: readonly Reader[], parent: number): number {
+  const child = 2 * parent + 1
+  return child + 1 < heap.length && compareReaders(heap[child + 1]!, heap[child]!) < 0 ? child + 1 : child
+}
+
+export const union: SetOperation = (sources, aggregate, visit) => {
+  const readers = bySize(sources).map((source, place) => new Reader(source, place))
+  const heap = readers.filter(({ hasMember }) => hasMember).sort(compareReaders)
+  let score = 0
+  for (let isRepeated = false; heap.length > 0; ) {
+    let reader = heap[0]!
+    let child = firstChild(heap, 0)
+    score = isRepeated ? aggregate(score, zeroForNaN(reader.score)) : zeroForNaN(reader.score)
+    isRepeated = child < heap.length && compare(reader.cursor, heap[child]!.cursor) === 0
+    if (!isRepeated && visit(reader.cursor, score)) return
+    reader.next()
+    if (!reader.hasMember) {
+      reader = heap.pop()!
+      if (heap.length === 0) return
+      child = firstChild(heap, 0)
+    }
+    let at = 0
+    for (; child < heap.length && compareReaders(heap[child]!, reader) < 0; child = firstChild(heap, at)) {
+      heap[at] = heap[child]!
+      at = child
+    }
+    heap[at] = reader
+  }
+}
+
+/** Each member of the first source is looked up in the others. None if it is empty. */
+function readersOf(sources: readonly MemberSource[]): Reader[] {
+  const { count } = sources[0]!.tree
+  return count === 0 ? [] : sources.map((source, place) => new Reader(source, place, count))
+}
+
+export const intersection: SetOperation = (sources, aggregate, visit) => {
+  const [first, ...others] = readersOf(bySize(sources))
+  for (; first?.hasMember === true; first.next()) {
+    let score = zeroForNaN(first.score)
+    let i = 0
+    for (; i < others.length && others[i]!.has(first.cursor); i++) score = aggregate(score, others[i]!.score)
+    if (i === others.length && visit(first.cursor, score)) return
+  }
+}
+
+export const difference: SetOperation = (sources, _, visit) => {
+  const [first, ...others] = readersOf(sources)
+  for (; first?.hasMember === true; first.next()) {
+    let i = 0
+    while (i < others.length && !others[i]!.has(first.cursor)) i++
+    if (i === others.length && visit(first.cursor, first.score)) return
+  }
+}

@@ -1,0 +1,255 @@
+import { viewOf } from '../../bytes/bytes.js'
+import { LimitError } from '../../errors.js'
+import { readEntry } from './collection-format.js'
+
+/*
+ * All pages lie in one array, and a page is the address of its bytes there. So the garbage collector of V8 sees none of them.
+ * The array is a row of blocks. Each has a header of eight words, then a page, then spare room.
+ */
+
+const headerBytes = 32
+// The words of the header, counted from the page.
+const sizeAt = -8
+const lengthAt = -7
+/** 0: it cannot be found. */
+const ownerAt = -6
+const numberAt = -5
+/** In its chain of the hash table. */
+const nextAt = -4
+/** The last round that has used it. 0: the hand has passed it since. */
+const usedAt = -3
+const heldAt = -2
+/** How many entries its index has. 0: it has no index. */
+const indexedAt = -1
+
+/** A page of 1 KiB can grow past its split in such a block. */
+export const usualRoom = 1120
+const sparesMax = 64
+/** For one new page, the hand passes over so many used ones. */
+const chancesMax = 64
+const bytesMin = 8192
+export const pageMemoryBytesMax: number = 2 ** 31 - 64
+
+const blockBytes = (room: number): number => (room + headerBytes + 63) & -64
+
+/**
+ * Memory for pages. A hand goes round it, and gives the place of pages that were not used lately to new ones. A page stays while
+ * it is held, and until the end of the round that has used it. If nothing can go, the memory grows: then `bytes` is another array.
+ */
+export class PageMemory {
+  bytes: Uint8Array
+  view: DataView
+  words: Int32Array
+  /** Of the pages that can be found. */
+  usedBytes = 0
+  evictions = 0
+  hasGrown = false
+  #chains: Int32Array
+  #hand = headerBytes
+  #round = 1
+  /** Added in this round. */
+  #addedBytes = 0
+  /** Free blocks of the usual size, which the processor probably still has. */
+  readonly #spares: number[] = []
+
+  constructor(bytes = 0) {
+    this.bytes = new Uint8Array(Math.max(bytesMin, Math.min(bytes, pageMemoryBytesMax) & -64))
+    this.view = viewOf(this.bytes)
+    this.words = new Int32Array(this.bytes.buffer)
+    this.#chains = chainsFor(this.bytes.length)
+    this.#clear(headerBytes, this.bytes.length)
+  }
+
+  /** The addresses of pages that are not held may be wrong from now on. */
+  endRound(): void {
+    this.#round = (this.#round & 0xfff_ffff) + 1
+    this.#addedBytes = 0
+  }
+
+  /** This round has added so much that a scan should not add its pages. */
+  get isCrowded(): boolean {
+    return this.#addedBytes > this.bytes.length >> 2
+  }
+
+  lengthOf(page: number): number {
+    return this.words[(page >> 2) + lengthAt]!
+  }
+
+  /** It must fit into the room. */
+  setLength(page: number, length: number): void {
+    this.words[(page >> 2) + lengthAt] = length
+    this.words[(page >> 2) + indexedAt] = 0
+  }
+
+  isHeld(page: number): boolean {
+    return this.words[(page >> 2) + heldAt] !== 0
+  }
+
+  setHeld(page: number, isHeld: boolean): void {
+    this.words[(page >> 2) + heldAt] = isHeld ? 1 : 0
+  }
+
+  /** 0: it is not here. */
+  find(owner: number, number: number): number {
+    const { words } = this
+    for (let page = this.#chains[this.#chainOf(owner, number)]!; page !== 0; page = words[(page >> 2) + nextAt]!) {
+      if (words[(page >> 2) + numberAt] !== (number | 0) || words[(page >> 2) + ownerAt] !== owner) continue
+      words[(page >> 2) + usedAt] = this.#round
+      return page
+    }
+    return 0
+  }
+
+  /** An empty page. With the owner 0 it cannot be found. */
+  add(owner: number, number: number, room: number): number {
+    const size = blockBytes(room)
+    const page = (room === usualRoom && this.#spares.pop()) || this.#allocate(size)
+    this.#clear(page, size)
+    this.words[(page >> 2) + usedAt] = this.#round
+    this.#addedBytes += size
+    if (owner !== 0) this.#link(page, owner, number)
+    return page
+  }
+
+  free(page: number): void {
+    const size = this.words[(page >> 2) + sizeAt]!
+    if (this.words[(page >> 2) + ownerAt] !== 0) this.#unlink(page)
+    const isSpare = size === usualRoom + headerBytes && this.#spares.length < sparesMax
+    this.words[(page >> 2) + usedAt] = 0
+    this.setHeld(page, isSpare)
+    if (isSpare) this.#spares.push(page)
+  }
+
+  /** Returns the address of the page, which moves if it has less room. */
+  withRoom(page: number, room: number): number {
+    return room + headerBytes <= this.words[(page >> 2) + sizeAt]! ? page : this.#move(page, room)
+  }
+
+  #move(page: number, room: number): number {
+    const length = this.lengthOf(page)
+    const word = page >> 2
+    const moved = this.add(this.words[word + ownerAt]!, this.words[word + numberAt]!, room + Math.min(room >> 2, 4096))
+    this.bytes.copyWithin(moved, page, page + length)
+    this.setLength(moved, length)
+    this.setHeld(moved, this.isHeld(page))
+    this.free(page)
+    return moved
+  }
+
+  // The index of an inner page, for a binary search, lies in its spare room.
+
+  /** Gives the page an index, unless it has one. Returns its address, which may be another one. */
+  withIndex(page: number): number {
+    return this.words[(page >> 2) + indexedAt] === 0 ? this.#addIndex(page) : page
+  }
+
+  #addIndex(given: number): number {
+    const length = this.lengthOf(given)
+    let count = 0
+    for (let at = given; at < given + length; count++) at = readEntry(this.bytes, at)
+    const page = this.withRoom(given, length + 4 * count + 3)
+    for (let i = 0, at = page, index = this.indexOf(page); i < count; i++) {
+      at = readEntry(this.bytes, at)
+      this.words[index + i] = at - page
+    }
+    this.words[(page >> 2) + indexedAt] = count
+    return page
+  }
+
+  /** From there on, `words` tell where in the page each entry ends. */
+  indexOf(page: number): number {
+    return (page + this.lengthOf(page) + 3) >> 2
+  }
+
+  entriesOf(page: number): number {
+    return this.words[(page >> 2) + indexedAt]!
+  }
+
+  // Blocks
+
+  #clear(page: number, size: number): void {
+    const { words } = this
+    const word = page >> 2
+    words[word + sizeAt] = size
+    words[word + lengthAt] = words[word + ownerAt] = words[word + usedAt] = 0
+    words[word + heldAt] = words[word + indexedAt] = 0
+  }
+
+  #allocate(size: number): number {
+    const { words } = this
+    const end = this.bytes.length + headerBytes
+    let first = this.#hand
+    let page = first
+    for (let laps = 0, chances = chancesMax; page - first < size; ) {
+      if (page === end) {
+        if (++laps > 2) break
+        first = page = headerBytes
+      }
+      const word = page >> 2
+      const next = page + words[word + sizeAt]!
+      if (words[word + heldAt] !== 0 || words[word + usedAt] === this.#round) first = next
+      else if (words[word + usedAt] !== 0 && chances-- > 0) {
+        words[word + usedAt] = 0
+        first = next
+      } else if (words[word + ownerAt] !== 0) {
+        this.#unlink(page)
+        this.evictions++
+      }
+      page = next
+    }
+    if (page - first < size) page = this.#grow(size)
+    this.#hand = first + size
+    if (page > this.#hand) this.#clear(this.#hand, page - this.#hand)
+    return first
+  }
+
+  /** Returns the address behind the last block. The caller makes blocks of the new bytes. */
+  #grow(size: number): number {
+    const old = this.bytes
+    if (old.length + size > pageMemoryBytesMax)
+      throw new LimitError('one command can use at most 2 GiB of a collection: work in smaller parts')
+    this.bytes = new Uint8Array(Math.min(2 * old.length + size, pageMemoryBytesMax))
+    this.bytes.set(old)
+    this.view = viewOf(this.bytes)
+    const words = new Int32Array(this.bytes.buffer)
+    this.words = words
+    this.#chains = chainsFor(this.bytes.length)
+    this.usedBytes = 0
+    this.hasGrown = true
+    for (let page = headerBytes; page < old.length; page += words[(page >> 2) + sizeAt]!) {
+      const owner = words[(page >> 2) + ownerAt]!
+      if (owner !== 0) this.#link(page, owner, words[(page >> 2) + numberAt]!)
+    }
+    return this.bytes.length + headerBytes
+  }
+
+  #chainOf(owner: number, number: number): number {
+    return ((Math.imul(owner, 0x9e3779b1) >>> 8) + number) & (this.#chains.length - 1)
+  }
+
+  #link(page: number, owner: number, number: number): void {
+    const { words } = this
+    const chain = this.#chainOf(owner, number)
+    words[(page >> 2) + ownerAt] = owner
+    words[(page >> 2) + numberAt] = number
+    words[(page >> 2) + nextAt] = this.#chains[chain]!
+    this.#chains[chain] = page
+    this.usedBytes += words[(page >> 2) + sizeAt]!
+  }
+
+  #unlink(page: number): void {
+    const { words } = this
+    const word = page >> 2
+    const chain = this.#chainOf(words[word + ownerAt]!, words[word + numberAt]!)
+    let before = this.#chains[chain]!
+    if (before === page) this.#chains[chain] = words[word + nextAt]!
+    else {
+      while (words[(before >> 2) + nextAt] !== page) before = words[(before >> 2) + nextAt]!
+      words[(before >> 2) + nextAt] = words[word + nextAt]!
+    }
+    words[word + ownerAt] = 0
+    this.usedBytes -= words[word + sizeAt]!
+  }
+}
+
+const chainsFor = (bytes: number): Int32Array => new Int32Array(1 << (31 - Math.clz32(bytes >> 9)))

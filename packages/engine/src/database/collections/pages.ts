@@ -1,0 +1,280 @@
+import { copyBytes } from '../../bytes/copy-bytes.js'
+import { hiddenSpace } from '../../hidden-key-format.js'
+import { kindOf } from '../../spaces.js'
+import type { BorrowedRecord } from '../../store.js'
+import { valueTag } from '../../value-tag.js'
+import {
+  copyOf,
+  damagedCollection,
+  idAt,
+  idBytes,
+  inSpace,
+  ownerKeyBytes,
+  pageNumberBytesMax,
+  writePageNumber,
+  writePagesSlot,
+} from './collection-format.js'
+import type { CollectionPlace } from './collection-place.js'
+import { PageCache } from './page-cache.js'
+import { pageNotLoaded } from './page-loads.js'
+import { type PageMemory, usualRoom } from './page-memory.js'
+
+/** The number that stands for the leaf in the head, for the first tree or the second. */
+export const leafInHead = (tree: number): number => ~tree
+
+/**
+ * The pages of one collection. They are read into memory, change there in place, and are held until `write`. Methods take the number
+ * of a page, and return its address in `memory`.
+ */
+export class Pages {
+  readonly cache: PageCache
+  readonly memory: PageMemory
+  place: CollectionPlace
+  /** A longer page is split. */
+  readonly pageBytes: number
+  /** 0: the collection has never had a page, and has no id. */
+  nextPage = 0
+  /** Of the page that was used last. It always has the id. */
+  readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax)
+  /** Pages that the store has, and that `write` deletes. */
+  removed: number[] = []
+  readonly #storedKey: () => Uint8Array
+  #hasSlot = false
+  /** The store has no page from this one on. 0: it has no owner record either. */
+  #firstNew = 0
+  #owner = 0
+  #isLabelled = false
+  readonly #leaves = [0, 0]
+  readonly #changed: number[] = []
+
+  /** `storedKey`: returns that of the head. */
+  constructor(place: CollectionPlace, storedKey: () => Uint8Array) {
+    this.place = place
+    this.cache = place.cache ?? new PageCache(0)
+    this.memory = this.cache.memory
+    this.pageBytes = place.pageBytes
+    this.#storedKey = storedKey
+  }
+
+  /** For a head with pages, whose id begins at `source[at]`. */
+  open(nextPage: number, source: Uint8Array, at: number, version: number): void {
+    const { batches } = this.place
+    this.nextPage = this.#firstNew = nextPage
+    copyBytes(source, at, at + idBytes, this.key, idAt)
+    this.#owner = batches === undefined ? 0 : this.cache.ownerOf(this.key, idAt, version, batches)
+    this.#isLabelled = true
+    if (this.#owner !== 0) return
+    this.#owner = this.cache.newOwner()
+    this.label(version)
+  }
+
+  /** The pages in memory are those of the head with this version. */
+  label(version: number): void {
+    const { batches } = this.place
+    this.#isLabelled = true
+    if (batches !== undefined) this.cache.label(this.key, idAt, version, batches, this.#owner)
+  }
+
+  /** Drops what was not written. Afterwards it is like a new one. */
+  close(): void {
+    while (this.#changed.length > 0) this.#drop(this.#changed.pop()!)
+    this.#drop(leafInHead(0))
+    this.#drop(leafInHead(1))
+    if (this.removed.length > 0) this.removed = []
+    this.nextPage = this.#firstNew = 0
+    this.#hasSlot = this.#isLabelled = false
+  }
+
+  // Reading
+
+  /** 0: it is not in memory. */
+  find(number: number): number {
+    return number < 0 ? this.#leaves[~number]! : this.memory.find(this.#owner, number)
+  }
+
+  at(number: number): number {
+    if (number < 0) return this.#leaves[~number] || this.#addLeaf(number, 0)
+    const page = this.memory.find(this.#owner, number)
+    if (page === 0) return this.#load(number)
+    this.cache.hits++
+    return page
+  }
+
+  #load(number: number): number {
+    const { bytes, valueStart, valueEnd } = this.borrow(number)
+    const page = this.memory.add(this.#owner, number, Math.max(usualRoom, valueEnd - valueStart))
+    this.#fill(page, bytes, valueStart, valueEnd)
+    return page
+  }
+
+  #fill(page: number, source: Uint8Array, start: number, end: number): void {
+    copyBytes(source, start, end, this.memory.bytes, page)
+    this.memory.setLength(page, end - start)
+  }
+
+  #addLeaf(number: number, length: number): number {
+    const page = this.memory.add(0, 0, Math.max(usualRoom, length))
+    this.memory.setHeld(page, true)
+    this.#leaves[~number] = page
+    return page
+  }
+
+  /** Takes the leaf of a head that is being opened. */
+  openLeaf(number: number, source: Uint8Array, start: number, end: number): void {
+    if (end > start) this.#fill(this.#addLeaf(number, end - start), source, start, end)
+  }
+
+  /** Without bringing it into memory. Valid until the next call. */
+  peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
+    const page = number < 0 ? this.at(number) : this.find(number)
+    if (page === 0) return this.borrow(number)
+    return { bytes: this.memory.bytes, valueStart: page, valueEnd: page + this.memory.lengthOf(page) }
+  }
+
+  copyOf(number: number): Buffer {
+    const { bytes, valueStart, valueEnd } = this.peek(number)
+    return copyOf(bytes, valueStart, valueEnd)
+  }
+
+  /** From the store. */
+  borrow(number: number): BorrowedRecord {
+    if (this.cache.loads.mayWait && this.isOnItsWay(number)) throw pageNotLoaded
+    this.place.onPage?.()
+    this.cache.misses++
+    const record = this.place.hidden.borrow(this.key, 0, this.#keyEnd(number))
+    if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
+    return record
+  }
+
+  /** See `PageLoads.isOnItsWay`. */
+  isOnItsWay(number: number): boolean {
+    return number > 0 && this.find(number) === 0 && this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
+  }
+
+  #keyEnd(number: number): number {
+    if (!this.#hasSlot) writePagesSlot(this.key, this.#storedKey())
+    this.#hasSlot = true
+    return writePageNumber(this.key, number)
+  }
+
+  /** What the keys of its pages begin with. */
+  get prefix(): Buffer {
+    this.#keyEnd(0)
+    return inSpace(this.key, hiddenSpace.page)
+  }
+
+  // Changing
+
+  #noteChange(): void {
+    this.cache.changes++
+    if (this.#isLabelled) this.cache.forget(this.key, idAt)
+    this.#isLabelled = false
+  }
+
+  /** The caller changes bytes of it. */
+  change(number: number): number {
+    const { memory } = this
+    const page = this.find(number) || this.at(number)
+    this.#noteChange()
+    if (memory.isHeld(page)) return page
+    memory.setHeld(page, true)
+    this.cache.changedBytes += memory.lengthOf(page)
+    this.#changed.push(number)
+    return page
+  }
+
+  /** Puts so many bytes, which the caller fills, in place of those from `start` to `end` of the page. */
+  splice(number: number, start: number, end: number, gap: number): number {
+    const { memory } = this
+    let page = this.change(number)
+    const before = memory.lengthOf(page)
+    const length = before + gap - (end - start)
+    page = memory.withRoom(page, length)
+    if (number < 0) this.#leaves[~number] = page
+    if (end < before && length !== before) memory.bytes.copyWithin(page + start + gap, page + end, page + before)
+    memory.setLength(page, length)
+    this.cache.changedBytes += gap
+    return page
+  }
+
+  /** Returns the number of a new page, with the bytes of `memory` from `start` to `end`. */
+  add(start = 0, end = 0): number {
+    const { memory } = this
+    if (this.nextPage === 0) this.begin(this.place.newId(), 1)
+    const number = this.nextPage++
+    const page = memory.add(this.#owner, number, Math.max(usualRoom, end - start))
+    if (end > start) memory.bytes.copyWithin(page, start, end)
+    memory.setLength(page, end - start)
+    this.change(number)
+    return number
+  }
+
+  /** Gives it all its bytes, without reading it. */
+  set(number: number, source: Uint8Array): void {
+    if (number > 0 && this.find(number) === 0) this.memory.add(this.#owner, number, usualRoom)
+    this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
+  }
+
+  /** Gives an id to a collection without one. */
+  begin(id: Uint8Array, nextPage: number): void {
+    this.key.set(id, idAt)
+    this.nextPage = nextPage
+    this.#owner = this.cache.newOwner()
+  }
+
+  remove(number: number): void {
+    this.#noteChange()
+    this.#drop(number)
+    if (number > 0 && number < this.#firstNew) this.removed.push(number)
+  }
+
+  #drop(number: number): void {
+    const page = this.find(number)
+    if (page !== 0) this.memory.free(page)
+    if (number < 0) this.#leaves[~number] = 0
+  }
+
+  /** Goes on under a new id, with only these pages. All records of the old id are left to the collector. */
+  moveOut(numbers: readonly number[]): void {
+    for (const number of numbers) this.change(number)
+    this.key.set(this.place.newId(), idAt)
+    this.#firstNew = 0
+    this.removed = []
+  }
+
+  // Storing
+
+  /** Writes each changed page once. `isOwned`: the collection has a head afterwards. */
+  write(isOwned: boolean): void {
+    const { memory, place, key, removed } = this
+    const changed = this.#changed
+    while (removed.length > 0) {
+      place.onPage?.()
+      place.hidden.deleteFrom(key, 0, this.#keyEnd(removed.pop()!))
+    }
+    for (; changed.length > 0; changed.pop()) {
+      const number = changed[changed.length - 1]!
+      const page = this.find(number)
+      if (page === 0) continue
+      this.put(number, memory.bytes, page, page + memory.lengthOf(page))
+      memory.setHeld(page, false)
+    }
+    if (isOwned !== this.#firstNew > 0) this.#writeOwner(isOwned)
+    this.#firstNew = isOwned ? this.nextPage : 0
+  }
+
+  /** Straight to the store. */
+  put(number: number, source: Uint8Array, start: number, end: number): void {
+    this.place.onPage?.()
+    this.cache.writes++
+    this.place.hidden.putFrom(this.key, 0, this.#keyEnd(number), source, start, end, 0, valueTag.page, 0)
+  }
+
+  #writeOwner(isOwned: boolean): void {
+    const { hidden } = this.place
+    const key = inSpace(this.prefix, hiddenSpace.owner)
+    const value = this.#storedKey()
+    if (isOwned) hidden.putFrom(key, 0, key.length, value, 0, value.length, 0, valueTag.page, 0)
+    else hidden.deleteFrom(key, 0, key.length)
+  }
+}

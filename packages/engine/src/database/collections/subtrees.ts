@@ -1,0 +1,56 @@
+import { childBefore, readEntry } from './collection-format.js'
+import type { Pages } from './pages.js'
+
+/* Work on all pages below one. A leaf has the level 0. */
+
+/** One request asks for at most so many pages at a time. They must all be in memory when it runs again. */
+export const loadedPagesMax = 32_768
+/** An inner page that is on its way counts for so many. */
+const childrenEstimate = 32
+
+/** Of the links of an inner page from `start` to `end` in it. */
+export function childrenOf(pages: Pages, number: number, start = 0, end?: number): number[] {
+  const page = pages.at(number)
+  const { bytes } = pages.memory
+  const children: number[] = []
+  for (let at = page + start, stop = page + (end ?? pages.memory.lengthOf(page)); at < stop; ) {
+    at = readEntry(bytes, at)
+    children.push(childBefore(bytes, at))
+  }
+  return children
+}
+
+/** Begins to load these pages and those below them, down to the level `lowest`. Returns what is left of `count` pages. */
+export function loadSubtrees(
+  pages: Pages,
+  roots: readonly number[],
+  level: number,
+  lowest: number,
+  count: number,
+): number {
+  let left = count
+  for (let i = 0; i < roots.length && left > 0; i++) {
+    const isOnItsWay = pages.isOnItsWay(roots[i]!)
+    if (level === lowest) left--
+    else if (isOnItsWay) left -= childrenEstimate
+    else left = loadSubtrees(pages, childrenOf(pages, roots[i]!), level - 1, lowest, left)
+  }
+  return left
+}
+
+/** If the request can wait, it does so for all these pages together. */
+export function awaitSubtrees(pages: Pages, roots: readonly number[], level: number, lowest: number): void {
+  const { loads } = pages.cache
+  if (!loads.mayWait || level < lowest) return
+  loadSubtrees(pages, roots, level, lowest, loadedPagesMax)
+  loads.throwIfWaiting()
+}
+
+/** It reads only the inner pages. */
+export function removeSubtrees(pages: Pages, roots: readonly number[], level: number): void {
+  awaitSubtrees(pages, roots, level, 1)
+  for (const root of roots) {
+    if (level > 0) removeSubtrees(pages, childrenOf(pages, root), level - 1)
+    pages.remove(root)
+  }
+}

@@ -1,0 +1,356 @@
+import { compareSlices, sameSlices, viewOf } from '../../bytes/bytes.js'
+import { copyBytes } from '../../bytes/copy-bytes.js'
+import {
+  childBefore,
+  countBefore,
+  damagedCollection,
+  entryParts,
+  readEntry,
+  type TreeRoot,
+} from './collection-format.js'
+import { entryBefore, membersOf } from './page-split.js'
+import type { Pages } from './pages.js'
+import { childrenOf, loadedPagesMax, loadSubtrees } from './subtrees.js'
+
+/** A scan that meets a page on disk loads so many further ones for each that it has passed. */
+const readAhead = 16
+
+/**
+ * A position in a tree, before an entry or at the end of a leaf. After `read`, `next`, `previous`, or a search that has found its
+ * key, `bytes` has the key of that entry from `keyStart` to `keyEnd`, and then its value up to `end`. Each command must begin
+ * with a search, and so must a cursor whose tree has been changed by another one.
+ */
+export class TreeCursor {
+  bytes: Uint8Array
+  /** Of `bytes`. */
+  view: DataView
+  keyStart = 0
+  keyEnd = 0
+  end = 0
+  /** Keeps the compiler from dropping the reads that only fill the cache of the processor. */
+  touched = 0
+  protected readonly root: TreeRoot
+  protected readonly pages: Pages
+  /** The pages on the way from the leaf up to the root, and where in each inner one the link ends that leads here. */
+  protected readonly numbers: number[] = [0, 0, 0, 0]
+  protected readonly linkEnds: number[] = [0, 0, 0, 0]
+  /** The leaf in `bytes`, and the position. */
+  protected start = 0
+  protected stop = 0
+  protected at = 0
+  /** Whether the last search has led to the first leaf, and to the last. */
+  protected isFirst = true
+  protected isLast = true
+  /** Of the position. -1: not known. */
+  protected knownRank = -1
+  /** Leaves that it has passed since the search. */
+  #steps = 0
+  /** For `previous`: where the entries before the position begin, and how many they are. */
+  readonly #earlier: number[] = []
+  #earlierCount = 0
+  /** Has the leaf of a long scan, which would push all other pages out of the cache. */
+  #copy: { readonly bytes: Uint8Array; readonly view: DataView } | undefined
+
+  constructor(root: TreeRoot, pages: Pages) {
+    this.root = root
+    this.pages = pages
+    this.bytes = pages.memory.bytes
+    this.view = pages.memory.view
+  }
+
+  /** The tree is another one now. */
+  reset(): void {
+    this.knownRank = -1
+    this.#copy = undefined
+  }
+
+  /** Goes to this offset in the leaf with this address. */
+  protected enter(leaf: number, offset: number): void {
+    const { memory } = this.pages
+    this.bytes = memory.bytes
+    this.view = memory.view
+    this.start = leaf
+    this.stop = leaf + memory.lengthOf(leaf)
+    this.at = leaf + offset
+    this.#earlierCount = 0
+  }
+
+  #arrive(number: number): void {
+    this.numbers[0] = number
+    this.#steps = 0
+    this.enter(this.pages.at(number), 0)
+  }
+
+  #leave(): void {
+    this.isFirst = this.isLast = true
+    this.knownRank = -1
+  }
+
+  /** Notes the link that ends at `end`, and returns its child. */
+  #follow(level: number, number: number, page: number, end: number, isFirst: boolean): number {
+    const { memory } = this.pages
+    this.numbers[level] = number
+    this.linkEnds[level] = end - page
+    this.isFirst &&= isFirst
+    this.isLast &&= end - page === memory.lengthOf(page)
+    return childBefore(memory.bytes, end)
+  }
+
+  // Searching
+
+  /** Goes to the first entry with at least this key, or to the end of the leaf before it. True: it has this key. */
+  seek(key: Uint8Array, start: number, end: number): boolean {
+    this.#descend(key, start, end)
+    const { bytes, view, stop } = this
+    // Most keys differ in their first four bytes.
+    const hasWord = end - start >= 4
+    const word = hasWord ? (key[start]! << 24) | (key[start + 1]! << 16) | (key[start + 2]! << 8) | key[start + 3]! : 0
+    let { at } = this
+    let order = -1
+    while (at < stop) {
+      const next = readEntry(bytes, at)
+      const { keyStart, keyEnd } = entryParts
+      const other = hasWord && keyEnd - keyStart >= 4 ? view.getInt32(keyStart) : word
+      if (other === word) order = compareSlices(bytes, keyStart, keyEnd, key, start, end)
+      else order = other >>> 0 > word >>> 0 ? 1 : -1
+      if (order >= 0) break
+      at = next
+    }
+    this.at = at
+    if (order === 0) this.read()
+    return order === 0
+  }
+
+  #descend(key: Uint8Array, start: number, end: number): void {
+    const { pages } = this
+    const { memory } = pages
+    let number = this.root.root
+    pages.cache.loads.searches++
+    this.#leave()
+    for (let level = this.root.height; level > 0; level--) {
+      const page = memory.withIndex(pages.at(number))
+      const { bytes, words } = memory
+      const index = memory.indexOf(page)
+      // The key of the first link does not count.
+      let low = 0
+      for (let high = memory.entriesOf(page) - 1; low < high; ) {
+        const middle = (low + high) >> 1
+        readEntry(bytes, page + words[index + middle]!)
+        if (compareSlices(bytes, entryParts.keyStart, entryParts.keyEnd, key, start, end) > 0) high = middle
+        else low = middle + 1
+      }
+      number = this.#follow(level, number, page, page + words[index + low]!, low === 0)
+    }
+    this.#arrive(number)
+    this.#touchLeaf()
+  }
+
+  /** The processor then waits for all lines of the leaf at once, not for one after another. */
+  #touchLeaf(): void {
+    const { bytes } = this
+    let sum = 0
+    for (let at = this.start + 32, stop = Math.min(this.stop, at + 1024); at < stop; at += 64) sum |= bytes[at]!
+    this.touched = sum
+  }
+
+  /** As `seek`, in a leaf in the head whose entries may have any order. Without the key it goes to the end. */
+  seekInHead(key: Uint8Array, start: number, end: number): boolean {
+    this.#leave()
+    this.#arrive(this.root.root)
+    for (; this.at < this.stop; this.at = this.end) {
+      this.read()
+      if (sameSlices(this.bytes, this.keyStart, this.keyEnd, key, start, end)) return true
+    }
+    return false
+  }
+
+  /** `rank` may be the count of the tree. In a tree that is not counted, only the ranks at its ends can be found. */
+  seekRank(rank: number): void {
+    const { count } = this.root
+    if (rank === this.knownRank && (this.at < this.stop || rank === count)) {
+      this.enter(this.pages.at(this.numbers[0]!), this.at - this.start)
+      return
+    }
+    if (rank > 0 && rank >= count - 1) {
+      this.#descendToLast()
+      this.at = rank < count ? entryBefore(this.bytes, this.start, this.stop) : this.stop
+    } else this.#skip(this.#descendToRank(rank))
+    this.knownRank = rank
+  }
+
+  #skip(count: number): void {
+    const { bytes, stop } = this
+    let { at } = this
+    for (let left = count; left > 0 && at < stop; left--) at = readEntry(bytes, at)
+    this.at = at
+  }
+
+  /** Returns the rank within the leaf. */
+  #descendToRank(rank: number): number {
+    const { pages, root } = this
+    let number = root.root
+    let left = rank
+    pages.cache.loads.searches++
+    this.#leave()
+    for (let level = root.height; level > 0; level--) {
+      const page = pages.at(number)
+      const { bytes } = pages.memory
+      const stop = page + pages.memory.lengthOf(page)
+      const firstEnd = readEntry(bytes, page)
+      let end = firstEnd
+      let below = countBefore(bytes, end) + (this.isFirst ? root.lackingFirst : 0)
+      while (left > 0 && left >= below && end < stop) {
+        left -= below
+        end = readEntry(bytes, end)
+        below = countBefore(bytes, end)
+      }
+      number = this.#follow(level, number, page, end, end === firstEnd)
+    }
+    this.#arrive(number)
+    return left
+  }
+
+  #descendToLast(): void {
+    const { pages } = this
+    let number = this.root.root
+    this.#leave()
+    for (let level = this.root.height; level > 0; level--) {
+      const page = pages.at(number)
+      number = this.#follow(level, number, page, page + pages.memory.lengthOf(page), false)
+    }
+    this.#arrive(number)
+  }
+
+  /** Entries of short leaves are chosen more often. The tree must not be empty. */
+  seekRandom(random: () => number): void {
+    const { pages } = this
+    const { memory } = pages
+    let number = this.root.root
+    pages.cache.loads.searches++
+    this.#leave()
+    for (let level = this.root.height; level > 0; level--) {
+      const page = memory.withIndex(pages.at(number))
+      const link = Math.floor(random() * memory.entriesOf(page))
+      number = this.#follow(level, number, page, page + memory.words[memory.indexOf(page) + link]!, link === 0)
+    }
+    this.#arrive(number)
+    this.#touchLeaf()
+    this.#skip(Math.floor(random() * membersOf(this.bytes, this.start, this.stop, true)))
+    this.read()
+  }
+
+  /** The rank of the first entry in the leaf of this rank. */
+  leafStart(rank: number): number {
+    return rank - this.#descendToRank(rank)
+  }
+
+  /** After a search in a counted tree: how many entries are before the position. */
+  rank(): number {
+    const { pages, root } = this
+    let rank = membersOf(this.bytes, this.start, this.at, true) + (this.isFirst ? 0 : root.lackingFirst)
+    for (let level = 1; level <= root.height; level++) {
+      const page = pages.find(this.numbers[level]!)
+      const end = page + this.linkEnds[level]!
+      rank += membersOf(pages.memory.bytes, page, end, false) - countBefore(pages.memory.bytes, end)
+    }
+    this.knownRank = rank
+    return rank
+  }
+
+  // Reading
+
+  /** Shows the entry at the position, and stays there. */
+  read(): void {
+    this.end = readEntry(this.bytes, this.at)
+    this.keyStart = entryParts.keyStart
+    this.keyEnd = entryParts.keyEnd
+    // Behind the leaf lie the pages of other collections.
+    if (!(this.end <= this.stop)) throw damagedCollection('it has fewer members than it counts')
+  }
+
+  /** Shows the entry at the position, and goes behind it. False: there is none. */
+  next(): boolean {
+    this.knownRank = -1
+    if (this.at >= this.stop && !this.#step(false)) return false
+    this.read()
+    this.at = this.end
+    return true
+  }
+
+  /** Goes to the entry before the position, and shows it. False: there is none. Do not mix it with `next`. */
+  previous(): boolean {
+    this.knownRank = -1
+    if (this.at === this.start && !this.#step(true)) return false
+    if (this.#earlierCount === 0)
+      for (let at = this.start; at < this.at; at = readEntry(this.bytes, at)) this.#earlier[this.#earlierCount++] = at
+    this.at = this.#earlier[--this.#earlierCount] ?? this.stop
+    this.read()
+    return true
+  }
+
+  /** `previous` or `next`, where the counts say that there is an entry. */
+  advance(isBack: boolean): void {
+    if (!(isBack ? this.previous() : this.next())) throw damagedCollection('it has fewer members than it counts')
+  }
+
+  /** To the next leaf, or to the end of the one before. */
+  #step(isBack: boolean): boolean {
+    const { pages, numbers, linkEnds } = this
+    const { memory } = pages
+    let level = 1
+    for (; level <= this.root.height; level++) {
+      const page = pages.at(numbers[level]!)
+      const end = page + linkEnds[level]!
+      const bound = isBack ? entryBefore(memory.bytes, page, end) : end
+      if (bound === (isBack ? page : page + memory.lengthOf(page))) continue
+      linkEnds[level] = (isBack ? bound : readEntry(memory.bytes, end)) - page
+      break
+    }
+    if (level > this.root.height) return false
+    for (; level > 0; level--) {
+      const number = childBefore(memory.bytes, pages.find(numbers[level]!) + linkEnds[level]!)
+      numbers[level - 1] = number
+      if (pages.cache.loads.mayWait && pages.isOnItsWay(number)) this.#waitAhead(level, isBack)
+      if (level === 1) break
+      const page = pages.at(number)
+      linkEnds[level - 1] = isBack ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
+    }
+    // Each wait would repeat too much of the scan.
+    if (++this.#steps > 2 * loadedPagesMax) pages.cache.loads.searches++
+    this.#enterInScan(numbers[0]!)
+    if (isBack) this.at = this.stop
+    return true
+  }
+
+  #waitAhead(lowest: number, isBack: boolean): void {
+    const { pages, numbers, linkEnds } = this
+    let left = Math.min(readAhead * this.#steps, loadedPagesMax)
+    for (let level = lowest; level <= this.root.height; level++) {
+      const ahead = isBack
+        ? childrenOf(pages, numbers[level]!, 0, linkEnds[level]).reverse().slice(1)
+        : childrenOf(pages, numbers[level]!, linkEnds[level])
+      left = loadSubtrees(pages, ahead, level - 1, 0, left)
+    }
+    pages.cache.loads.throwIfWaiting()
+  }
+
+  #enterInScan(number: number): void {
+    const { pages } = this
+    const isCached = pages.find(number) !== 0
+    if (isCached) pages.place.onPage?.()
+    if (isCached || !pages.memory.isCrowded) {
+      this.enter(pages.at(number), 0)
+      this.#touchLeaf()
+      return
+    }
+    const { bytes, valueStart, valueEnd } = pages.borrow(number)
+    if (this.#copy === undefined || this.#copy.bytes.length < valueEnd - valueStart) {
+      const room = new Uint8Array(Math.max(2 * pages.pageBytes, valueEnd - valueStart))
+      this.#copy = { bytes: room, view: viewOf(room) }
+    }
+    this.bytes = this.#copy.bytes
+    this.view = this.#copy.view
+    this.at = this.start = this.#earlierCount = 0
+    this.stop = copyBytes(bytes, valueStart, valueEnd, this.bytes, 0)
+  }
+}

@@ -1,0 +1,325 @@
+import { copyBytes, SliceCopier } from '../../bytes/copy-bytes.js'
+import {
+  childBefore,
+  countBefore,
+  damagedCollection,
+  entryBytes,
+  entryParts,
+  linkBytes,
+  readEntry,
+  setCountBefore,
+  setLinkBefore,
+  type TreeRoot,
+  writeLengths,
+} from './collection-format.js'
+import { boundsOf, entryBefore, type Growth, innerCuts, leafCuts, membersOf, separatorBytes } from './page-split.js'
+import type { Pages } from './pages.js'
+import { childrenOf, removeSubtrees } from './subtrees.js'
+import { TreeCursor } from './tree-cursor.js'
+
+const copier = new SliceCopier()
+
+/** A cursor that changes its tree where a search has ended. docs/engine/collections.md#the-tree */
+export class TreeEditor extends TreeCursor {
+  /** The leaf in the head is not split, however long it gets. */
+  staysInHead = false
+  readonly isCounted: boolean
+  readonly #leafInHead: number
+
+  /** The tree is empty. */
+  constructor(root: TreeRoot, pages: Pages, isCounted: boolean) {
+    super(root, pages)
+    this.isCounted = isCounted
+    this.#leafInHead = root.root
+  }
+
+  // Entries
+
+  /** Adds an entry at the position, or `replaces` the one there. Its bytes must not lie in this tree. */
+  put(
+    replaces: boolean,
+    key: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    value: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+  ): void {
+    const { pages, knownRank } = this
+    const { memory, pageBytes } = pages
+    if (replaces) this.read()
+    const at = this.at - this.start
+    const end = replaces ? this.end - this.start : at
+    const before = this.stop - this.start
+    const size = entryBytes(keyEnd - keyStart, valueEnd - valueStart)
+    const length = before + size - (end - at)
+    const isLong = length > pageBytes && !(this.staysInHead && this.numbers[0]! < 0)
+    const isApart = isLong && !replaces && before > 0 && this.#keepsLeaf(at, before)
+    if (!replaces) this.#addToCounts(1, 1)
+    const number = isApart ? pages.add() : this.numbers[0]!
+    const page = isApart ? pages.splice(number, 0, 0, size) : pages.splice(number, at, end, size)
+    const { bytes, view } = memory
+    const keyAt = writeLengths(bytes, isApart ? page : page + at, keyEnd - keyStart, valueEnd - valueStart)
+    copyBytes(key, keyStart, keyEnd, bytes, keyAt)
+    copier.copy(value, valueStart, valueEnd, bytes, view, keyAt + keyEnd - keyStart)
+    this.knownRank = -1
+    if (isApart) this.#addLeaf(number, at === 0)
+    else if (isLong) this.#split(0)
+    else if (length < before) this.#shrunk(0)
+    else if (knownRank >= 0) {
+      this.enter(page, at + size)
+      this.knownRank = knownRank + 1
+    }
+  }
+
+  /** Whether a new entry that does not fit gets a leaf of its own: at an end of the tree, and beside a long entry. */
+  #keepsLeaf(at: number, length: number): boolean {
+    if ((this.isFirst && at === 0) || (this.isLast && at === length)) return true
+    return length > this.pages.pageBytes && readEntry(this.bytes, this.start) === this.stop
+  }
+
+  /** Removes up to so many entries from the position on, and at least one. Returns how many. */
+  remove(count = 1): number {
+    const { bytes, start, stop, at } = this
+    this.knownRank = -1
+    let removed = 0
+    let end = at
+    for (; end < stop && removed < count; removed++) end = readEntry(bytes, end)
+    if (removed === 0 || end > stop) throw damagedCollection('it has fewer members than it counts')
+    if (removed < count && at === start && this.root.height > 0) return this.#cut(count)
+    this.#addToCounts(1, -removed)
+    this.pages.splice(this.numbers[0]!, at - start, end - start, 0)
+    this.#shrunk(0)
+    return removed
+  }
+
+  /** Removes the largest subtrees that begin with this leaf and have at most so many entries, without reading their leaves. */
+  #cut(count: number): number {
+    const { pages, root, numbers, linkEnds } = this
+    const { memory } = pages
+    this.#settle()
+    let level = 1
+    while (level < root.height && this.#linkStart(level) === 0 && this.#countAt(level + 1) <= count) level++
+    const start = this.#linkStart(level)
+    const page = pages.at(numbers[level]!)
+    let removed = this.#countAt(level)
+    let end = page + linkEnds[level]!
+    if (removed === 0 || removed > count) throw damagedCollection(`page ${numbers[level]} has a wrong count`)
+    for (const stop = page + memory.lengthOf(page); end < stop; ) {
+      const next = readEntry(memory.bytes, end)
+      if (removed + countBefore(memory.bytes, next) > count) break
+      removed += countBefore(memory.bytes, next)
+      end = next
+    }
+    removeSubtrees(pages, childrenOf(pages, numbers[level]!, start, end - page), level - 1)
+    this.isFirst = this.isLast = false
+    this.#addToCounts(level + 1, -removed)
+    pages.splice(numbers[level]!, start, end - page, 0)
+    this.#shrunk(level)
+    return removed
+  }
+
+  /** Makes the tree empty. Its pages are left to the caller. */
+  clear(): void {
+    const { root } = this
+    root.count = root.height = root.lackingFirst = root.lackingLast = 0
+    root.root = this.#leafInHead
+    this.reset()
+  }
+
+  /** Moves the leaf in the head to a page of its own. */
+  leaveHead(): void {
+    const { pages, root } = this
+    const leaf = pages.at(root.root)
+    root.root = this.numbers[0] = pages.add(leaf, leaf + pages.memory.lengthOf(leaf))
+    pages.remove(this.#leafInHead)
+  }
+
+  // Counts
+
+  #countAt(level: number): number {
+    const page = this.pages.at(this.numbers[level]!)
+    return countBefore(this.pages.memory.bytes, page + this.linkEnds[level]!)
+  }
+
+  /** From this level up. The ends of a queue change all the time, so their counts are kept in the head. */
+  #addToCounts(lowest: number, change: number): void {
+    const { root, pages } = this
+    pages.cache.changes++
+    root.count += change
+    if (!this.isCounted || root.height === 0) return
+    if (this.isFirst) root.lackingFirst += change
+    else if (this.isLast) root.lackingLast += change
+    else
+      for (let level = lowest; level <= root.height; level++)
+        this.#addToLink(pages.change(this.numbers[level]!) + this.linkEnds[level]!, change)
+  }
+
+  /** Returns the child. */
+  #addToLink(end: number, change: number): number {
+    const { bytes } = this.pages.memory
+    setCountBefore(bytes, end, countBefore(bytes, end) + change)
+    return childBefore(bytes, end)
+  }
+
+  /** Writes what the counts lack into the pages, before these are split or joined. */
+  #settle(): void {
+    const { root, pages } = this
+    const { lackingFirst, lackingLast } = root
+    for (let level = root.height, number = root.root; level > 0 && lackingFirst !== 0; level--) {
+      const page = pages.change(number)
+      number = this.#addToLink(readEntry(pages.memory.bytes, page), lackingFirst)
+    }
+    for (let level = root.height, number = root.root; level > 0 && lackingLast !== 0; level--) {
+      const page = pages.change(number)
+      number = this.#addToLink(page + pages.memory.lengthOf(page), lackingLast)
+    }
+    root.lackingFirst = root.lackingLast = 0
+  }
+
+  // Growing. A level stands for the page of the way there.
+
+  #lengthOf(number: number): number {
+    return this.pages.memory.lengthOf(this.pages.at(number))
+  }
+
+  #linkStart(level: number): number {
+    const page = this.pages.at(this.numbers[level]!)
+    return entryBefore(this.pages.memory.bytes, page, page + this.linkEnds[level]!) - page
+  }
+
+  #addLeaf(added: number, isBefore: boolean): void {
+    this.#prepareParent(0)
+    const old = this.numbers[0]!
+    this.#link(0, isBefore ? added : old, isBefore ? old : added)
+    this.#split(1)
+  }
+
+  /** Splits the page if it is too long, and then those above it. */
+  #split(level: number): void {
+    const { pages, numbers } = this
+    const { memory, pageBytes } = pages
+    const page = pages.at(numbers[level]!)
+    if (memory.lengthOf(page) <= pageBytes) return
+    const bounds = boundsOf(memory.bytes, page, page + memory.lengthOf(page))
+    const growth: Growth = this.isLast ? 'last' : this.isFirst ? 'first' : 'inside'
+    const cuts = level === 0 ? leafCuts(bounds, pageBytes) : innerCuts(bounds, growth)
+    if (cuts.length === 0) return
+    this.#prepareParent(level)
+    for (const cut of cuts) {
+      const left = pages.change(numbers[level]!)
+      const right = pages.add(left + cut, left + memory.lengthOf(left))
+      memory.setLength(left, cut)
+      this.#link(level, numbers[level]!, right)
+    }
+    this.#split(level + 1)
+  }
+
+  /** The page is about to get a neighbour. */
+  #prepareParent(level: number): void {
+    const { root, pages } = this
+    this.#settle()
+    if (level < root.height) return
+    if (root.root < 0) this.leaveHead()
+    root.root = this.numbers[++root.height] = pages.add()
+    this.linkEnds[root.height] = entryBytes(0, linkBytes)
+    this.#insertLink(root.root, 0, 0, 0, 0)
+  }
+
+  /** In place of the bytes from `start` to `end`, with a key of the memory. Returns the address of its end, for `setLinkBefore`. */
+  #insertLink(number: number, start: number, end: number, key: number, keyLength: number): number {
+    const page = this.pages.splice(number, start, end, entryBytes(keyLength, linkBytes))
+    const { bytes } = this.pages.memory
+    return (
+      copyBytes(bytes, key, key + keyLength, bytes, writeLengths(bytes, page + start, keyLength, linkBytes)) + linkBytes
+    )
+  }
+
+  /** Makes the link of the way lead to `left`, and adds one to `right` behind it. */
+  #link(level: number, left: number, right: number): void {
+    const { pages, isCounted } = this
+    const { memory } = pages
+    const first = pages.at(left)
+    const second = pages.at(right)
+    const firstEnd = first + memory.lengthOf(first)
+    const { bytes } = memory
+    readEntry(bytes, second)
+    const { keyStart, keyEnd } = entryParts
+    const keyLength = level > 0 ? keyEnd - keyStart : separatorBytes(bytes, entryBefore(bytes, first, firstEnd), second)
+    const leftCount = isCounted ? membersOf(bytes, first, firstEnd, level === 0) : 0
+    const rightCount = isCounted ? membersOf(bytes, second, second + memory.lengthOf(second), level === 0) : 0
+    const at = this.linkEnds[level + 1]!
+    const end = this.#insertLink(this.numbers[level + 1]!, at, at, keyStart, keyLength)
+    setLinkBefore(memory.bytes, end - entryBytes(keyLength, linkBytes), left, leftCount)
+    setLinkBefore(memory.bytes, end, right, rightCount)
+  }
+
+  // Shrinking
+
+  #shrunk(level: number): void {
+    const { pages, numbers } = this
+    const length = this.#lengthOf(numbers[level]!)
+    if (level === this.root.height) this.#lower()
+    else if (length === 0) {
+      this.#settle()
+      pages.remove(numbers[level]!)
+      pages.splice(numbers[level + 1]!, this.#linkStart(level + 1), this.linkEnds[level + 1]!, 0)
+      this.#shrunk(level + 1)
+    }
+    // The leaf at an end of a queue will soon be empty anyway.
+    else if (length < pages.pageBytes / 4 && (level > 0 || !(this.isFirst || this.isLast))) {
+      const start = this.#linkStart(level + 1)
+      const end = this.linkEnds[level + 1]!
+      if (start > 0 && this.#join(level, start)) return
+      if (end < this.#lengthOf(numbers[level + 1]!)) this.#join(level, end)
+    }
+  }
+
+  /** Joins the two pages whose links meet at `middle` in the parent. False: they do not fit into one. */
+  #join(level: number, middle: number): boolean {
+    const { pages } = this
+    const { memory } = pages
+    const parentNumber = this.numbers[level + 1]!
+    const parent = pages.at(parentNumber)
+    const end = readEntry(memory.bytes, parent + middle)
+    const { keyStart, keyEnd } = entryParts
+    const left = childBefore(memory.bytes, parent + middle)
+    const right = childBefore(memory.bytes, end)
+    const leftLength = this.#lengthOf(left)
+    if (leftLength + this.#lengthOf(right) > pages.pageBytes) return false
+    this.#settle()
+    if (level > 0) {
+      // The key of its first link counts from now on.
+      const page = pages.at(right)
+      const linkEnd = readEntry(memory.bytes, page)
+      const [child, count] = [childBefore(memory.bytes, linkEnd), countBefore(memory.bytes, linkEnd)]
+      const newEnd = this.#insertLink(right, 0, linkEnd - page, keyStart, keyEnd - keyStart)
+      setLinkBefore(memory.bytes, newEnd, child, count)
+    }
+    const added = pages.at(right)
+    const joined = pages.splice(left, leftLength, leftLength, memory.lengthOf(added))
+    memory.bytes.copyWithin(joined + leftLength, added, added + memory.lengthOf(added))
+    pages.remove(right)
+    this.#addToLink(parent + middle, countBefore(memory.bytes, end))
+    pages.splice(parentNumber, middle, end - parent, 0)
+    this.#shrunk(level + 1)
+    return true
+  }
+
+  /** A root with one child gives way to it, and an empty tree has no page. */
+  #lower(): void {
+    const { root, pages } = this
+    while (root.root > 0) {
+      const number = root.root
+      const page = pages.at(number)
+      const end = page + pages.memory.lengthOf(page)
+      if (end === page) this.clear()
+      else if (root.height === 0 || readEntry(pages.memory.bytes, page) < end) return
+      else {
+        root.root = childBefore(pages.memory.bytes, end)
+        root.height--
+      }
+      pages.remove(number)
+    }
+  }
+}
