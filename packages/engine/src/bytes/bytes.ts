@@ -15,6 +15,21 @@ export function compareSlices(
   return aEnd - aStart - (bEnd - bStart)
 }
 
+/** How many bytes two slices share at their start. */
+export function sharedLength(
+  a: Uint8Array,
+  aStart: number,
+  aEnd: number,
+  b: Uint8Array,
+  bStart: number,
+  bEnd: number,
+): number {
+  const most = Math.min(aEnd - aStart, bEnd - bStart)
+  let length = 0
+  while (length < most && a[aStart + length] === b[bStart + length]) length++
+  return length
+}
+
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return compareSlices(a, 0, a.length, b, 0, b.length)
 }

@@ -27,6 +27,7 @@ function located(separators: readonly Uint8Array[], continues: ReadonlySet<numbe
 }
 
 const alphabets = [
+  fc.string({ maxLength: 5, unit: fc.constantFrom('\0', 'a', 'a prefix of more than twenty bytes') }).map(Buffer.from),
   fc.uint8Array({ maxLength: 12 }),
   fc.string({ maxLength: 12, unit: fc.constantFrom('0', '1', 'f', 'z') }).map(Buffer.from),
 ]
