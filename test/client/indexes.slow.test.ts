@@ -100,6 +100,17 @@ describe.each([1, 3])('%i nodes', (nodes) => {
     await expectInStep(cluster, db)
   })
 
+  test('the ports explain a query if they are asked to', patiently, async () => {
+    const { db, redis, http } = await start(nodes)
+    await db.put('r:1', { n: '7' })
+    await db.createIndex('i', definition)
+    const hint = 'no record has the number 7 at n: ask for the string "7", with quotes'
+    expect(await (await http('GET', 'indexes/i/records?eq=7')).json()).toEqual({ items: [] })
+    expect(await (await http('GET', 'indexes/i/records?eq=7&explain=true')).json()).toEqual({ items: [], hint })
+    expect(await redis.call('CASKADE.QUERY', 'i', 'EQ', '7', 'EXPLAIN')).toBe(hint)
+    expect(await redis.call('CASKADE.QUERY', 'i', 'EQ', '"7"', 'EXPLAIN')).toBe('')
+  })
+
   test('the ports say what is wrong', patiently, async () => {
     const { db, redis, http } = await start(nodes)
     const codeOf = async (...request: Parameters<typeof http>) => {

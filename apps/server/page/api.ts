@@ -168,6 +168,7 @@ export interface Index {
   scanned?: number
   problem?: { message: string }
   skipped: { longArrays: number; twoArrays: number; longKeys: number }
+  hint?: string
 }
 
 export const listIndexes = async (): Promise<Index[]> => (await (await request('GET', 'api/v1/indexes')).json()).indexes
@@ -176,14 +177,15 @@ export const listIndexes = async (): Promise<Index[]> => (await (await request('
 export async function queryIndex(
   name: string,
   query: Record<string, string>,
-): Promise<{ records: { key: string; text: string }[]; cursor?: string }> {
-  const parameters = new URLSearchParams({ ...query, limit: '20' })
+): Promise<{ records: { key: string; text: string }[]; cursor?: string; hint?: string }> {
+  const parameters = new URLSearchParams({ ...query, limit: '20', explain: `${query.cursor === undefined}` })
   const answer = await (await request('GET', `api/v1/indexes/${name}/records?${parameters}`)).text()
   const records = partsOf(memberOf(answer, 'items')).map((item) => ({
     key: keyOf(JSON.parse(item).key),
     text: siblingOf(item).text,
   }))
-  return { records, cursor: JSON.parse(answer).cursor }
+  const { cursor, hint } = JSON.parse(answer)
+  return { records, cursor, hint }
 }
 
 export const readHistory = async (): Promise<HistoryStatus> => (await request('GET', 'api/v1/history')).json()

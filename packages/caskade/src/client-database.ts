@@ -304,7 +304,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
-    return new IndexResults(this.#indexes, index, options, (record, asBytes) => this.#decoder.entry(record, asBytes))
+    return new IndexResults(this.#indexes, index, options, this.#decoder)
   }
 
   get #indexes(): StoreIndexes {

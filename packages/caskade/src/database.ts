@@ -162,6 +162,8 @@ export interface QueryOptions {
 export interface QueryResults<T> extends Results<T> {
   /** Up to `limit` records, and the cursor for those after them. `undefined`: none follow. The last page may be empty. */
   page(): Promise<{ entries: T[]; cursor: string | undefined }>
+  /** Why it may find nothing or too much, in words for people: the index is empty, or has values of another type. */
+  explain(): Promise<string | undefined>
 }
 
 export interface IndexState {
@@ -175,7 +177,9 @@ export interface IndexState {
   /** Why it is not being built now, such as a full disk. */
   problem?: { code: string; message: string }
   /** Records that lack entries: for more than 1,000 elements, arrays at two paths, a key of more than 4,096 bytes. */
-  skipped: { longArrays: number; twoArrays: number; longKeys: number }
+  skipped: { longArrays: number; twoArrays: number; longKeys: number; unmatched?: number }
+  /** Only if it has no entries although there are records: why. `skipped.unmatched` counts those that were looked at, up to 100. */
+  hint?: string
 }
 
 /**

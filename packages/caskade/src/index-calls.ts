@@ -1,4 +1,3 @@
-import type { StoredRecord } from '@caskade/client'
 import {
   CaskadeError,
   checkIndexQuery,
@@ -7,9 +6,11 @@ import {
   type StoreIndexes,
   sleep,
 } from '@caskade/engine'
+import { explainQuery, type Ground, queryDirectly } from '@caskade/engine/internal'
 import { checkOptions } from './call-options.js'
 import type { Entry, IndexOptions, Key, QueryOptions, QueryResults } from './database.js'
-import type { Encodings } from './record-codec.js'
+import { QuerySink } from './query-sink.js'
+import type { Encodings, RecordDecoder } from './record-codec.js'
 
 // The calls on indexes that a directory and a server share.
 
@@ -27,17 +28,26 @@ export async function createIndex(indexes: StoreIndexes, name: string, options: 
   }
 }
 
+interface ResultPage<R> {
+  readonly entries: R[]
+  cursor(): string | undefined
+}
+
 export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>> {
   readonly #indexes: StoreIndexes
   readonly #name: string
   readonly #query: IndexQuery
-  readonly #toResult: (record: StoredRecord) => Entry<T, K>
+  readonly #decoder: RecordDecoder<K>
+  readonly #encodings: Encodings
+  readonly #ground: Ground | undefined
 
+  /** `ground`: of a directory. */
   constructor(
     indexes: StoreIndexes,
     name: string,
     options: (QueryOptions & Encodings) | undefined,
-    decode: (record: StoredRecord, options: Encodings) => Entry<unknown, K>,
+    decoder: RecordDecoder<K>,
+    ground?: Ground,
   ) {
     checkOptionsObject('query', options)
     const { encoding, ...query } = options ?? {}
@@ -47,31 +57,61 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     this.#indexes = indexes
     this.#name = name
     this.#query = query
-    this.#toResult = (record) => decode(record, asBytes) as Entry<T, K>
+    this.#decoder = decoder
+    this.#encodings = asBytes
+    this.#ground = ground
   }
 
+  #readDirectly(query: IndexQuery): ResultPage<Entry<T, K>> | undefined {
+    if (this.#ground === undefined) return undefined
+    const sink = new QuerySink(this.#decoder, this.#encodings)
+    const cursor = queryDirectly(this.#ground, this.#name, query, sink)
+    return cursor && { entries: sink.finish() as Entry<T, K>[], cursor }
+  }
+
+  async #ask(query: IndexQuery): Promise<ResultPage<Entry<T, K>>> {
+    const page = await this.#indexes.query(this.#name, query)
+    const entries = page.entries.map((record) => this.#decoder.entry(record, this.#encodings) as Entry<T, K>)
+    return { entries, cursor: () => page.cursor }
+  }
+
+  /** The query for what follows a page. `undefined`: nothing does. */
+  #after(query: IndexQuery, page: ResultPage<unknown>): IndexQuery | undefined {
+    const limit = (query.limit ?? Number.POSITIVE_INFINITY) - page.entries.length
+    const cursor = limit > 0 ? page.cursor() : undefined
+    return cursor === undefined ? undefined : { ...query, limit, cursor }
+  }
+
+  /** Each record is decoded only when the loop reaches it. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Entry<T, K>, undefined> {
-    let { limit = Number.POSITIVE_INFINITY, cursor } = this.#query
-    do {
-      const page = await this.#indexes.query(this.#name, { ...this.#query, limit, cursor })
-      for (const record of page.entries) yield this.#toResult(record)
-      limit -= page.entries.length
-      cursor = page.cursor
-    } while (cursor !== undefined && limit > 0)
-  }
-
-  async page(): Promise<{ entries: Entry<T, K>[]; cursor: string | undefined }> {
-    const entries: Entry<T, K>[] = []
-    const { limit = Number.POSITIVE_INFINITY } = this.#query
-    for (let query = this.#query; ; ) {
-      const { entries: found, cursor } = await this.#indexes.query(this.#name, query)
-      for (const record of found) entries.push(this.#toResult(record))
-      if (cursor === undefined || entries.length >= limit) return { entries, cursor }
-      query = { ...query, limit: limit - entries.length, cursor }
+    for (let query: IndexQuery | undefined = this.#query; query !== undefined; ) {
+      const { entries, cursor } = await this.#indexes.query(this.#name, query)
+      for (const record of entries) yield this.#decoder.entry(record, this.#encodings) as Entry<T, K>
+      query = this.#after(query, { entries, cursor: () => cursor })
     }
   }
 
-  async toArray(): Promise<Entry<T, K>[]> {
-    return (await this.page()).entries
+  async #readAll<R>(resultOf: (entries: Entry<T, K>[], last: ResultPage<unknown>) => R): Promise<R> {
+    let entries: Entry<T, K>[] | undefined
+    for (let query = this.#query; ; ) {
+      const page = this.#readDirectly(query) ?? (await this.#ask(query))
+      const next = this.#after(query, page)
+      if (entries === undefined) entries = page.entries
+      else entries.push(...page.entries)
+      if (next === undefined) return resultOf(entries, page)
+      query = next
+    }
+  }
+
+  page(): Promise<{ entries: Entry<T, K>[]; cursor: string | undefined }> {
+    return this.#readAll((entries, last) => ({ entries, cursor: last.cursor() }))
+  }
+
+  toArray(): Promise<Entry<T, K>[]> {
+    return this.#readAll((entries) => entries)
+  }
+
+  explain(): Promise<string | undefined> {
+    return explainQuery(this.#indexes, this.#name, this.#query)
   }
 }

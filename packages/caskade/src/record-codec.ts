@@ -130,6 +130,11 @@ export class RecordDecoder<K extends Key> {
     this.#encodings = encodings
   }
 
+  /** Whether keys or values are returned as they are stored. */
+  givesBytes(options: Encodings): boolean {
+    return this.#encodings.keyEncoding === 'bytes' || (options.encoding ?? this.#encodings.encoding) === 'bytes'
+  }
+
   key(bytes: Uint8Array): K {
     return (this.#encodings.keyEncoding === 'bytes' ? keptBuffer(bytes, 0, bytes.length) : decodeKey(bytes)) as K
   }

@@ -330,7 +330,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
-    return new IndexResults(this.#indexes, index, options, (record, asBytes) => this.#decoder.entry(record, asBytes))
+    return new IndexResults(this.#indexes, index, options, this.#decoder, groundOf(this.#store))
   }
 
   get #indexes(): StoreIndexes {

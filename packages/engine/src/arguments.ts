@@ -140,6 +140,7 @@ export function checkScan(options: ScanOptions): void {
   const { limit, after, onDamage, reverse, keysOnly } = options
   checkBoolean('reverse', reverse)
   checkBoolean('keysOnly', keysOnly)
+  checkBoolean('sortsAhead', options.sortsAhead)
   if (onDamage !== undefined && typeof onDamage !== 'function')
     throw new TypeError(`onDamage of a scan is a function, not ${kindOf(onDamage)}`)
   if (after !== undefined && !isUint8Array(after))

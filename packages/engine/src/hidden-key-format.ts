@@ -27,12 +27,18 @@ export const derivedKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } 
   lt: hiddenPrefix(48),
 }
 
-/** The space of a hidden key. 0: it is another key. */
-export function hiddenSpaceOf(bytes: Uint8Array, start: number, end: number): number {
+/** The space of a key, hidden or of a database. 0: it is in none. */
+export function spaceOf(bytes: Uint8Array, start: number, end: number): number {
   if (bytes[start] !== 0 || end - start <= spaceAt) return 0
   for (let i = 1; i < spaceAt; i++) if (bytes[start + i] !== common[i]) return 0
   const space = bytes[start + spaceAt]!
-  return space >= firstSpace && space <= lastSpace ? space : 0
+  return space <= lastSpace ? space : 0
+}
+
+/** The space of a hidden key. 0: it is another key. */
+export function hiddenSpaceOf(bytes: Uint8Array, start: number, end: number): number {
+  const space = spaceOf(bytes, start, end)
+  return space >= firstSpace ? space : 0
 }
 
 export const isHiddenKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
@@ -71,6 +77,13 @@ function findMarks(): Uint16Array {
     if (pair[0] !== closeBrace && pair[1] !== closeBrace) found[crc16(pair, 0, 2) & (slotCount - 1)] = mark
   }
   return found
+}
+
+/** Where the bytes after the slot mark of a hidden key begin. */
+export function behindSlotMark(bytes: Uint8Array, start: number, end: number): number {
+  let at = start + hiddenPrefixBytes
+  while (at < end && bytes[at] !== openBrace) at++
+  return Math.min(at + slotMarkBytes, end)
 }
 
 /** Writes "{", the two bytes of `mark` and "}". Returns where they end. */

@@ -79,7 +79,20 @@ export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encryp
 export type { FileKey } from './encryption/rewrite-run.js'
 export * from './errors.js'
 export { EventTurn } from './event-turn.js'
-export * from './hidden-key-format.js'
+export {
+  derivedKeys,
+  hiddenPrefix,
+  hiddenPrefixBytes,
+  hiddenSpace,
+  hiddenSpaceOf,
+  isDerivedKey,
+  isDerivedSpace,
+  isHiddenKey,
+  isTransactionKey,
+  slotMark,
+  slotMarkBytes,
+  writeSlotMark,
+} from './hidden-key-format.js'
 export { inspectFile } from './inspect/inspect-file.js'
 export { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 export {

@@ -137,6 +137,21 @@ export function* firstIn(store: ListedStore, range: ListRange): Steps<Entry | un
   return (yield* paging(store, { ...range, limit: 1, keysOnly: true })).entries[0]
 }
 
+/** `undefined`: the steps were given up, because they take more than this work. */
+export function* withinWork<T>(workMax: number, steps: Steps<T | undefined>): Steps<T | undefined> {
+  try {
+    for (let work = 0; work < workMax; ) {
+      const step = steps.next()
+      if (step.done) return step.value
+      work += step.value.work
+      yield step.value
+    }
+    return undefined
+  } finally {
+    steps.return(undefined)
+  }
+}
+
 /** Holds the event loop until the end. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {

@@ -1,6 +1,6 @@
 import { compareBytes, prefixSuccessor } from './bytes/bytes.js'
 import { keptCopy } from './bytes/copy-bytes.js'
-import { derivedKeys, hiddenPrefix, hiddenSpaceOf, isDerivedKey } from './hidden-key-format.js'
+import { derivedKeys, hiddenPrefix, isDerivedKey, spaceOf } from './hidden-key-format.js'
 import { type Change, type KeyRange, keyBytesMax, type ScanOptions } from './store.js'
 
 /** The keys from `lower` up to, but without, `upper`. `undefined`: no bound. */
@@ -66,9 +66,9 @@ export const isWithinDerived = ({ lower, upper }: KeyInterval): boolean =>
   compareBytes(derivedKeys.gte, lower) <= 0 &&
   compareBytes(upper, derivedKeys.lt) <= 0
 
-/** The hidden space that has all keys of the interval. 0: there is none. */
-export function hiddenSpaceAround({ lower, upper }: KeyInterval): number {
-  const space = lower === undefined ? 0 : hiddenSpaceOf(lower, 0, lower.length)
+/** The space that has all keys of the interval. 0: there is none. */
+export function spaceAround({ lower, upper }: KeyInterval): number {
+  const space = lower === undefined ? 0 : spaceOf(lower, 0, lower.length)
   return space !== 0 && upper !== undefined && compareBytes(upper, hiddenPrefix(space + 1)) <= 0 ? space : 0
 }
 

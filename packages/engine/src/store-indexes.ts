@@ -52,7 +52,11 @@ export interface IndexStatus {
     readonly twoArrays: number
     /** Their keys have more than 4,096 bytes, and they have no entry. */
     readonly longKeys: number
+    /** Only with `hint`: the records that it is about. At most 100 are looked at. */
+    readonly unmatched?: number
   }
+  /** Only if it has no entries although there are records under its prefix: why, in words for people. */
+  readonly hint?: string
 }
 
 /** One step of the comparison of an index with the records. */

@@ -71,6 +71,8 @@ export interface ScanOptions extends KeyRange {
   limit?: number
   /** Leaves `value` empty, which is cheaper. */
   keysOnly?: boolean
+  /** While scans come regularly, the writer of an LSM store sorts ahead for them. `false`: this one does not count. */
+  sortsAhead?: boolean
   /**
    * With it, a damaged block of an LSM table does not end the scan with `CASKADE_CORRUPTION`. The scan skips the block
    * and first calls this function with the range of keys whose records may be missing, perhaps more than once. Within

@@ -24,7 +24,7 @@ export function IndexesView({ live }: { live: Live }) {
           </p>
         )}
         <ol class="divided">
-          {indexes?.map(({ name, prefix, paths, isReady, scanned = 0, problem, skipped }) => {
+          {indexes?.map(({ name, prefix, paths, isReady, scanned = 0, problem, skipped, hint }) => {
             const incomplete = skipped.longArrays + skipped.twoArrays + skipped.longKeys
             return (
               <li key={name} class="stack tight">
@@ -38,7 +38,7 @@ export function IndexesView({ live }: { live: Live }) {
                   By <code>{paths.join(', ')}</code>, of {prefix === '' ? 'all keys' : <code>{prefix}*</code>}.
                   {incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
                 </p>
-                <Problem text={problem?.message} />
+                <Problem text={problem?.message ?? hint} />
               </li>
             )
           })}
@@ -117,6 +117,7 @@ function QueryCard({ indexes }: { indexes: Index[] }) {
       <Problem text={error} />
       <p class="hint" role="status">
         {page && countOf(page.records.length, 'record')}
+        {page?.hint !== undefined && `. Hint: ${page.hint}.`}
       </p>
       <ol class="divided">
         {page?.records.map(({ key, text }, i) => (

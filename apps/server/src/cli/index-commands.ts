@@ -50,13 +50,15 @@ function indexTable(indexes: readonly IndexStatus[]): string {
       'long arrays': skipped.longArrays,
       'two arrays': skipped.twoArrays,
       'long keys': skipped.longKeys,
+      'no entry': skipped.unmatched ?? 0,
     })
       .filter(([, count]) => count > 0)
       .map(([why, count]) => `${countText(count)} with ${why}`)
       .join(', ') || '-',
   ])
   table.fit(rows)
-  return table.header() + table.rows(rows)
+  const hints = indexes.map(({ name, hint }) => (hint === undefined ? '' : `${name}: ${printable(hint)}\n`))
+  return table.header() + table.rows(rows) + hints.join('')
 }
 
 export const list: Command = withClient(async (context, client) => {
@@ -120,7 +122,7 @@ export const check: Command = withClient(async (context, client) => {
   return isSound ? exitCode.ok : exitCode.failed
 })
 
-export const query: Command = (context) => {
+export const query: Command = withClient(async (context, client) => {
   const { config, args } = context
   const parameters = new URLSearchParams({ eq: `[${args.slice(1).map(asJson)}]` })
   for (const name of boundFlags) {
@@ -132,5 +134,13 @@ export const query: Command = (context) => {
   if (config.boolean('reverse')) parameters.set('reverse', 'true')
   const pagePath = (limit: number, cursor: string | undefined) =>
     `${pathOf(context)}/records?${parameters}&limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
-  return printRecords(context, pagePath, false)
-}
+  const total = await printRecords(context, client, pagePath, false)
+  // A bound of the wrong type may also find too much.
+  if (total === 0 || boundFlags.some((name) => parameters.has(name))) {
+    // The records are printed. A node of an earlier release refuses this request.
+    const answer = await client.json<{ hint?: string }>(`${pagePath(1, undefined)}&explain=true`).catch(() => undefined)
+    const shell = answer?.hint?.endsWith('with quotes') ? ` (in a shell: '"…"')` : ''
+    if (answer?.hint !== undefined) context.err.write(`hint: ${printable(answer.hint)}${shell}\n`)
+  }
+  return exitCode.ok
+})

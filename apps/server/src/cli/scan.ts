@@ -1,6 +1,6 @@
 import { countOf } from '../number-text.js'
 import { type Command, type CommandContext, write } from './command-context.js'
-import { type ExitCode, exitCode } from './exit-code.js'
+import { exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 import { pageText, recordText } from './record-text.js'
@@ -35,80 +35,76 @@ async function eachPage(
 const seconds = (milliseconds: number) =>
   milliseconds > 8.64e15 ? String(milliseconds) : new Date(milliseconds).toISOString().replace(/\.\d+Z/, 'Z')
 
-export const scan: Command = (context) => {
+export const scan: Command = async (context) => {
   const { config } = context
   const keysOnly = config.boolean('keys-only')
-  return printRecords(
-    context,
-    (limit, cursor) => listPath(config.optionalText('prefix'), limit, cursor, !keysOnly),
-    keysOnly,
-  )
+  const pagePath: PagePath = (limit, cursor) => listPath(config.optionalText('prefix'), limit, cursor, !keysOnly)
+  const client = await NodeClient.from(config)
+  await printRecords(context, client, pagePath, keysOnly).finally(() => client.close())
+  return exitCode.ok
 }
 
-export async function printRecords(context: CommandContext, pagePath: PagePath, keysOnly: boolean): Promise<ExitCode> {
+/** Resolves to their number. */
+export async function printRecords(
+  context: CommandContext,
+  client: NodeClient,
+  pagePath: PagePath,
+  keysOnly: boolean,
+): Promise<number> {
   const { config, out, err } = context
-  const client = await NodeClient.from(config)
-  try {
-    const form = config.text('output')
-    if (form === 'ndjson') {
-      await eachPage(context, client, pagePath, 'application/x-ndjson', async (body, cursor) => {
-        await write(out, body)
-        return { records: linesOf(body).length, cursor }
-      })
-      return exitCode.ok
-    }
-    if (form === 'json') {
-      let first = true
-      await write(out, '[')
-      await eachPage(context, client, pagePath, 'application/json', async (body) => {
-        const { items, cursor } = pageText(body)
-        for (const { start, end } of items) {
-          await write(out, first ? '\n' : ',\n')
-          await write(out, body.subarray(start, end))
-          first = false
-        }
-        return { records: items.length, cursor }
-      })
-      await write(out, first ? ']\n' : '\n]\n')
-      return exitCode.ok
-    }
-    const table = new Table(
-      [
-        { title: 'KEY' },
-        { title: 'VERSION', right: true },
-        { title: 'EXPIRES' },
-        ...(keysOnly ? [] : [{ title: 'VALUE' }]),
-      ],
-      out.isTTY === true ? out.columns || 80 : Number.POSITIVE_INFINITY,
-    )
-    let header = true
+  const form = config.text('output')
+  if (form === 'ndjson') {
+    return eachPage(context, client, pagePath, 'application/x-ndjson', async (body, cursor) => {
+      await write(out, body)
+      return { records: linesOf(body).length, cursor }
+    })
+  }
+  if (form === 'json') {
+    let first = true
+    await write(out, '[')
     const total = await eachPage(context, client, pagePath, 'application/json', async (body) => {
       const { items, cursor } = pageText(body)
-      const rows = items.map((slice) => {
-        const record = recordText(body, slice)
-        const cells = [
-          printable(record.key),
-          String(record.version),
-          record.expiresAt === undefined ? 'never' : seconds(record.expiresAt),
-        ]
-        if (!keysOnly && record.type !== undefined)
-          return [...cells, `(${record.type} with ${countOf(record.size!, 'member')})`]
-        return keysOnly
-          ? cells
-          : [
-              ...cells,
-              printable(record.encoding === undefined ? (record.text ?? record.value) : `base64 ${record.text}`),
-            ]
-      })
-      table.fit(rows)
-      if (header && rows.length > 0) await write(out, table.header())
-      header &&= rows.length === 0
-      await write(out, table.rows(rows))
+      for (const { start, end } of items) {
+        await write(out, first ? '\n' : ',\n')
+        await write(out, body.subarray(start, end))
+        first = false
+      }
       return { records: items.length, cursor }
     })
-    if (err.isTTY === true) err.write(`${countOf(total, 'record')}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
+    await write(out, first ? ']\n' : '\n]\n')
+    return total
   }
+  const table = new Table(
+    [
+      { title: 'KEY' },
+      { title: 'VERSION', right: true },
+      { title: 'EXPIRES' },
+      ...(keysOnly ? [] : [{ title: 'VALUE' }]),
+    ],
+    out.isTTY === true ? out.columns || 80 : Number.POSITIVE_INFINITY,
+  )
+  let header = true
+  const total = await eachPage(context, client, pagePath, 'application/json', async (body) => {
+    const { items, cursor } = pageText(body)
+    const rows = items.map((slice) => {
+      const record = recordText(body, slice)
+      const cells = [
+        printable(record.key),
+        String(record.version),
+        record.expiresAt === undefined ? 'never' : seconds(record.expiresAt),
+      ]
+      if (!keysOnly && record.type !== undefined)
+        return [...cells, `(${record.type} with ${countOf(record.size!, 'member')})`]
+      return keysOnly
+        ? cells
+        : [...cells, printable(record.encoding === undefined ? (record.text ?? record.value) : `base64 ${record.text}`)]
+    })
+    table.fit(rows)
+    if (header && rows.length > 0) await write(out, table.header())
+    header &&= rows.length === 0
+    await write(out, table.rows(rows))
+    return { records: items.length, cursor }
+  })
+  if (err.isTTY === true) err.write(`${countOf(total, 'record')}\n`)
+  return total
 }

@@ -1,4 +1,5 @@
 import type { IndexQuery, IndexValue, StoreIndexes } from '@caskade/engine'
+import { explainQuery } from '@caskade/engine/internal'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Static } from 'typebox'
 import { parseIndexValue } from '../keyspace/index-values.js'
@@ -33,7 +34,9 @@ const Status = Type.Object({
     longArrays: count('Records of whose array only the first 1000 different elements have entries.'),
     twoArrays: count('Records without entries, because they have arrays at two paths.'),
     longKeys: count('Records without entries, because their keys have more than 4096 bytes.'),
+    unmatched: Type.Optional(count('Only with "hint": the records that it is about. At most 100 are looked at.')),
   }),
+  hint: text('Why it has no entries, although there are records under its prefix.'),
 })
 
 const bound = (words: string) => text(`As JSON: the value at the path after those of "eq" is ${words} this.`)
@@ -49,6 +52,13 @@ const RecordsQuery = Type.Object({
     Type.Integer({ minimum: 1, maximum: listLimitMax, description: `Records in a page, default ${listLimitDefault}.` }),
   ),
   cursor: text('From the previous page of the same query.'),
+  explain: Type.Optional(
+    Type.Boolean({ description: 'Look for a "hint", which takes some more queries. Not for NDJSON.' }),
+  ),
+})
+const RecordsAnswer = Type.Object({
+  ...ListAnswer.properties,
+  hint: text('With "explain": the index is empty, or has values of another type than the query.'),
 })
 
 const Keys = (description: string) => Type.Array(Type.Unknown(), { description })
@@ -60,7 +70,13 @@ const CheckAnswer = Type.Object({
   cursor: text('Pass it for the next step. Absent after the last one.'),
 })
 
-function queryOf({ reverse, limit = listLimitDefault, cursor, ...texts }: Static<typeof RecordsQuery>): IndexQuery {
+function queryOf({
+  reverse,
+  limit = listLimitDefault,
+  cursor,
+  explain: _,
+  ...texts
+}: Static<typeof RecordsQuery>): IndexQuery {
   const parsed = Object.entries(texts).map(([name, json]) => [name, parseIndexValue(name, Buffer.from(json, 'latin1'))])
   const { eq = [], ...bounds }: { eq?: IndexValue | IndexValue[] } = Object.fromEntries(parsed)
   return { ...bounds, eq: Array.isArray(eq) ? eq : [eq], reverse, limit, cursor }
@@ -149,12 +165,13 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
             'one record per line, and the cursor is in the header caskade-cursor.',
           params,
           querystring: RecordsQuery,
-          response: answers(ListAnswer, [400, 404, 406, 409, 503]),
+          response: answers(RecordsAnswer, [400, 404, 406, 409, 503]),
         },
       },
       async (request, reply) => {
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
-        const { entries, cursor } = await indexes.query(nameOf(request), queryOf(request.query))
+        const query = queryOf(request.query)
+        const { entries, cursor } = await indexes.query(nameOf(request), query)
         reply.header('vary', 'accept')
         const pieces: Buffer[] = []
         if (type === 'application/x-ndjson') {
@@ -166,7 +183,8 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           if (pieces.length > 0) pieces.push(Buffer.from(','))
           pushRecordJson(pieces, entry, true)
         }
-        const end = cursor === undefined ? ']}' : `],"cursor":"${cursor}"}`
+        const hint = request.query.explain ? await explainQuery(indexes, nameOf(request), query) : undefined
+        const end = (cursor ?? hint) === undefined ? ']}' : `],${JSON.stringify({ cursor, hint }).slice(1)}`
         return reply.type(jsonType).send(Buffer.concat([Buffer.from('{"items":['), ...pieces, Buffer.from(end)]))
       },
     )

@@ -92,6 +92,7 @@ export class ClusterGround implements Ground {
     reverse = false,
     limit = keysPerStep,
     withRecords,
+    withValues,
     isInOneSlot,
   }: PageRange): Promise<Page> {
     const range = {
@@ -101,7 +102,7 @@ export class ClusterGround implements Ground {
       ...(isInOneSlot && { partitions: new Set([this.#partitionOf(gte)]) }),
       reverse,
       limit,
-      keysOnly: withRecords !== true,
+      keysOnly: withRecords !== true && withValues !== true,
     }
     const { records, last } = await this.#partitions.list(range)
     const entries: Entry[] = []

@@ -1,3 +1,4 @@
+import { SeededRandom } from '@caskade/engine/testing'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Database, QueryOptions } from '../database.js'
 
@@ -112,6 +113,47 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
           skipped: { longArrays: 0, twoArrays: 0, longKeys: 0 },
         },
       ])
+    })
+
+    test('gives each record as a get does, whatever the sizes and characters of keys and values', async () => {
+      await db.createIndex('i', { paths: ['n'] })
+      const random = new SeededRandom(1)
+      const all = Array.from(
+        { length: 200 },
+        (_, i) => i + random.pick(['', '', '"', 'é😀', 'k'.repeat(random.below(600))]),
+      )
+      const recordOf = (n: number) => ({ n, text: '],ü"'.repeat(random.pick([0, 1, 9, 2000, 6000])) })
+      await putAll(Object.fromEntries(all.map((key, n) => [key, recordOf(n)])))
+      expect(await db.query('i').toArray()).toEqual(await Promise.all(all.map((key) => db.getEntry(key))))
+    })
+
+    test('explains a query for a value of the wrong type', async () => {
+      await db.createIndex('i', { paths: ['zip', 'n'] })
+      const explain = (options?: QueryOptions) => db.query('i', options).explain()
+      expect(await explain()).toMatch(/no record was found under the prefix ""/)
+      await putAll({ a: { zip: '20095', n: 1 }, b: { zip: '80331', n: 2 } })
+      expect(await explain({ eq: [20095] })).toMatch(/ask for the string "20095", with quotes/)
+      expect(await explain({ eq: ['20095', '1'] })).toMatch(/at n: ask for the number 1, without quotes/)
+      for (const options of [{ gte: 50000 }, { eq: [50000] }, { gte: 50000, lt: '' }])
+        expect(await explain(options)).toMatch(/values at zip are strings, but the query has the number 50000/)
+      for (const options of [{}, { eq: ['20095'], gt: 5 }, { eq: ['1'] }, { gt: null }, { startsWith: '9' }])
+        expect(await explain(options)).toBeUndefined()
+    })
+
+    test.each([
+      [{ items: [{ sku: 'tea' }] }, 'items.sku leads through an array'],
+      [{ items: { SKU: 'tea' } }, 'items.sku is missing'],
+      [{ items: { sku: {} } }, 'items.sku is an object'],
+      [{ items: { sku: [{}] } }, 'items.sku is an array without'],
+      ['{"items":{"sku":"tea"}}', 'stored as a string'],
+      [[1], 'no JSON object'],
+    ])('says why it has no entry for %j, until it has one', async (value, reason) => {
+      await db.put('a', value)
+      await db.createIndex('i', { paths: ['items.sku'] })
+      expect(await db.indexes()).toMatchObject([{ skipped: { unmatched: 1 }, hint: expect.stringContaining(reason) }])
+      expect(await db.query('i', { eq: ['tea'] }).explain()).toContain(reason)
+      await db.put('b', { items: { sku: 'tea' } })
+      expect((await db.indexes())[0]).not.toHaveProperty('hint')
     })
 
     test('compares all of a long string', async () => {

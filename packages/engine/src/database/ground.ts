@@ -3,6 +3,9 @@ import type { Runtime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
 import type { Round, Tasks } from './tasks.js'
 
+/** A page with values ends with the record that reaches so many bytes. */
+export const pageBytesMax = 1 << 20
+
 export interface PageRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
@@ -12,6 +15,8 @@ export interface PageRange {
   readonly limit?: number
   /** For entries of an index: each has its own key, and all else from its record. Otherwise only keys are listed. */
   readonly withRecords?: boolean
+  /** For a sample of other records: each has its value. */
+  readonly withValues?: boolean
   /** All keys of the range have the slot of `gte`, so only one leader is asked. */
   readonly isInOneSlot?: boolean
 }

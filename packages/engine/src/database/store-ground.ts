@@ -1,11 +1,22 @@
+import { ownedCopy } from '../bytes/copy-bytes.js'
 import type { Catalog } from '../catalog.js'
+import { entryOf } from '../entry.js'
 import { CaskadeError } from '../errors.js'
 import { inTurns, paging } from '../listing.js'
+import { queryStep, type StepRange } from '../query-step.js'
 import { type Runtime, realRuntime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
 import type { PlainWrites } from '../store-features.js'
 import { runGarbageStep } from './collections/collector.js'
-import type { CatalogEdit, GarbageStep, Ground, IndexWork, Page, PageRange } from './ground.js'
+import {
+  type CatalogEdit,
+  type GarbageStep,
+  type Ground,
+  type IndexWork,
+  type Page,
+  type PageRange,
+  pageBytesMax,
+} from './ground.js'
 import { recordKeyOf } from './indexes/index-key-format.js'
 import { workOnIndex } from './indexes/index-writes.js'
 import { Tasks } from './tasks.js'
@@ -23,7 +34,6 @@ export interface DerivingHost {
 
 /** A step of the background takes a millisecond or two. */
 const keysPerStep = 256
-const pageBytesMax = 1 << 20
 
 /** A store with a catalog has its ground, which ends with it. Any other gets a new one, whose tasks the caller closes. */
 export const groundOf = (store: Store, runtime: Runtime = realRuntime): Ground =>
@@ -83,10 +93,21 @@ export class StoreGround implements Ground {
 
   catchUp(): undefined {}
 
-  async list({ gte, lt, after, reverse, limit = keysPerStep, withRecords }: PageRange): Promise<Page> {
+  async list({
+    gte,
+    lt,
+    after,
+    reverse = false,
+    limit = keysPerStep,
+    withRecords,
+    withValues,
+  }: PageRange): Promise<Page> {
     this.admit()
     const { store } = this
-    const listed = inTurns(this.runtime, paging(store, { gte, lt, after, reverse, limit, keysOnly: true }))
+    const short = withRecords && lt && this.#listInOneStep({ gte, lt, after, reverse, limit, bytesMax: pageBytesMax })
+    if (short) return short
+    const content = withValues ? { bytesMax: pageBytesMax, sortsAhead: false } : { keysOnly: true }
+    const listed = inTurns(this.runtime, paging(store, { gte, lt, after, reverse, limit, ...content }))
     if (withRecords !== true) return listed
     let isOfOneMoment = !(listed instanceof Promise)
     const page = listed instanceof Promise ? await listed : listed
@@ -107,6 +128,17 @@ export class StoreGround implements Ground {
       if (bytes >= pageBytesMax) return { entries, last: key, isOfOneMoment }
     }
     return { entries, last: page.last, isOfOneMoment }
+  }
+
+  #listInOneStep(range: StepRange): Page | undefined {
+    const entries: Entry[] = []
+    const step = queryStep(this.store, range, {
+      take(keys, entryStart, _, end, record) {
+        const value = ownedCopy(record.bytes, record.valueStart, record.valueEnd)
+        entries.push(entryOf(record, ownedCopy(keys, entryStart, end), value))
+      },
+    })
+    return step && { entries, last: step.last, isOfOneMoment: true }
   }
 
   #load(key: Uint8Array): Promise<void> | undefined {

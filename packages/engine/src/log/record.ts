@@ -1,5 +1,6 @@
 import { keptCopy, noBytes, ownedCopy } from '../bytes/copy-bytes.js'
-import { stampOf, versionOf, writtenAtOf } from '../bytes/hybrid-time.js'
+import { stampOf, writtenAtOf } from '../bytes/hybrid-time.js'
+import { entryOf } from '../entry.js'
 import type { BorrowedEntry, BorrowedRecord, Entry } from '../store.js'
 
 export const kindPut = 0
@@ -23,16 +24,6 @@ export interface RecordFields {
   tag: number
   /** Its version or its time of writing, see `hybrid-time.ts`; 0: neither */
   stamp: number
-}
-
-/** An entry with the record's properties. */
-export function entryOf(
-  record: Pick<RecordFields, 'sequence' | 'expiresAt' | 'tag' | 'stamp'>,
-  key: Uint8Array,
-  value: Uint8Array,
-): Entry {
-  const { sequence, expiresAt, tag } = record
-  return { key, value, sequence, expiresAt, tag, writtenAt: writtenAtOf(record), version: versionOf(record) }
 }
 
 /** What a store lends: `FoundRecord` fills it. */

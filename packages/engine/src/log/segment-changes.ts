@@ -1,7 +1,8 @@
 import { keptCopy } from '../bytes/copy-bytes.js'
+import { entryOf } from '../entry.js'
 import { CorruptionError } from '../errors.js'
 import type { Change } from '../store.js'
-import { entryOf, FoundRecord, kindDelete, kindDeleteRange } from './record.js'
+import { FoundRecord, kindDelete, kindDeleteRange } from './record.js'
 import { align8, frameEnd, frameHeaderBytes } from './segment-format.js'
 import { readRecord, recordEnd, recordSequence, type SegmentBytes } from './segment-record.js'
 

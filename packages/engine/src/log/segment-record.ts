@@ -1,4 +1,5 @@
 import { compareSlices } from '../bytes/bytes.js'
+import { spaceOf } from '../hidden-key-format.js'
 import { kindDelete, kindDeleteRange, kindPut, type RecordFields } from './record.js'
 import {
   flagDelete,
@@ -24,6 +25,12 @@ export interface SegmentBytes {
 
 export function recordKeyStart(view: DataView, offset: number): number {
   return offset + recordHeaderBytes + timeBytes(view.getUint8(offset + flagsAt))
+}
+
+/** See `spaceOf`. */
+export function recordSpace({ bytes, view }: SegmentBytes, offset: number): number {
+  const start = recordKeyStart(view, offset)
+  return spaceOf(bytes, start, start + view.getUint16(offset + keyLengthAt, true))
 }
 
 export const isRangeRecord = (view: DataView, offset: number) => (view.getUint8(offset + flagsAt) & flagRange) !== 0

@@ -2,16 +2,10 @@ import { checkedSnapshot, checkKey, checkKeyLength, checkRange, checkScan } from
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
-import { FoundRecord, kindPut, newBorrowed } from '../log/record.js'
+import { hiddenSpace } from '../hidden-key-format.js'
+import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
-import {
-  hiddenSpaceAround,
-  isWithinDerived,
-  type KeyInterval,
-  keysWithin,
-  scanRange,
-  successor,
-} from '../scan-range.js'
+import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceAround, successor } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
   BorrowedEntry,
@@ -79,10 +73,15 @@ export class LsmReads {
     const found = this.#tablePrefetch.take(this.#tree.version, source, start, end)
     if (found !== undefined && !this.#isOverwritten(source, start, end)) {
       this.#countTableRead()
-      return this.#isVisible(found, false, Infinity) ? found.lend(this.#borrowed) : undefined
+      return this.isVisible(found, false, Infinity) ? found.lend(this.#borrowed) : undefined
     }
     if (!this.#find(source, start, end, Infinity)) return undefined
     return this.#found.lend(this.#borrowed)
+  }
+
+  /** Whether `borrow` finds the key in a mapped block that was read before. */
+  isPrefetched(source: Uint8Array, start: number, end: number): boolean {
+    return this.#tablePrefetch.has(this.#tree.version, source, start, end)
   }
 
   /** Of a key that was prefetched from the tables. */
@@ -183,11 +182,11 @@ export class LsmReads {
     const version = this.#tree.version
     const inMemory = this.#log.find(hash, source, start, end, sequenceMax, found)
     if (!inMemory && !this.#findInTables(version, hash, source, start, end, sequenceMax)) return false
-    return this.#isVisible(found, inMemory, sequenceMax)
+    return this.isVisible(found, inMemory, sequenceMax)
   }
 
   /** False if the record is deleted or has expired. */
-  #isVisible(found: FoundRecord, inMemory: boolean, sequenceMax: number): boolean {
+  isVisible(found: RecordFields, inMemory: boolean, sequenceMax: number): boolean {
     if (found.kind !== kindPut || (found.expiresAt !== 0 && this.#clock.hasExpired(found.expiresAt))) return false
     const { keyBytes, keyStart, keyEnd, sequence } = found
     const { ranges } = this.#log
@@ -269,10 +268,11 @@ export class LsmReads {
     const range = scanRange(options)
     const now = this.#clock.now()
     const open = () => this.#openScan(range, options, sequenceMax, take, now)
-    const space = hiddenSpaceAround(range)
+    const space = spaceAround(range)
     const prepare = () => this.#closed || this.#log.sortSome(sequenceMax, space)
     const scan = new LazyScan(open, prepare, this.#sequences.add(sequenceMax))
-    if (this.#log.active.mayHaveSpace(space)) this.#log.noteScan()
+    if (options.sortsAhead !== false && space !== hiddenSpace.index && this.#log.active.mayHaveSpace(space))
+      this.#log.noteScan()
     // Within an atomic batch the scan has to begin now: records of the batch may still be removed.
     if (this.#log.inAtomic) scan.begin()
     return scan

@@ -32,6 +32,7 @@ import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
+import { runQueryStep, type StepEnd, type StepRange, type StepSink } from '../query-step.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { tagIs } from '../spaces.js'
 import type {
@@ -61,6 +62,7 @@ import { lsmChanges } from './lsm-changes.js'
 import type { BuildJob, OutputFile, VerifyJob, WrittenTable } from './lsm-jobs.js'
 import { LsmLoader } from './lsm-loader.js'
 import { lsmPlainWrites } from './lsm-plain-writes.js'
+import { LsmQueryStep } from './lsm-query-step.js'
 import { LsmReads } from './lsm-reads.js'
 import { lsmStats } from './lsm-stats.js'
 import { Memtable } from './memtable/memtable.js'
@@ -131,6 +133,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected readonly throttle: WriteThrottle
   protected readonly feed: LogChanges
   readonly #reads: LsmReads
+  #queryStep: LsmQueryStep | undefined
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
   /** Only while the store has a catalog of its own. */
@@ -353,6 +356,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> {
     return this.#open.borrowRange(options)
+  }
+
+  [runQueryStep](range: StepRange, sink: StepSink): StepEnd | undefined {
+    const reads = this.#open
+    this.#queryStep ??= new LsmQueryStep(this.log, this.#tree, reads, this.loader)
+    return this.#queryStep.run(range, sink)
   }
 
   prepareScan(): boolean {

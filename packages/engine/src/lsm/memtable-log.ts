@@ -1,6 +1,7 @@
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CorruptionError } from '../errors.js'
+import { hiddenSpace } from '../hidden-key-format.js'
 import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../log/record.js'
 import type { SegmentChainHost } from '../log/segment-chain.js'
 import { frameBytes, timeFlags } from '../log/segment-format.js'
@@ -8,7 +9,7 @@ import { SegmentLog } from '../log/segment-log.js'
 import { readRecord } from '../log/segment-record.js'
 import type { Memtable } from './memtable/memtable.js'
 import { SpareCells } from './memtable/memtable-index.js'
-import { recordsPerSort } from './memtable/memtable-order.js'
+import { recordsPerSort } from './memtable/run-set.js'
 import type { EmptyRanges } from './merge/empty-ranges.js'
 import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
@@ -16,6 +17,9 @@ import type { PrefetchedKeys } from './table-prefetch.js'
 
 /** Scans with more writes between them are too rare for the writer to sort ahead. */
 const scanGapMax = 1 << 17
+/** The writer sorts after so many records. A step takes more, so it catches up. */
+const writesPerSort = recordsPerSort / 2
+const putsPerAttempt = 64
 
 /**
  * The log of an LSM store. Its segments are the memtables: the active one, and sealed ones that wait for their flush.
@@ -32,6 +36,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
   #scannedAt = -Infinity
   #sortAt = Infinity
   #sortUntil = 0
+  #entrySortsAsked = 0
 
   constructor(
     host: SegmentChainHost<Memtable>,
@@ -72,7 +77,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
     stamp: number,
   ): number {
     const bytes = frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
-    if (this.sequence >= this.#sortAt) this.#sortAhead()
+    if (this.sequence >= this.#sortAt) this.#sortForScans()
+    if (this.active.entries.unsorted >= writesPerSort) this.#sortEntries()
     if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
     const sequence = this.nextSequence
     this.active.put(
@@ -98,7 +104,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
 
   /** Sorts some hundred of the records up to `sequenceMax`. Returns whether none is left. `space`: see `mayHaveSpace`. */
   sortSome(sequenceMax: number, space = 0): boolean {
-    const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax)
+    const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax, space)
     return this.sealed.every(isSorted) && isSorted(this.active)
   }
 
@@ -116,14 +122,24 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   #planSort(): void {
-    const next = this.sequence + recordsPerSort / 2
+    const next = this.sequence + writesPerSort
     this.#sortAt = next <= this.#sortUntil ? next : Infinity
   }
 
-  #sortAhead(): void {
+  #sortForScans(): void {
     this.#planSort()
+    this.#sortAhead(0)
+  }
+
+  /** Not at every put: entries stay unsorted while their batch is open, or if one is damaged. */
+  #sortEntries(): void {
+    this.#entrySortsAsked = (this.#entrySortsAsked + 1) % putsPerAttempt
+    if (this.#entrySortsAsked === 0) this.#sortAhead(hiddenSpace.index)
+  }
+
+  #sortAhead(space: number): void {
     try {
-      this.sortSome(Infinity)
+      this.sortSome(Infinity, space)
     } catch (error) {
       // `verifyReads` has reported it, and a scan meets it again. The write does not depend on it.
       if (!(error instanceof CorruptionError)) throw error

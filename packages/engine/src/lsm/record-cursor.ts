@@ -7,6 +7,8 @@ import type { BorrowedEntry, Entry } from '../store.js'
  */
 export interface RecordCursor extends RecordFields {
   valid: boolean
+  /** Over `keyBytes`. */
+  readonly keyView: DataView
   /** A copy of the record for the caller; with `keysOnly`, without the value. */
   own(keysOnly: boolean): Entry
   /** Fills `borrowed` with the record, and returns it; with `keysOnly`, without the value. */
@@ -23,4 +25,11 @@ export interface RecordCursor extends RecordFields {
   previous(): void
   /** As `previous`, past the versions of the key but the newest one up to `sequenceMax`. Memtables have it. */
   previousSeen?(sequenceMax: number): void
+}
+
+/** Moves a cursor to the last record whose key is less than `bound`. */
+export function seekBefore(cursor: RecordCursor, bound: Uint8Array): void {
+  cursor.seek(bound, 0, bound.length)
+  if (cursor.valid) cursor.previous()
+  else cursor.last()
 }

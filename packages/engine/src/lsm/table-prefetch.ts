@@ -31,7 +31,7 @@ class Lookup {
 
 /**
  * Looks up several keys in the tables at once, and keeps their records for the reads that follow. As in `Memtable.prefetch`,
- * the loops that miss the cache do nothing else: first for the head of each block, then for each record. It reads only mapped
+ * the loops that miss the cache do nothing else: for the filters of level 0, the head of each block, then for each record. It reads only mapped
  * blocks that have been checked, so it never fails.
  */
 export class TablePrefetch {
@@ -51,6 +51,8 @@ export class TablePrefetch {
   ): void {
     const lookups = this.#lookups
     while (lookups.length < count) lookups.push(new Lookup())
+    let read = 0
+    for (const { reader } of version.levels[0]!) read ^= reader.touchFilter(hashes, count)
     let found = 0
     for (let i = 0; i < count; i++) {
       const lookup = lookups[found]!
@@ -61,7 +63,6 @@ export class TablePrefetch {
       lookup.table = version.likelyTable(hashes[i]!, source, start, end)
       if (lookup.table?.peek(source, start, end, lookup.place)) hashes[found++] = hashes[i]!
     }
-    let read = 0
     for (let i = 0; i < found; i++) {
       const { bytes, start, length } = lookups[i]!.place
       read ^= bytes[start]! ^ bytes[start + Math.min(lineBytes, length)]!
@@ -92,13 +93,20 @@ export class TablePrefetch {
    * since. It is valid as long as that of `Version.find`.
    */
   take(version: Version, source: Uint8Array, start: number, end: number): FoundRecord | undefined {
+    if (this.#next === this.#count || !this.has(version, source, start, end)) return undefined
+    const { table, place, record, size } = this.#lookups[this.#next++]!
+    return size === 0 || table!.decompress(place, record, size) ? record : undefined
+  }
+
+  /** Whether `take` has a record of the key. */
+  has(version: Version, source: Uint8Array, start: number, end: number): boolean {
     const lookups = this.#lookups
     while (this.#next < this.#count && lookups[this.#next]!.start < start) this.#next++
-    if (this.#next === this.#count || version !== this.#version || lookups[this.#next]!.start !== start)
-      return undefined
-    const { table, place, record, size } = lookups[this.#next++]!
+    if (this.#next === this.#count || version !== this.#version || lookups[this.#next]!.start !== start) return false
+    const { record, size } = lookups[this.#next]!
     // The caller may have other bytes there now.
-    if (size < 0 || !sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return undefined
-    return size === 0 || table!.decompress(place, record, size) ? record : undefined
+    if (size >= 0 && sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return true
+    this.#next++
+    return false
   }
 }

@@ -284,6 +284,19 @@ test.each(places)('an import keeps an index in step, $where', async ({ testNode 
   expect(check).toMatchObject({ records: 3, entries: 4, missing: 0, extra: 0 })
 })
 
+test('a query for a number tells that the fields of a CSV file are strings, and an empty index tells why', async () => {
+  const { run, caskade } = await importer()
+  await run('towns.csv', 'id,zip\n1,20095\n2,80331\n', '--key', 'id')
+  await caskade('index', 'put', 'zip', 'zip')
+  const hinted = { code: 0, err: expect.stringMatching(/^hint: .*ask for the string "20095", with quotes/) }
+  expect(await caskade('query', 'zip', '20095', '-o', 'json')).toMatchObject({ ...hinted, out: '[]\n' })
+  expect(await caskade('query', 'zip', '--gt', '20095')).toMatchObject(hinted)
+  expect(await caskade('query', 'zip', '"1"')).toMatchObject({ code: 0, err: '' })
+  expect((await caskade('index', 'put', 'typo', 'zap', '-o', 'table')).out).toContain(
+    'typo: the index has no entries: zap is missing (2 of 2',
+  )
+})
+
 test('an import that failed leaves neither a key nor a file of its own, also after it was mended', async () => {
   const { run, directory } = await importer()
   const good = Array.from({ length: 300 }, (_, i) => `{"key":"k${i}","value":${i}}\n`).join('')

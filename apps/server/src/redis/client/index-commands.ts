@@ -1,4 +1,5 @@
 import type { IndexQuery, IndexValue } from '@caskade/engine'
+import { explainQuery } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { parseIndexValue } from '../../keyspace/index-values.js'
 import type { Reply } from '../command.js'
@@ -48,13 +49,18 @@ async function answer({ node, database }: Session, args: CommandArguments): Prom
   return (out) => out.integer(Number(hasChanged))
 }
 
-/** CASKADE.QUERY name [EQ json] … [GT|GTE|LT|LTE|STARTSWITH json] … [REV] [LIMIT count] [CURSOR cursor] */
+/** CASKADE.QUERY name [EQ json] … [GT|GTE|LT|LTE|STARTSWITH json] … [REV] [LIMIT count] [CURSOR cursor] [EXPLAIN] */
 export const query = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.query', error))
 
 async function nextPage({ node, database }: Session, args: CommandArguments): Promise<Reply> {
   checkDatabase(database)
-  const { entries, cursor = '' } = await node.router.indexes.query(utf8At(args, 1), queryOf(args))
+  const { explain, ...query } = queryOf(args)
+  if (explain) {
+    const hint = await explainQuery(node.router.indexes, utf8At(args, 1), query)
+    return (out) => out.bulkBytes(Buffer.from(hint ?? ''))
+  }
+  const { entries, cursor = '' } = await node.router.indexes.query(utf8At(args, 1), query)
   return (out) => {
     out.array(1 + entries.length)
     out.bulkText(cursor)
@@ -66,20 +72,21 @@ async function nextPage({ node, database }: Session, args: CommandArguments): Pr
   }
 }
 
-function queryOf(args: CommandArguments): IndexQuery {
+function queryOf(args: CommandArguments): IndexQuery & { explain?: true } {
   const eq: IndexValue[] = []
   const query: Record<string, unknown> = { eq, limit: limitDefault }
   for (let at = 2; at < args.count; at++) {
     const hasValue = at + 1 < args.count
     const bound = boundNames.find((name) => args.is(at, name.toLowerCase()))
     if (args.is(at, 'rev')) query.reverse = true
+    else if (args.is(at, 'explain')) query.explain = true
     else if (hasValue && args.is(at, 'eq')) eq.push(parseIndexValue('EQ', args.view(++at)))
     else if (hasValue && bound !== undefined) query[bound] = parseIndexValue(bound.toUpperCase(), args.view(++at))
     else if (hasValue && args.is(at, 'limit')) query.limit = wholeNumber(args, ++at, 'the limit', 1000)
     else if (hasValue && args.is(at, 'cursor')) query.cursor = args.text(++at)
     else
       throw new RangeError(
-        'after the name, CASKADE.QUERY takes REV, and EQ, GT, GTE, LT, LTE, STARTSWITH, LIMIT and CURSOR with a value each',
+        'after the name, CASKADE.QUERY takes REV, EXPLAIN, and EQ, GT, GTE, LT, LTE, STARTSWITH, LIMIT and CURSOR with a value each',
       )
   }
   return query

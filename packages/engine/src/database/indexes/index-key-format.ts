@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { slotOfKey } from '../../bytes/key-slot.js'
 import {
+  behindSlotMark,
   hiddenPrefix,
   hiddenPrefixBytes,
   hiddenSpace,
@@ -34,7 +35,6 @@ export const afterAll = '\xff'
 const numberBytes = 8
 const space = Buffer.from(hiddenPrefix(hiddenSpace.index)).toString('latin1')
 export const valuesAt: number = hiddenPrefixBytes + numberBytes
-const openBrace = 0x7b
 
 /** What the keys of an index begin with. */
 export function indexPrefix(number: number): string {
@@ -107,7 +107,7 @@ export function writeIndexKey(target: Buffer, prefix: string, values: string, ke
 export const isIndexKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   hiddenSpaceOf(bytes, start, end) === hiddenSpace.index
 
-const markAt = (indexKey: Uint8Array) => indexKey.indexOf(openBrace, valuesAt)
+const markAt = (indexKey: Uint8Array) => behindSlotMark(indexKey, 0, indexKey.length) - slotMarkBytes
 
 export const recordKeyOf = (indexKey: Uint8Array): Uint8Array => indexKey.subarray(markAt(indexKey) + slotMarkBytes)
 

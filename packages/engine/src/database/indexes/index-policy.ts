@@ -50,7 +50,7 @@ function checkPath(path: string): void {
   const names = path.split('.')
   if (names.includes('') || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
     throw new RangeError(
-      `${JSON.stringify(path)} is no path: give names of members with dots between them, as in "customer.id". An array needs no brackets`,
+      `${JSON.stringify(path)} is no path: give names of members with dots between them, as in "customer.id". A path may end at an array, without brackets, but cannot lead through one`,
     )
 }
 

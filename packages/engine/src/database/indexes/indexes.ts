@@ -11,7 +11,8 @@ import type {
   IndexStatus,
   StoreIndexes,
 } from '../../store-indexes.js'
-import { type Ground, pagesOf } from '../ground.js'
+import { type Ground, pageBytesMax, pagesOf } from '../ground.js'
+import { whyEmpty } from './empty-index.js'
 import { bytesOf, recordKeyOf, skipNote } from './index-key-format.js'
 import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
 import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index-query.js'
@@ -21,9 +22,8 @@ import type { IndexSource } from './index-source.js'
 type Source = Omit<IndexSource, 'pause'> & Partial<Ground>
 
 const pageRecordsMax = 1000
-/** A page is given as it is after so many listings, or with so many bytes. */
+/** A page is given as it is after so many listings. */
 const listingsMax = 16
-const pageBytes = 1 << 20
 const countedMax = 10_000
 
 /** The indexes of a database: the same code for a store alone and for a cluster. */
@@ -77,6 +77,7 @@ export class Indexes implements StoreIndexes {
         if (building === undefined)
           for (const [why, note] of Object.entries(skipNote))
             skipped[why as keyof typeof skipNote] = await this.#count(IndexShape.of(index).entryPrefix + note)
+        const empty = building === undefined ? await whyEmpty(this.#source, index) : undefined
         return {
           name,
           prefix,
@@ -84,6 +85,7 @@ export class Indexes implements StoreIndexes {
           isReady: !building,
           ...(building && { scanned: building.scanned, ...(problem && { problem }) }),
           skipped,
+          ...(empty && { skipped: { ...skipped, unmatched: empty.unmatched }, hint: empty.hint }),
         }
       }),
     )
@@ -141,7 +143,7 @@ export class Indexes implements StoreIndexes {
     const entries: Entry[] = []
     if (range.isEmpty || limit === 0) return { entries }
     let bytes = 0
-    for (let listings = 0; listings < listingsMax && entries.length < limit && bytes < pageBytes; listings++) {
+    for (let listings = 0; listings < listingsMax && entries.length < limit && bytes < pageBytesMax; listings++) {
       const page = await this.#source.list({
         gte,
         lt,

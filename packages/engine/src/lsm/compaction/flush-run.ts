@@ -11,6 +11,7 @@ import { newestOffsets } from '../memtable/memtable-index.js'
 import { sortRecords } from '../memtable/memtable-sort.js'
 import { OffsetSet } from '../memtable/offset-set.js'
 import { RunCursor } from '../memtable/run-cursor.js'
+import { SortedRun } from '../memtable/sorted-run.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
@@ -60,7 +61,7 @@ export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { 
 /** What the kernel does, in JavaScript. */
 function writeSorted({ job, segment, run, ranges }: Flush, output: TableOutput): void {
   sortRecords(segment, run)
-  const cursor = new RunCursor(segment, run)
+  const cursor = new RunCursor(new SortedRun(segment, run))
   const versions = new VisibleVersions(ranges, job.snapshots)
   for (cursor.first(); cursor.valid; cursor.next()) {
     if (versions.isHidden(cursor)) continue

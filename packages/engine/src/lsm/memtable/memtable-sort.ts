@@ -1,6 +1,7 @@
 import { compareSlices } from '../../bytes/bytes.js'
 import { keyLengthAt } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
+import type { SortedRun } from './sorted-run.js'
 
 /** Ranges shorter than this are insertion-sorted. */
 const shortRange = 16
@@ -22,10 +23,16 @@ export function sortRecords(segment: SegmentBytes, offsets: Uint32Array): void {
 
 /** Compares two records as `sortRecords` does. */
 export function compareRecords({ bytes, view }: SegmentBytes, a: number, b: number): number {
-  const aKey = recordKeyStart(view, a)
-  const bKey = recordKeyStart(view, b)
-  const aEnd = aKey + view.getUint16(a + keyLengthAt, true)
-  return compareSlices(bytes, aKey, aEnd, bytes, bKey, bKey + view.getUint16(b + keyLengthAt, true)) || b - a
+  let aAt = recordKeyStart(view, a)
+  let bAt = recordKeyStart(view, b)
+  const aEnd = aAt + view.getUint16(a + keyLengthAt, true)
+  const bEnd = bAt + view.getUint16(b + keyLengthAt, true)
+  // Neighbours share long prefixes.
+  while (aAt + 4 <= aEnd && bAt + 4 <= bEnd && view.getInt32(aAt, true) === view.getInt32(bAt, true)) {
+    aAt += 4
+    bAt += 4
+  }
+  return compareSlices(bytes, aAt, aEnd, bytes, bAt, bEnd) || b - a
 }
 
 class RecordSort {
@@ -164,14 +171,14 @@ class RecordSort {
 
 /** Merges two runs of the same segment into one, in steps. */
 export class RunMerge {
-  readonly inputs: readonly [Uint32Array, Uint32Array]
+  readonly inputs: readonly [SortedRun, SortedRun]
   readonly merged: Uint32Array
   #i = 0
   #j = 0
 
-  constructor(a: Uint32Array, b: Uint32Array) {
+  constructor(a: SortedRun, b: SortedRun) {
     this.inputs = [a, b]
-    this.merged = new Uint32Array(a.length + b.length)
+    this.merged = new Uint32Array(a.offsets.length + b.offsets.length)
   }
 
   /** Records that are not in `merged` yet. */
@@ -182,7 +189,7 @@ export class RunMerge {
   /** `count` is at most `left`. */
   step(segment: SegmentBytes, count: number): void {
     const { merged } = this
-    const [a, b] = this.inputs
+    const [{ offsets: a }, { offsets: b }] = this.inputs
     let i = this.#i
     let j = this.#j
     for (let k = i + j, end = k + count; k < end; k++) {

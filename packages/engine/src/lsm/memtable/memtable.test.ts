@@ -286,3 +286,25 @@ test('long merges of sorted runs are spread over many scans, which see all recor
       expect(new Set(ordered(memtable).map(([, , each]) => each)).size).toBe(sequence)
   }
 })
+
+test.each([false, true])(
+  'many seeks in a run find what a linear search does (a key was damaged for a while: %s)',
+  (isDamaged) => {
+    const { memtable } = create()
+    const keyOf = (i: number) => `a long prefix of group ${i % 3}, and then ${(i * 7919) % 701}`
+    const keys = Array.from({ length: 3000 }, (_, i) => keyOf(i % 1500))
+    for (const [i, key] of keys.entries()) put(memtable, bytes(key), 'v', i + 1)
+    const sorted = keys.toSorted()
+    const cursor = memtable.cursors()[0]!
+    cursor.first()
+    const { keyStart } = cursor
+    if (isDamaged) memtable.bytes[keyStart]! += 9
+    for (let i = 0; i < 500; i++) cursor.seek(bytes('a'), 0, 1)
+    if (isDamaged) memtable.bytes[keyStart]! -= 9
+    for (const key of ['', 'z', ...Array.from({ length: 700 }, (_, i) => keyOf(5 * i))]) {
+      cursor.seek(bytes(key), 0, key.length)
+      const next = sorted.find((each) => each >= key)
+      expect(cursor.valid ? cursor.sequence : undefined).toBe(next && keys.lastIndexOf(next) + 1)
+    }
+  },
+)

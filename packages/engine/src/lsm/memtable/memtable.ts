@@ -1,7 +1,7 @@
 import { compareBytes, compareSlices, viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { hiddenSpaceOf, isDerivedSpace } from '../../hidden-key-format.js'
+import { hiddenSpace, isDerivedSpace } from '../../hidden-key-format.js'
 import type { SegmentFile } from '../../io/storage.js'
 import { FoundRecord, kindDeleteRange, kindPut, type RecordFields } from '../../log/record.js'
 import { framesStart, keyLengthAt, previousAt, type Watermark } from '../../log/segment-format.js'
@@ -13,16 +13,20 @@ import {
   recordKeyEquals,
   recordKeyStart,
   recordSequence,
+  recordSpace,
 } from '../../log/segment-record.js'
 import { SegmentWriter } from '../../log/segment-writer.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import type { PrefetchedKeys } from '../table-prefetch.js'
+import { EntryOrder } from './entry-order.js'
 import { MemtableCheck } from './memtable-check.js'
 import { MemtableIndex, newestOffsets, type SpareCells } from './memtable-index.js'
 import { MemtableOrder } from './memtable-order.js'
 import { sortRecords } from './memtable-sort.js'
-import { lowerBound, RunCursor } from './run-cursor.js'
+import { RunCursor } from './run-cursor.js'
+import { recordsPerSort } from './run-set.js'
+import { SortedRun } from './sorted-run.js'
 
 const noBytes = new Uint8Array(0)
 const countedKeysMax = 10_000
@@ -34,8 +38,9 @@ const countedKeysMax = 10_000
  */
 export class Memtable extends SegmentWriter {
   readonly #index: MemtableIndex
-  readonly #order = new MemtableOrder()
-  /** 1 for each hidden space in which it has had a record. */
+  readonly #order: MemtableOrder = new MemtableOrder(this)
+  readonly entries: EntryOrder = new EntryOrder(this)
+  /** 1 for each space in which it has had a record. */
   readonly #spaces = new Uint8Array(256)
   #ranges = noRanges
   #smallestSequence = 0
@@ -88,6 +93,7 @@ export class Memtable extends SegmentWriter {
     )
     memtable.replayed(walk, watermark)
     memtable.#batches = undefined
+    memtable.entries.sort(Infinity, Infinity, Infinity)
     return { memtable, walk }
   }
 
@@ -134,7 +140,7 @@ export class Memtable extends SegmentWriter {
   }
 
   get memoryBytes(): number {
-    return this.end + this.#index.byteLength + this.#order.byteLength
+    return this.end + this.#index.byteLength + this.#order.sorted.byteLength + this.entries.sorted.byteLength
   }
 
   /** Newest record of a key with a sequence of at most `sequenceMax`, tombstones included. */
@@ -256,7 +262,8 @@ export class Memtable extends SegmentWriter {
   }
 
   #point(cell: number, hash: number, offset: number, sequence: number): void {
-    const space = this.#spaceAt(offset)
+    const space = recordSpace(this, offset)
+    if (space === hiddenSpace.index) this.entries.add(offset)
     this.#spaces[space] = 1
     this.#live += this.#addedBy(offset, space)
     if (cell < 0) this.#index.insert(-1 - cell, hash, offset)
@@ -264,12 +271,7 @@ export class Memtable extends SegmentWriter {
     this.#includeSequence(sequence)
   }
 
-  #spaceAt(offset: number): number {
-    const start = recordKeyStart(this.view, offset)
-    return hiddenSpaceOf(this.bytes, start, start + this.view.getUint16(offset + keyLengthAt, true))
-  }
-
-  /** False: a scan within this hidden space need not sort it. 0 stands for any other scan. */
+  /** False: a scan within this space need not sort it. 0 stands for any other scan. */
   mayHaveSpace(space: number): boolean {
     return space === 0 || this.#spaces[space] === 1
   }
@@ -350,7 +352,9 @@ export class Memtable extends SegmentWriter {
     for (const offset of records.splice(kept).reverse()) {
       this.cutFrame(offset, kept)
       if (isRangeRecord(this.view, offset)) continue
-      this.#live -= this.#addedBy(offset, this.#spaceAt(offset))
+      const space = recordSpace(this, offset)
+      if (space === hiddenSpace.index) this.entries.takeBack()
+      this.#live -= this.#addedBy(offset, space)
       const start = recordKeyStart(this.view, offset)
       const end = start + this.view.getUint16(offset + keyLengthAt, true)
       const cell = this.#cellOf(hashKey(this.bytes, start, end), this.bytes, start, end)
@@ -374,24 +378,31 @@ export class Memtable extends SegmentWriter {
     const { wholeEnd } = this
     let records = 0
     let within = 0
-    for (const run of this.#order.runs(this, wholeEnd, Infinity)) {
-      records += run.length
-      const start = lower === undefined ? 0 : lowerBound(this, run, lower, 0, lower.length)
-      const end = upper === undefined ? run.length : lowerBound(this, run, upper, 0, upper.length)
+    for (const run of this.#runs(Infinity, 0)) {
+      records += run.offsets.length
+      const start = lower === undefined ? 0 : run.lowerBound(lower, 0, lower.length)
+      const end = upper === undefined ? run.offsets.length : run.lowerBound(upper, 0, upper.length)
       within += Math.max(end - start, 0)
     }
     return records === 0 ? 0 : Math.ceil((within / records) * (wholeEnd - framesStart))
   }
 
-  /** See `MemtableOrder.sortSome`. */
-  sortSome(sequenceMax: number): boolean {
-    return this.#order.sortSome(this, this.wholeEnd, sequenceMax)
+  /** Does a part of the work of `cursors`, and returns whether none was left. */
+  sortSome(sequenceMax: number, space = 0, count: number = recordsPerSort): boolean {
+    const { wholeEnd } = this
+    if (!this.entries.sort(wholeEnd, sequenceMax, count)) return false
+    return space === hiddenSpace.index || this.#order.sort(wholeEnd, sequenceMax, count)
   }
 
-  /** Returns cursors that together have every record up to `sequenceMax`. Later puts do not change them. */
-  cursors(sequenceMax = Infinity): RunCursor[] {
-    const { wholeEnd } = this
-    const cursors = this.#order.runs(this, wholeEnd, sequenceMax).map((run) => new RunCursor(this, run))
+  #runs(sequenceMax: number, space: number): readonly SortedRun[] {
+    this.sortSome(sequenceMax, space, Infinity)
+    if (space === hiddenSpace.index) return this.entries.sorted.runs
+    return space === 0 ? [...this.#order.sorted.runs, ...this.entries.sorted.runs] : this.#order.sorted.runs
+  }
+
+  /** Returns cursors that together have every record up to `sequenceMax`, of one space or of all. Later puts do not change them. */
+  cursors(sequenceMax = Infinity, space = 0): RunCursor[] {
+    const cursors = this.#runs(sequenceMax, space).map((run) => new RunCursor(run))
     if (this.openFrameStart !== 0 && this.openRecordCount > 0) cursors.push(this.#openCursor())
     return cursors
   }
@@ -403,7 +414,7 @@ export class Memtable extends SegmentWriter {
     const records = this.openRecords().filter((offset) => !isRangeRecord(this.view, offset))
     const run = Uint32Array.from(records, (offset) => offset - this.openFrameStart)
     sortRecords(copy, run)
-    return new RunCursor(copy, run)
+    return new RunCursor(new SortedRun(copy, run))
   }
 
   /** Keeps the segment open until `release`, for a read that takes more than one call, or a sync that is running. */

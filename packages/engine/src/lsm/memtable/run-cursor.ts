@@ -1,19 +1,26 @@
 import { FoundRecord } from '../../log/record.js'
-import { compareRecordKey, readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
+import { readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { MemtableBytes } from './memtable-check.js'
+import type { SortedRun } from './sorted-run.js'
 
 /** A cursor over records of a segment in the order of a sorted run of their offsets. */
 export class RunCursor extends FoundRecord implements RecordCursor {
   valid = false
   readonly #segment: MemtableBytes
+  readonly #sorted: SortedRun
   readonly #run: Uint32Array
   #position = 0
 
-  constructor(segment: MemtableBytes, run: Uint32Array) {
+  constructor(sorted: SortedRun) {
     super()
-    this.#segment = segment
-    this.#run = run
+    this.#segment = sorted.segment
+    this.#sorted = sorted
+    this.#run = sorted.offsets
+  }
+
+  get keyView(): DataView {
+    return this.#segment.view
   }
 
   #moveTo(position: number): void {
@@ -82,27 +89,9 @@ export class RunCursor extends FoundRecord implements RecordCursor {
   }
 
   seek(source: Uint8Array, start: number, end: number): void {
-    const position = lowerBound(this.#segment, this.#run, source, start, end)
+    const position = this.#sorted.lowerBound(source, start, end)
     // A damaged key that has misled the search is next to the result.
     if (position > 0) this.#check(position - 1)
     this.#moveTo(position)
   }
-}
-
-/** Position in a sorted run of the first record whose key is >= `source[start, end)`. */
-export function lowerBound(
-  segment: MemtableBytes,
-  run: Uint32Array,
-  source: Uint8Array,
-  start: number,
-  end: number,
-): number {
-  let low = 0
-  let high = run.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (compareRecordKey(segment, run[middle]!, source, start, end) < 0) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -1,5 +1,5 @@
 import { compareSlices } from '../../bytes/bytes.js'
-import type { RecordCursor } from '../record-cursor.js'
+import { type RecordCursor, seekBefore } from '../record-cursor.js'
 
 /**
  * Merges sorted runs, in one direction: forward by key ascending and newest first, or the exact reverse. The runs are
@@ -37,11 +37,7 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
         if (bound === undefined) source.first()
         else source.seek(bound, 0, bound.length)
       } else if (bound === undefined) source.last()
-      else {
-        source.seek(bound, 0, bound.length)
-        if (source.valid) source.previous()
-        else source.last()
-      }
+      else seekBefore(source, bound)
       if (source.valid) this.#heap.push(source)
     }
     for (let i = (this.#heap.length >>> 1) - 1; i >= 0; i--) this.#siftDown(i)

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { compareBytes } from '../../bytes/bytes.js'
+import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { FoundRecord, kindDelete, kindPut } from '../../log/record.js'
 import { scanRange } from '../../scan-range.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -23,6 +23,10 @@ class ArrayCursor extends FoundRecord implements RecordCursor {
   readonly #versions: readonly Version[]
   #at = 0
   readonly #memory = new Uint8Array(16)
+
+  get keyView(): DataView {
+    return viewOf(this.keyBytes)
+  }
 
   constructor(versions: readonly Version[]) {
     super()

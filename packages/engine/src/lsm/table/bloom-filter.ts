@@ -53,6 +53,14 @@ export function filterMayContain(filter: Uint8Array, probes: number, hash: numbe
   return true
 }
 
+/** Reads the lines of the first `count` hashes, only to bring them into the processor's cache together. */
+export function touchFilter(filter: Uint8Array, hashes: Uint32Array, count: number): number {
+  const lines = filter.length / filterLineBytes
+  let read = 0
+  for (let i = 0; i < count && lines > 0; i++) read ^= filter[lineOf(hashes[i]!, lines)]!
+  return read
+}
+
 /** Returns the offset of the line's first byte. */
 function lineOf(hash: number, lines: number): number {
   return Math.floor((hash * lines) / 2 ** 32) * filterLineBytes

@@ -1,7 +1,8 @@
-import { compareSlices, sameSlices } from '../../bytes/bytes.js'
+import { sameSlices, sharedLength } from '../../bytes/bytes.js'
 import { copyWide, noBytes, ownedMemory, ownedTogetherMax } from '../../bytes/copy-bytes.js'
+import { entryOf } from '../../entry.js'
 import { CorruptionError } from '../../errors.js'
-import { entryOf, FoundRecord } from '../../log/record.js'
+import { FoundRecord } from '../../log/record.js'
 import type { BorrowedEntry, Entry } from '../../store.js'
 import type { DamagedBlock } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -96,17 +97,33 @@ export class TableCursor extends FoundRecord implements RecordCursor {
 
   seek(source: Uint8Array, start: number, end: number): void {
     const block = this.#table.index.locate(source, start, end)
+    // A kept cursor may be in a block that has to be checked again: see `TableBlocks.distrust`.
+    if (this.#pattern === 'random') this.#block = -1
     if (!this.#enter(block, false)) {
       this.#toFirstFrom(block + 1)
       return
     }
     let low = 0
     let top = this.#entries
+    // The keys between two others share at least as many bytes with the sought one as both of these do.
+    let lowShared = 0
+    let topShared = 0
     while (low < top) {
       const middle = (low + top) >>> 1
       this.#decodeAt(this.#recordAt(middle))
-      if (compareSlices(this.keyBytes, this.keyStart, this.keyEnd, source, start, end) < 0) low = middle + 1
-      else top = middle
+      const { keyBytes, keyStart, keyEnd } = this
+      let shared = Math.min(lowShared, topShared)
+      shared += sharedLength(keyBytes, keyStart + shared, keyEnd, source, start + shared, end)
+      if (
+        start + shared < end &&
+        (keyStart + shared >= keyEnd || keyBytes[keyStart + shared]! < source[start + shared]!)
+      ) {
+        low = middle + 1
+        lowShared = shared
+      } else {
+        top = middle
+        topShared = shared
+      }
     }
     if (low < this.#entries) this.#moveTo(low)
     else this.#toFirstFrom(this.#block + 1)
@@ -245,6 +262,10 @@ export class TableCursor extends FoundRecord implements RecordCursor {
   /** Of the value when it is not compressed. */
   get valueSize(): number {
     return this.#compressedSize || this.valueEnd - this.valueStart
+  }
+
+  get keyView(): DataView {
+    return this.#place.view
   }
 
   /** Over `valueBytes`. */

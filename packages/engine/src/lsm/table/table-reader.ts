@@ -11,7 +11,7 @@ import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockPlace, newPlace } from './block-memory.js'
-import { filterMayContain } from './bloom-filter.js'
+import { filterMayContain, touchFilter } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
 import { indexColumns, readSections, type TableSections } from './table-sections.js'
@@ -92,6 +92,11 @@ export class TableReader {
   mayHave(hash: number): boolean {
     if (this.#closed) throw this.#closedError()
     return this.#filterProbes === 0 || filterMayContain(this.#filter, this.#filterProbes, hash)
+  }
+
+  /** Call ahead of `mayHave` for several keys. The result means nothing. */
+  touchFilter(hashes: Uint32Array, count: number): number {
+    return touchFilter(this.#filter, hashes, count)
   }
 
   /** Call ahead of `find` for a key whose block may have to come from the disk. `undefined`: there is nothing to wait for. */

@@ -1,3 +1,4 @@
+import type { AccessPattern } from '../table/table-blocks.js'
 import { type DamageGuard, TableCursor } from '../table/table-cursor.js'
 import { type LiveTable, tableFor } from './version.js'
 
@@ -6,8 +7,8 @@ export class LevelCursor extends TableCursor {
   readonly #tables: readonly LiveTable[]
   #at = 0
 
-  constructor(tables: readonly LiveTable[], guard?: DamageGuard) {
-    super(tables[0]!.reader.contents, 'sequential', guard)
+  constructor(tables: readonly LiveTable[], guard?: DamageGuard, pattern: AccessPattern = 'sequential') {
+    super(tables[0]!.reader.contents, pattern, guard)
     this.#tables = tables
   }
 

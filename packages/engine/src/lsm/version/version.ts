@@ -5,6 +5,7 @@ import type { KeyInterval } from '../../scan-range.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { BlockLoads } from '../table/block-loads.js'
+import type { AccessPattern } from '../table/table-blocks.js'
 import type { DamageGuard } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
 import { LevelCursor } from './level-cursor.js'
@@ -68,6 +69,7 @@ export class Version {
   readonly anyUnmapped: boolean
   /** The tables that were cold when `anyCold` last looked. */
   readonly #cold: TableReader[]
+  #keptCursors: readonly RecordCursor[] | undefined
   #references = 1
 
   /** Keeps only deleted ranges that some read can see. `snapshots` are the snapshot sequences, ascending. */
@@ -176,10 +178,16 @@ export class Version {
   }
 
   /** Returns cursors that together have all records. */
-  cursors(guard?: DamageGuard): RecordCursor[] {
-    const cursors: RecordCursor[] = this.levels[0]!.map((table) => table.reader.cursor('sequential', guard))
-    for (const level of this.levels.slice(1)) if (level.length > 0) cursors.push(new LevelCursor(level, guard))
+  cursors(guard?: DamageGuard, pattern: AccessPattern = 'sequential'): RecordCursor[] {
+    const cursors: RecordCursor[] = this.levels[0]!.map((table) => table.reader.cursor(pattern, guard))
+    for (const level of this.levels.slice(1)) if (level.length > 0) cursors.push(new LevelCursor(level, guard, pattern))
     return cursors
+  }
+
+  /** As `cursors`, for a short read that ends before the next one begins. They do not read ahead, and keep no file open. */
+  keptCursors(): readonly RecordCursor[] {
+    this.#keptCursors ??= this.cursors(undefined, 'random')
+    return this.#keptCursors
   }
 }
 

@@ -1,0 +1,135 @@
+import { compareBytes, sameSlices, viewOf } from '../bytes/bytes.js'
+import { copyWide, ownedCopy, wideBytes } from '../bytes/copy-bytes.js'
+import { CorruptionError } from '../errors.js'
+import { behindSlotMark, hiddenSpace } from '../hidden-key-format.js'
+import type { StepEnd, StepRange, StepSink } from '../query-step.js'
+import { scanRange } from '../scan-range.js'
+import { keyBytesMax, type RecordLoader } from '../store.js'
+import type { LsmReads } from './lsm-reads.js'
+import type { MemtableLog } from './memtable-log.js'
+import { RangeMerge } from './merge/range-merge.js'
+import type { Tree } from './tree.js'
+
+const entriesMax = 1000
+const entryBytesMax = 128 << 10
+/**
+ * A step passes so many entries, and so many more for each that it finds. If more are deleted, a scan does better: it pauses, and
+ * remembers empty ranges.
+ */
+const passedMax = 128
+const passedPerEntry = 6
+const keysPerPrefetch = 32
+
+/** See `queryStep`. It first collects the keys of the entries, and then reads their records together. */
+export class LsmQueryStep {
+  readonly #log: MemtableLog
+  readonly #tree: Tree
+  readonly #reads: LsmReads
+  readonly #loader: RecordLoader
+  /** The key of entry `i` is `#keys[#starts[i], #starts[i + 1])`. */
+  readonly #keys = new Uint8Array(entryBytesMax + keyBytesMax + wideBytes)
+  readonly #view = viewOf(this.#keys)
+  readonly #starts = new Int32Array(entriesMax + 1)
+  #count = 0
+  readonly #bounds = new Int32Array(2 * keysPerPrefetch)
+
+  constructor(log: MemtableLog, tree: Tree, reads: LsmReads, loader: RecordLoader) {
+    this.#log = log
+    this.#tree = tree
+    this.#reads = reads
+    this.#loader = loader
+  }
+
+  run(range: StepRange, sink: StepSink): StepEnd | undefined {
+    const log = this.#log
+    const { lower, upper } = scanRange(range)
+    if (compareBytes(lower!, upper!) >= 0) return { last: undefined }
+    const limit = Math.min(range.limit, entriesMax)
+    try {
+      if (log.inAtomic || !log.sortSome(Infinity, hiddenSpace.index)) return undefined
+      const merge = new RangeMerge(lower!, upper!, range.reverse)
+      merge.add(log.active.entries.keptCursors())
+      for (const memtable of log.sealed) merge.add(memtable.entries.keptCursors())
+      merge.add(this.#tree.version.keptCursors())
+      if (!this.#collect(merge, limit, sink)) return undefined
+    } catch (error) {
+      // A scan finds out whether the damage matters for this range.
+      if (error instanceof CorruptionError) return undefined
+      throw error
+    }
+    return this.#join(limit, range.bytesMax, sink)
+  }
+
+  #isFull(limit: number): boolean {
+    return this.#count >= limit || this.#starts[this.#count]! >= entryBytesMax
+  }
+
+  /** False: it has passed too many entries. */
+  #collect(merge: RangeMerge, limit: number, sink: StepSink): boolean {
+    const keys = this.#keys
+    const { shared } = merge
+    let passed = 0
+    this.#count = 0
+    for (let entry = merge.current; entry !== undefined && !this.#isFull(limit); ) {
+      const start = this.#starts[this.#count]!
+      const end = start + entry.keyEnd - entry.keyStart
+      copyWide(entry.keyView, entry.keyBytes.length, entry.keyStart, entry.keyEnd, this.#view, start)
+      let newest = -1
+      let isWanted = false
+      do {
+        if (++passed > passedMax + passedPerEntry * this.#count) return false
+        if (entry.sequence > newest) {
+          newest = entry.sequence
+          isWanted = this.#reads.isVisible(entry, false, Infinity) && (sink.wants?.(entry) ?? true)
+        }
+        merge.next()
+        entry = merge.current
+      } while (
+        entry !== undefined &&
+        sameSlices(entry.keyBytes, entry.keyStart + shared, entry.keyEnd, keys, start + shared, end)
+      )
+      if (isWanted) this.#starts[++this.#count] = end
+    }
+    return true
+  }
+
+  #join(limit: number, bytesMax: number, sink: StepSink): StepEnd | undefined {
+    const keys = this.#keys
+    const bounds = this.#bounds
+    const mayWait = this.#loader.isNeeded
+    let bytes = 0
+    for (let entry = 0; entry < this.#count; entry++) {
+      const place = entry % keysPerPrefetch
+      if (place === 0) this.#prefetchFrom(entry)
+      const start = bounds[2 * place]!
+      const end = bounds[2 * place + 1]!
+      if (mayWait && this.#needsDisk(start, end)) return undefined
+      const record = this.#reads.borrow(keys, start, end)
+      if (record === undefined) continue
+      sink.take(keys, this.#starts[entry]!, start, end, record)
+      bytes += record.valueEnd - record.valueStart
+      if (bytes >= bytesMax) return this.#endAt(entry)
+    }
+    return this.#isFull(limit) ? this.#endAt(this.#count - 1) : { last: undefined }
+  }
+
+  #prefetchFrom(first: number): void {
+    const count = Math.min(keysPerPrefetch, this.#count - first)
+    for (let i = 0; i < count; i++) {
+      const end = this.#starts[first + i + 1]!
+      this.#bounds[2 * i] = behindSlotMark(this.#keys, this.#starts[first + i]!, end)
+      this.#bounds[2 * i + 1] = end
+    }
+    this.#reads.prefetch(this.#keys, this.#bounds, count, false)
+  }
+
+  #needsDisk(start: number, end: number): boolean {
+    // If not all tables fit into memory, a block that was read before may have been evicted.
+    if (!this.#tree.version.anyUnmapped && this.#reads.isPrefetched(this.#keys, start, end)) return false
+    return this.#loader.load(this.#keys, start, end) !== undefined
+  }
+
+  #endAt(entry: number): StepEnd {
+    return { last: ownedCopy(this.#keys, this.#starts[entry]!, this.#starts[entry + 1]!) }
+  }
+}

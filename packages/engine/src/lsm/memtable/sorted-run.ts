@@ -1,0 +1,70 @@
+import { buildLayers, KeyLayers } from '../../bytes/key-layers.js'
+import { keyLengthAt } from '../../log/segment-format.js'
+import { compareRecordKey, recordKeyStart } from '../../log/segment-record.js'
+import type { MemtableBytes } from './memtable-check.js'
+
+/** The layers have every fourth key, or fewer: it takes about a millisecond to build them of `samplesMax` keys. */
+const strideMin = 4
+const samplesMax = 8192
+/** The layers are built when the searches without them have cost about as much. Most runs are merged before. */
+const samplesPerSearch = 8
+const searchesMin = 32
+
+/** Offsets of records of a segment, in the order of `sortRecords`. */
+export class SortedRun {
+  readonly segment: MemtableBytes
+  readonly offsets: Uint32Array
+  readonly #stride: number
+  #searchesLeft: number
+  #layers: KeyLayers | undefined
+
+  constructor(segment: MemtableBytes, offsets: Uint32Array) {
+    this.segment = segment
+    this.offsets = offsets
+    this.#stride = Math.max(strideMin, Math.ceil(offsets.length / samplesMax))
+    this.#searchesLeft = searchesMin + Math.floor(offsets.length / this.#stride / samplesPerSearch)
+  }
+
+  get byteLength(): number {
+    return this.offsets.byteLength + (this.#layers?.byteLength ?? 0)
+  }
+
+  /** The position of the first record whose key is >= `source[start, end)`. It was compared, and so was the one before it. */
+  lowerBound(source: Uint8Array, start: number, end: number): number {
+    const { length } = this.offsets
+    if (this.#layers === undefined && --this.#searchesLeft < 0) this.#layers = this.#buildLayers()
+    const layers = this.#layers
+    if (layers !== undefined) {
+      const less = layers.find(source, start, end)
+      const low = Math.max(0, (less - 1) * this.#stride)
+      const high = Math.min(length, (less + layers.tied) * this.#stride + 1)
+      const position = this.#search(low, high, source, start, end)
+      // Otherwise the layers were built of a damaged key.
+      if ((position > low || low === 0) && (position < high || high === length)) return position
+    }
+    return this.#search(0, length, source, start, end)
+  }
+
+  #search(from: number, to: number, source: Uint8Array, start: number, end: number): number {
+    const { segment, offsets } = this
+    let low = from
+    for (let high = to; low < high; ) {
+      const middle = (low + high) >>> 1
+      if (compareRecordKey(segment, offsets[middle]!, source, start, end) < 0) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #buildLayers(): KeyLayers {
+    const { bytes, view } = this.segment
+    const starts = new Uint32Array(Math.ceil(this.offsets.length / this.#stride))
+    const ends = new Uint32Array(starts.length)
+    for (let i = 0; i < starts.length; i++) {
+      const offset = this.offsets[i * this.#stride]!
+      starts[i] = recordKeyStart(view, offset)
+      ends[i] = starts[i]! + view.getUint16(offset + keyLengthAt, true)
+    }
+    return new KeyLayers(buildLayers({ bytes, starts, ends }))
+  }
+}

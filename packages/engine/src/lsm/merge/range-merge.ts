@@ -1,0 +1,83 @@
+import { compareSlices, sharedLength, u32At } from '../../bytes/bytes.js'
+import { type RecordCursor, seekBefore } from '../record-cursor.js'
+
+/** The start of the prefix of the latest range, to compare four bytes at a time. */
+const prefixWords = new Int32Array(16)
+
+/**
+ * Merges the records of a narrow range. A cursor drops out when it leaves the range, so few are left, and their keys are compared
+ * only after the prefix of the range. The versions of a key follow each other, in any order. Only the latest one
+ * that was made may be used.
+ */
+export class RangeMerge {
+  /** All keys of the range share so many bytes. */
+  readonly shared: number
+  readonly #wordCount: number
+  readonly #lower: Uint8Array
+  readonly #upper: Uint8Array
+  readonly #reverse: boolean
+  /** In the order of their keys, the next one last. */
+  readonly #cursors: RecordCursor[] = []
+
+  /** `lower` is less than `upper`. */
+  constructor(lower: Uint8Array, upper: Uint8Array, reverse: boolean) {
+    this.#lower = lower
+    this.#upper = upper
+    this.#reverse = reverse
+    this.shared = sharedLength(lower, 0, lower.length, upper, 0, upper.length)
+    this.#wordCount = Math.min(this.shared >> 2, prefixWords.length)
+    for (let i = 0; i < this.#wordCount; i++) prefixWords[i] = u32At(lower, 4 * i)
+  }
+
+  add(cursors: readonly RecordCursor[]): void {
+    for (const cursor of cursors) {
+      if (this.#reverse) seekBefore(cursor, this.#upper)
+      else cursor.seek(this.#lower, 0, this.#lower.length)
+      this.#insert(cursor)
+    }
+  }
+
+  get current(): RecordCursor | undefined {
+    const cursors = this.#cursors
+    return cursors.length === 0 ? undefined : cursors[cursors.length - 1]
+  }
+
+  next(): void {
+    const cursor = this.#cursors.pop()!
+    if (this.#reverse) cursor.previous()
+    else cursor.next()
+    this.#insert(cursor)
+  }
+
+  #isInRange({ keyBytes, keyView, keyStart, keyEnd }: RecordCursor): boolean {
+    const count = this.#wordCount
+    if (keyEnd - keyStart < this.shared) return false
+    for (let i = 0; i < count; i++) if (keyView.getInt32(keyStart + 4 * i, true) !== prefixWords[i]) return false
+    const bound = this.#reverse ? this.#lower : this.#upper
+    const order = compareSlices(keyBytes, keyStart + 4 * count, keyEnd, bound, 4 * count, bound.length)
+    return this.#reverse ? order >= 0 : order < 0
+  }
+
+  #insert(cursor: RecordCursor): void {
+    if (!cursor.valid || !this.#isInRange(cursor)) return
+    const { keyBytes, keyStart, keyEnd } = cursor
+    const reverse = this.#reverse
+    const { shared } = this
+    const cursors = this.#cursors
+    let at = cursors.push(cursor) - 1
+    for (; at > 0; at--) {
+      const other = cursors[at - 1]!
+      const order = compareSlices(
+        keyBytes,
+        keyStart + shared,
+        keyEnd,
+        other.keyBytes,
+        other.keyStart + shared,
+        other.keyEnd,
+      )
+      if (reverse ? order >= 0 : order <= 0) break
+      cursors[at] = other
+    }
+    cursors[at] = cursor
+  }
+}
