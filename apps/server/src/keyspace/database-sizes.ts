@@ -8,7 +8,13 @@ import {
   pageKeys,
   type Store,
 } from '@caskade/engine'
-import { type ListRange, paging, type Steps, tagIs, visiting } from '@caskade/engine/internal'
+import { type ListedStore, type ListRange, paging, type Steps, tagIs, visiting } from '@caskade/engine/internal'
+
+/** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
+const withoutSortingAhead = (store: Store): ListedStore => ({
+  capabilities: store.capabilities,
+  scan: (options) => store.scan({ ...options, sortsAhead: false }),
+})
 
 /**
  * About how many keys the store has, by database. Up to `countedMax` are counted exactly: in each database of an ordered
@@ -27,23 +33,28 @@ export function* databaseSizes(store: Store, countedMax = 1000): Steps<number[]>
 
 /** About how many keys all databases have. The estimate of the store also counts the pages of collections. */
 export function* estimatedKeys(store: Store): Steps<number> {
-  if (store.isFormatRaised !== true || !(yield* mayHavePages(store))) return store.stats().keysEstimate
+  if (store.isFormatRaised !== true || !(yield* mayHave(store, hiddenPrefix(hiddenSpace.owner))))
+    return store.stats().keysEstimate
   return Math.round(sum(yield* databaseSizes(store, 20_000)))
 }
 
-/** A look at one hidden space does not sort a memtable that has none of its records. */
-function* mayHavePages(store: Store): Steps<boolean> {
+/** A look at one space does not sort a memtable that has none of its records. */
+function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
-    return (
-      !store.capabilities.ordered || (yield* countIn(store, { prefix: hiddenPrefix(hiddenSpace.owner), limit: 1 })) > 0
-    )
+    return !store.capabilities.ordered || (yield* countIn(withoutSortingAhead(store), { prefix, limit: 1 })) > 0
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return false
   }
 }
 
-export function* countIn(store: Store, range: ListRange): Steps<number> {
+/** Whether a database other than 0 may have keys. It sorts nothing if they are not used. */
+export function* mayHaveDatabases(store: Store): Steps<boolean> {
+  for (const prefix of databasePrefixes.slice(1)) if (yield* mayHave(store, prefix)) return true
+  return false
+}
+
+export function* countIn(store: ListedStore, range: ListRange): Steps<number> {
   let count = 0
   yield* visiting(store, { ...range, keysOnly: true }, () => count++)
   return count
@@ -52,9 +63,9 @@ export function* countIn(store: Store, range: ListRange): Steps<number> {
 function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps<number[]> {
   const counts: number[] = []
   for (const database of databasePrefixes.keys())
-    counts.push(yield* countIn(store, { purpose: 'counted', database, limit }))
+    counts.push(yield* countIn(withoutSortingAhead(store), { purpose: 'counted', database, limit }))
   if (!counts.includes(limit)) return counts
-  counts.push(yield* countIn(store, { ...pageKeys, limit }))
+  counts.push(yield* countIn(withoutSortingAhead(store), { ...pageKeys, limit }))
   // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0

@@ -1,11 +1,13 @@
-import type { Steps } from '@caskade/engine/internal'
-import { databaseSizes } from '../keyspace/database-sizes.js'
+import { type Steps, withinWork } from '@caskade/engine/internal'
+import { databaseSizes, mayHaveDatabases } from '../keyspace/database-sizes.js'
 import type { RespNode, Session } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
 export const redisVersion = '7.0.15'
 
 const fewKeys = 1000
+/** Few keys may have had many writes, as those of a queue. After so many records, INFO takes the estimate. */
+const countingWorkMax = 4096
 
 type Fields = Record<string, string | number>
 
@@ -143,11 +145,20 @@ const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
 /** Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable. */
-function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
+function* readSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
   const { keysEstimate } = node.store.stats()
   const { databaseUses } = node
-  if (!isNamed && databaseUses === 0 && keysEstimate >= fewKeys) return [keysEstimate]
-  const sizes = yield* databaseSizes(node.store)
+  if (!isNamed && (databaseUses === 0 || !(yield* mayHaveDatabases(node.store)))) {
+    const counted = keysEstimate < fewKeys ? yield* withinWork(countingWorkMax, databaseSizes(node.store)) : undefined
+    return counted ?? [keysEstimate]
+  }
+  return yield* databaseSizes(node.store)
+}
+
+/** Also notes whether other databases than 0 are in use. */
+function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
+  const { databaseUses } = node
+  const sizes = yield* readSizes(node, isNamed)
   const hasDatabases = sizes.some((size, database) => database > 0 && size > 0)
   if (hasDatabases) node.databaseUses++
   // Unless a client has used another database meanwhile.
