@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { option, startBench, temporaryDirectory, timed } from '@caskade/bench'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { inTurns, median, medianRatio, option, rounded, startBench, temporaryDirectory, timed } from '@caskade/bench'
 import { open } from 'caskade'
 import { buildSqlite, openSqlite } from './stores/sqlite.js'
 
@@ -10,7 +11,8 @@ const { options, report, save } = startBench('indexes', {
 const recordsOfCustomer = 20
 /** SQLite gets those before them in one transaction: otherwise it takes minutes. */
 const measuredPutsMax = 50_000
-const queries = 10_000
+const queryTurns = { rounds: 9, warmUps: 4, alternates: true }
+const mixedQueries = 5000
 const writesForQuery = 10
 
 const mixed = (i: number) => Math.imul(i + 1, 0x9e3779b1) >>> 0
@@ -27,7 +29,10 @@ interface Subject {
   /** Calls `fill`, whose puts need not be durable one by one. */
   load(fill: () => Promise<unknown>): Promise<unknown>
   put(key: string, order: object): unknown
-  query(customer: string): unknown[] | Promise<unknown[]>
+  /** Ten orders of this customer. */
+  query(customer: string): unknown
+  /** A hundred orders from this customer on. */
+  queryFrom(customer: string): unknown
 }
 
 async function cpuUs(times: number, run: (i: number) => unknown): Promise<number> {
@@ -37,20 +42,36 @@ async function cpuUs(times: number, run: (i: number) => unknown): Promise<number
   return elapsed.cpuUs / times
 }
 
-async function measure({ load, put, query }: Subject, count: number) {
+/** Processor time is that of all threads. So what a load has left to flush and compact must end before the next measurement. */
+async function untilIdle(): Promise<void> {
+  for (let quiet = 0; quiet < 3; ) {
+    const { cpuUs, us } = await timed(() => sleep(200))
+    quiet = cpuUs < us / 20 ? quiet + 1 : 0
+  }
+}
+
+/** For each workload and subject, the time of an operation in each round. */
+async function measure(subjects: readonly Subject[], count: number): Promise<Record<string, number[][]>> {
   const loaded = Math.max(0, count - measuredPutsMax)
-  const add = (i: number) => put(keyOf(i), orderOf(i, count))
-  await load(() => cpuUs(loaded, add))
-  const putUs = await cpuUs(count - loaded, (i) => add(loaded + i))
-  const ask = (i: number) => query(customerOf(i, count))
-  await cpuUs(queries, ask)
-  const queryUs = await cpuUs(queries, (i) => ask(queries + i))
-  const mixedUs = await cpuUs(queries / 2, async (i) => {
-    for (let at = i * writesForQuery; at < (i + 1) * writesForQuery; at++)
-      await put(keyOf(at % count), orderOf(count + at, count))
-    await ask(i)
+  const puts = await inTurns(subjects, { rounds: 1 }, async ({ load, put }) => {
+    const add = (i: number) => put(keyOf(i), orderOf(i, count))
+    await load(() => cpuUs(loaded, add))
+    return cpuUs(count - loaded, (i) => add(loaded + i)).finally(untilIdle)
   })
-  return { put: putUs, 'query of 10': queryUs, '10 overwrites and a query': mixedUs }
+  let asked = 0
+  const customer = () => customerOf(asked++, count)
+  return {
+    put: puts,
+    'query of 10': await inTurns(subjects, queryTurns, ({ query }) => cpuUs(3000, () => query(customer()))),
+    'query of 100': await inTurns(subjects, queryTurns, ({ queryFrom }) => cpuUs(300, () => queryFrom(customer()))),
+    '10 overwrites and a query': await inTurns(subjects, { rounds: 1 }, ({ put, query }) =>
+      cpuUs(mixedQueries, async (i) => {
+        for (let at = i * writesForQuery; at < (i + 1) * writesForQuery; at++)
+          await put(keyOf(at % count), orderOf(count + at, count))
+        await query(customer())
+      }),
+    ),
+  }
 }
 
 async function compare(directory: string, count: number) {
@@ -58,38 +79,39 @@ async function compare(directory: string, count: number) {
   sql.exec('CREATE TABLE orders (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID')
   sql.exec("CREATE INDEX customer ON orders (json_extract(value, '$.customer'))")
   const insert = sql.prepare('INSERT OR REPLACE INTO orders VALUES (?, ?)')
-  const select = sql.prepare("SELECT key, value FROM orders WHERE json_extract(value, '$.customer') = ? LIMIT 10")
-  const theirs = await measure(
-    {
-      async load(fill) {
-        sql.exec('BEGIN')
-        await fill()
-        sql.exec('COMMIT')
-      },
-      put: (key, order) => insert.run(key, JSON.stringify(order)),
-      query: (customer) =>
-        (select.raw(true).all(customer) as [string, string][]).map(([key, json]) => ({ key, value: JSON.parse(json) })),
+  const path = "json_extract(value, '$.customer')"
+  const selecting = (condition: string) => {
+    const select = sql.prepare(`SELECT key, value FROM orders WHERE ${path} ${condition}`).raw(true)
+    return (customer: string) =>
+      (select.all(customer) as [string, string][]).map(([key, json]) => ({ key, value: JSON.parse(json) }))
+  }
+  const sqlite: Subject = {
+    async load(fill) {
+      sql.exec('BEGIN')
+      await fill()
+      sql.exec('COMMIT')
     },
-    count,
-  )
+    put: (key, order) => insert.run(key, JSON.stringify(order)),
+    query: selecting('= ? LIMIT 10'),
+    queryFrom: selecting(`>= ? ORDER BY ${path} LIMIT 100`),
+  }
   await using db = await open(join(directory, 'caskade'))
   await db.createIndex('customer', { prefix: 'order:', paths: ['customer'] })
-  const ours = await measure(
-    {
-      load: (fill) => fill(),
-      put: (key, order) => db.put(key, order),
-      query: (customer) => db.query('customer', { eq: [customer], limit: 10 }).toArray(),
-    },
-    count,
-  )
+  const caskade: Subject = {
+    load: (fill) => fill(),
+    put: (key, order) => db.put(key, order),
+    query: (customer) => db.query('customer', { eq: [customer], limit: 10 }).toArray(),
+    queryFrom: (customer) => db.query('customer', { gte: customer, limit: 100 }).toArray(),
+  }
+  const workloads = await measure([sqlite, caskade], count)
   sql.close()
-  return (Object.keys(ours) as (keyof typeof ours)[]).map((workload) => ({
+  return Object.entries(workloads).map(([workload, [theirs, ours]]) => ({
     bench: 'indexes',
     records: count,
     workload,
-    caskadeUs: Number(ours[workload].toFixed(1)),
-    sqliteUs: Number(theirs[workload].toFixed(1)),
-    ratio: Number((theirs[workload] / ours[workload]).toFixed(2)),
+    caskadeUs: rounded(median(ours!), 1),
+    sqliteUs: rounded(median(theirs!), 1),
+    ratio: rounded(medianRatio(theirs!, ours!)),
   }))
 }
 
