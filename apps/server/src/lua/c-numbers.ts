@@ -9,12 +9,40 @@ export function toUint64(value: number): bigint {
   return value >= 0 ? BigInt(Math.trunc(value)) : BigInt.asUintN(64, toInt64(value))
 }
 
+const powersOfTen = Array.from({ length: 18 }, (_, power) => Number(`1e${power}`))
+
+/** The number of 1 to 15 decimal digits. -1 for other text. */
+export function readDigits(bytes: Uint8Array, start: number, end: number): number {
+  if (end === start || end - start > 15) return -1
+  let value = 0
+  for (let at = start; at < end; at++) {
+    const digit = bytes[at]! - 0x30
+    if (digit < 0 || digit > 9) return -1
+    value = 10 * value + digit
+  }
+  return value
+}
+
+/** Writes a safe integer so that its text ends at `end`. Returns where it begins. */
+export function writeInteger(value: number, bytes: Uint8Array, end: number): number {
+  let at = end
+  let rest = Math.abs(value)
+  do {
+    const next = Math.floor(rest / 10)
+    bytes[--at] = 0x30 + (rest - 10 * next)
+    rest = next
+  } while (rest > 0)
+  if (value < 0 || Object.is(value, -0)) bytes[--at] = 0x2d
+  return at
+}
+
 /** `printf("%.*g", digits, value)` */
 export function numberText(value: number, digits: number): string {
+  if (value > 0 && Number.isSafeInteger(value) && value < powersOfTen[digits]!) return String(value)
   if (Number.isNaN(value)) return 'nan'
   if (value < 0 || Object.is(value, -0)) return `-${numberText(-value, digits)}`
   if (value === Number.POSITIVE_INFINITY) return 'inf'
-  if (Number.isSafeInteger(value) && value < 10 ** digits) return String(value)
+  if (value === 0) return '0'
   // Exactly between two results, C takes the even one, and JavaScript the larger one.
   const exact = value.toExponential(100).replace('.', '')
   const roundsDown = /^[02468]50*e/.test(exact.slice(digits - 1))

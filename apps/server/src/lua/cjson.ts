@@ -81,13 +81,19 @@ function encode(lua: Lua, settings: JsonSettings): 1 {
     if (Number.isFinite(value) || settings.encodesInvalid === true) return numberText(value, settings.digits)
     return settings.encodesInvalid || refuse(index, 'must not be NaN or Inf')
   }
-  const writeString = (text: string) => {
+  const writeString = (index: number) => {
+    let start = lua.stringStart(index) || refuse(index, 'table key must be a number or string')
+    const end = start + lua.stringLength
+    const { memory } = lua
     out.byte(0x22)
-    for (let i = 0; i < text.length; i++) {
-      const escaped = escapes[text.charCodeAt(i)]
-      if (escaped === undefined) out.byte(text.charCodeAt(i))
-      else out.text(escaped)
+    for (let at = start; at < end; at++) {
+      const escaped = escapes[memory[at]!]
+      if (escaped === undefined) continue
+      out.slice(start, at)
+      out.text(escaped)
+      start = at + 1
     }
+    out.slice(start, end)
     out.byte(0x22)
   }
   const writeArray = (length: number, depth: number) => {
@@ -103,8 +109,8 @@ function encode(lua: Lua, settings: JsonSettings): 1 {
     out.text('{')
     lua.forEachPair((position) => {
       if (position > 0) out.text(',')
-      if (lua.type(-2) === luaType.number) writeString(textOfNumber(-2))
-      else writeString(lua.text(-2) ?? refuse(-2, 'table key must be a number or string'))
+      if (lua.type(-2) === luaType.number) out.text(`"${textOfNumber(-2)}"`)
+      else writeString(-2)
       out.text(':')
       writeValue(depth)
     })
@@ -121,7 +127,7 @@ function encode(lua: Lua, settings: JsonSettings): 1 {
   }
   const writeValue = (depth: number) => {
     const type = lua.type(-1)
-    if (type === luaType.string) writeString(lua.text(-1)!)
+    if (type === luaType.string) writeString(-1)
     else if (type === luaType.number) out.text(textOfNumber(-1))
     else if (type === luaType.boolean) out.text(String(lua.boolean(-1)))
     else if (type === luaType.table) writeTable(depth + 1)

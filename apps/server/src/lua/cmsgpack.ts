@@ -1,5 +1,4 @@
-import { floatOf, integerOf } from './c-numbers.js'
-import { type Library, type Lua, luaType } from './lua.js'
+import { type Library, type Lua, luaType, type ValueSource } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
 /** First bytes of MessagePack. The same kind with twice as many bytes follows each one that has a size in its name. */
@@ -33,10 +32,11 @@ function packValue(lua: Lua, out: StringBuilder, index: number, depth: number): 
   if (type === luaType.number) packNumber(out, lua.number(index))
   else if (type === luaType.boolean) out.byte(lua.boolean(index) ? first.true : first.false)
   else if (type === luaType.string) {
-    const text = lua.text(index)!
-    if (text.length < 32) out.byte(first.shortString + text.length)
-    else packInteger(out, text.length, first.string8, 1)
-    out.text(text)
+    const start = lua.stringStart(index)
+    const length = lua.stringLength
+    if (length < 32) out.byte(first.shortString + length)
+    else packInteger(out, length, first.string8, 1)
+    out.slice(start, start + length)
   } else if (type === luaType.table && depth < depthMax) {
     lua.growStack()
     lua.pushCopy(index)
@@ -70,51 +70,96 @@ function pack(lua: Lua): number {
   return out.push()
 }
 
-/** Pushes the offset of the rest, and up to `limit` values. If `limit` and `offset` are 0: all values, and no offset. */
-function unpack(lua: Lua, limit: number, offset: number): number {
-  const bytes = Buffer.from(lua.textArgument(1), 'latin1')
-  if (!(offset >= 0 && limit >= 0))
-    lua.fail(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`)
-  if (offset > bytes.length) lua.fail(`Start offset ${offset} greater than input length ${bytes.length}.`)
-  let at = offset
-  const take = (size: number) => {
-    at += size
-    return at > bytes.length ? lua.fail('Missing bytes in input.') : bytes.subarray(at - size, at)
+/** Reads a string that is on the stack, where it is in the memory of Lua. */
+class Unpacker implements ValueSource {
+  at: number
+  readonly #lua: Lua
+  readonly #end: number
+
+  constructor(lua: Lua, start: number, end: number) {
+    this.at = start
+    this.#lua = lua
+    this.#end = end
   }
-  const unsigned = (size: number) => integerOf(take(size), false)
-  const pushString = (length: number) => lua.pushBytes(take(length), 0, length)
-  const pushTable = (count: number, hasKeys: boolean) => {
-    lua.pushTable()
-    for (let position = 1; position <= count; position++) {
-      if (hasKeys) pushValue()
-      else lua.push(position)
-      pushValue()
+
+  /** Tables may be 4,000 deep, so a level must take only one frame of JavaScript's stack. */
+  pushValue(): void {
+    const code = this.#integer(1, false)
+    const count = this.#countOf(code)
+    if (count < 0) return void this.#pushScalar(code)
+    const lua = this.#lua
+    const isMap = code < first.shortArray || code >= first.map16
+    // A map grows as in Redis, because the order of `pairs` and of `cjson.encode` depends on that.
+    if (isMap) lua.pushTable()
+    for (let taken = isMap ? 0 : lua.beginList(count, this); taken < count; taken++) {
+      lua.growStack()
+      if (isMap) this.pushValue()
+      else lua.pushNumber(taken + 1)
+      this.pushValue()
       lua.setPair()
     }
   }
-  const pushValue = () => {
-    lua.growStack()
-    const code = take(1)[0]!
-    if (code < first.shortMap) lua.push(code)
-    else if (code < first.shortString) pushTable(code & 15, code < first.shortArray)
-    else if (code < first.nil) pushString(code & 31)
+
+  /** -1 if the value is no table. */
+  #countOf(code: number): number {
+    if (code >= first.shortMap && code < first.shortString) return code & 15
+    return code >= first.array16 && code < first.negative ? this.#integer(2 << (code & 1), false) : -1
+  }
+
+  #pushScalar(code: number): void {
+    const lua = this.#lua
+    if (code < first.shortMap) lua.pushNumber(code)
+    else if (code < first.nil) this.#pushString(code & 31)
     else if (code === first.nil) lua.push(undefined)
     else if (code === first.false || code === first.true) lua.push(code === first.true)
-    else if (code >= first.negative) lua.push(code - 256)
-    else if (code >= first.array16) pushTable(unsigned(2 << (code & 1)), code >= first.map16)
-    else if (code >= first.string8) pushString(unsigned(1 << (code - first.string8)))
+    else if (code >= first.negative) lua.pushNumber(code - 256)
+    else if (code >= first.string8) this.#pushString(this.#integer(1 << (code - first.string8), false))
     else if (code >= first.extension || code < first.float32) lua.fail('Bad data format in input.')
-    else if (code >= first.uint8) lua.push(integerOf(take(1 << (code & 3)), code >= first.int8))
-    else lua.push(floatOf(take(4 << (code & 1))))
+    else if (code >= first.uint8) lua.pushNumber(this.#integer(1 << (code & 3), code >= first.int8))
+    else
+      lua.pushNumber(code === first.float32 ? lua.view.getFloat32(this.#take(4)) : lua.view.getFloat64(this.#take(8)))
   }
+
+  /** Returns where the bytes begin. */
+  #take(size: number): number {
+    const { at } = this
+    if (size > this.#end - at) this.#lua.fail('Missing bytes in input.')
+    this.at = at + size
+    return at
+  }
+
+  #integer(size: number, isSigned: boolean): number {
+    const { view } = this.#lua
+    const at = this.#take(size)
+    if (size === 1) return isSigned ? view.getInt8(at) : view.getUint8(at)
+    if (size === 2) return isSigned ? view.getInt16(at) : view.getUint16(at)
+    const high = isSigned ? view.getInt32(at) : view.getUint32(at)
+    return size === 4 ? high : high * 2 ** 32 + view.getUint32(at + 4)
+  }
+
+  #pushString(length: number): void {
+    this.#lua.pushSlice(this.#take(length), length)
+  }
+}
+
+/** Pushes the offset of the rest, and up to `limit` values. If `limit` and `offset` are 0: all values, and no offset. */
+function unpack(lua: Lua, limit: number, offset: number): number {
+  const start = lua.stringArgument(1)
+  const length = lua.stringLength
+  if (!(offset >= 0 && limit >= 0))
+    lua.fail(`Invalid request to unpack with offset of ${offset} and limit of ${length}.`)
+  if (offset > length) lua.fail(`Start offset ${offset} greater than input length ${length}.`)
+  const end = start + length
+  const unpacker = new Unpacker(lua, start + offset, end)
   const isAll = limit === 0 && offset === 0
-  lua.top = 0
-  while (at < bytes.length && (isAll || lua.top < limit)) pushValue()
-  if (!isAll) {
-    lua.push(at === bytes.length ? -1 : at)
-    lua.c.lua_insert(lua.state, 1)
+  let count = 0
+  for (lua.top = 1; unpacker.at < end && (isAll || count < limit); count++) {
+    lua.growStack()
+    unpacker.pushValue()
   }
-  return lua.top
+  if (isAll) return count
+  lua.replace(1, unpacker.at === end ? -1 : unpacker.at - start)
+  return count + 1
 }
 
 /** The functions of lua-cmsgpack. */

@@ -85,7 +85,7 @@ export class JsonReader {
   /** The name of the next token, or what is wrong with it. If it is a value, it is pushed. */
   #token(): string {
     this.#lua.work(30)
-    this.#take(blanks)
+    if (this.#text.charCodeAt(this.#at) <= 0x20) this.#take(blanks)
     this.#start = this.#at
     const character = this.#text[this.#at] ?? '\0'
     const mark = marks[character]

@@ -1,4 +1,4 @@
-import { toInt64, toUint64 } from './c-numbers.js'
+import { readDigits, toInt64, toUint64 } from './c-numbers.js'
 import { type Lua, luaType } from './lua.js'
 
 const conversion = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?([\s\S])/g
@@ -11,6 +11,12 @@ const int32Max = 2 ** 31 - 1
  */
 export function useLongIntegers(lua: Lua): void {
   lua.wrap('tonumber', (original) => {
+    // C reads numbers with 128 bits of precision, which WebAssembly has only in software.
+    if (lua.top === 1 && lua.type(1) === luaType.string) {
+      const start = lua.stringStart(1)
+      const value = readDigits(lua.memory, start, start + lua.stringLength)
+      if (value >= 0) return lua.push(value)
+    }
     const base = lua.integerArgument(2, 10)
     original()
     return base === 10 || lua.isAbsent(-1) ? 1 : lua.push(unsignedOf(lua.text(1)!, base))

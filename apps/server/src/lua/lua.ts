@@ -1,8 +1,9 @@
 import { Buffer } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { LimitError } from '@caskade/engine'
+import { LimitError, SliceCopier } from '@caskade/engine'
 import { withLoopChecks } from './loop-checks.js'
+import { blackMark, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
 
 /** TypeScript has these types only together with those of browsers. */
 declare const WebAssembly: {
@@ -16,8 +17,8 @@ type CFunction = (...numbers: number[]) => number
 type CName =
   | `lua_${'call' | 'checkstack' | 'concat' | 'createtable' | 'error' | 'gc' | 'getinfo' | 'getstack' | 'gettop' | 'insert'}`
   | `lua_${'isnumber' | 'next' | 'objlen' | 'pcall' | 'rawget' | 'rawgeti' | 'rawset' | 'rawseti' | 'replace'}`
-  | `lua_${'setmetatable' | 'settop' | 'setupvalue' | 'type'}`
-  | `lua_push${'boolean' | 'cclosure' | 'lightuserdata' | 'lstring' | 'nil' | 'number' | 'value'}`
+  | `lua_${'setmetatable' | 'setupvalue' | 'type'}`
+  | `lua_push${'cclosure' | 'lstring' | 'value'}`
   | `lua_to${'boolean' | 'cfunction' | 'integer' | 'lstring' | 'number' | 'pointer'}`
   | `luaL_${'argerror' | 'checklstring' | 'checknumber' | 'checktype' | 'loadbuffer' | 'newstate' | 'ref' | 'where'}`
   | `luaopen_${'base' | 'math' | 'string' | 'table'}`
@@ -32,9 +33,14 @@ interface Exports extends Record<CName, CFunction> {
 export type LuaFunction = (lua: Lua) => number
 export type Library = Record<string, LuaFunction | number | string | boolean | null>
 
+/** Pushes one value after another. */
+export interface ValueSource {
+  pushValue(): void
+}
+
 /** The only userdata that scripts can have is `cjson.null`. */
 export const luaType = { nil: 0, boolean: 1, null: 2, number: 3, string: 4, table: 5, function: 6 } as const
-export const registryIndex = -10_000
+const registryIndex = -10_000
 export const globalsIndex = -10_002
 
 /** A script has reached a limit. Lua cannot catch it. */
@@ -54,12 +60,21 @@ export const workPerCheck = 20_000
 const uncheckedWork = 10 * workPerCheck
 const pageBytes = 65_536
 const scratchBytes = 65_536
+/** Longer text is copied faster by Node. */
+const shortTextMax = 64
+/** A list gathers its first elements on the stack, up to this height. */
+const gatheredTopMax = 128
 /** Only `os.clock` uses this import, and scripts do not have it. */
 const checkImport = '_emscripten_get_now_is_monotonic'
 /** Thrown for `longjmp` of C, with which Lua raises its errors. */
 const longJump = Symbol('longjmp')
 /** `(module (func (export "f") (import "e" "f") (param i32) (result i32)))`: C can only point to functions of a module. */
 const adapterHex = '0061736d0100000001060160017f017f02070101650166000007050101660000'
+
+export function writeText(text: string, bytes: Buffer, at: number): void {
+  if (text.length > shortTextMax) bytes.write(text, at, 'latin1')
+  else for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i)
+}
 
 let modules: { interpreter: object; adapter: object } | undefined
 
@@ -76,6 +91,8 @@ function compileModules() {
  * The interpreter of Lua 5.1 in WebAssembly, with a memory of its own and no access to the system. Indexes are those of its
  * stack: https://www.lua.org/manual/5.1/manual.html#3. Text is latin1. After an `Error` has passed through it, it must not be
  * used any more.
+ *
+ * A call into WebAssembly costs more than most steps of the C API. So those that allocate nothing are done in its memory.
  */
 export class Lua {
   /** The C API. */
@@ -84,10 +101,17 @@ export class Lua {
   state: number
   /** All its memory. Each call that allocates may replace it. */
   memory: Buffer
+  /** Of `memory`, and replaced with it. */
+  view: DataView
+  /** Of the latest `stringStart`. */
+  stringLength = 0
   /** A script has changed a setting that later scripts would notice. */
   isChanged = false
   /** Room for a short string or a structure of C. */
   readonly scratch: number
+  readonly #copier = new SliceCopier()
+  /** Those of `pushFunction`, by their pointers. */
+  readonly #functions = new Map<number, LuaFunction>()
   #check = () => {}
   /** By all scripts so far. Loops are counted in steps of `workPerCheck`. */
   workDone = 0
@@ -101,8 +125,10 @@ export class Lua {
         throw new Error(`the Lua interpreter has called ${name}`)
       }
     const { exports } = new WebAssembly.Instance(modules.interpreter, { env: imports, wasi_snapshot_preview1: imports })
-    this.c = exports as Exports
+    // V8 keeps the exports in a hash table. The properties of a prototype become constants in compiled code.
+    this.c = Object.create({ ...(exports as Exports) })
     this.memory = Buffer.from(this.c.memory.buffer)
+    this.view = new DataView(this.c.memory.buffer)
     this.c.emscripten_stack_init()
     this.c.__wasm_call_ctors()
     this.scratch = this.c.malloc(scratchBytes)
@@ -128,6 +154,7 @@ export class Lua {
         const added = Math.min(1.5 * needed, luaBytesMax) - this.memory.length
         this.c.memory.grow(Math.ceil(added / pageBytes))
         this.memory = Buffer.from(this.c.memory.buffer)
+        this.view = new DataView(this.c.memory.buffer)
         return 1
       },
       _emscripten_throw_longjmp: () => {
@@ -164,18 +191,72 @@ export class Lua {
     this.#check()
   }
 
+  // The stack in memory
+
+  #word(address: number): number {
+    return this.view.getInt32(address, true)
+  }
+
+  /** The address of a value on the stack. Not for `registryIndex` and `globalsIndex`. */
+  #slot(index: number): number {
+    if (index > 0) return this.#word(this.state + stateLayout.base) + (index - 1) * valueLayout.bytes
+    return this.#end() + index * valueLayout.bytes
+  }
+
+  #end(): number {
+    return this.view.getInt32(this.state + stateLayout.top, true)
+  }
+
+  #setEnd(address: number): void {
+    this.view.setInt32(this.state + stateLayout.top, address, true)
+  }
+
+  /** -1 above the top. */
+  #typeAt(slot: number): number {
+    return slot < this.#end() ? this.#word(slot + valueLayout.type) : -1
+  }
+
+  /** Pushes a value, and returns where its content belongs. */
+  #pushSlot(type: number): number {
+    const slot = this.#end()
+    this.view.setInt32(slot + valueLayout.type, type, true)
+    this.#setEnd(slot + valueLayout.bytes)
+    return slot
+  }
+
+  #copyValue(from: number, to: number): void {
+    const { view } = this
+    view.setInt32(to, view.getInt32(from, true), true)
+    view.setInt32(to + 4, view.getInt32(from + 4, true), true)
+    view.setInt32(to + valueLayout.type, view.getInt32(from + valueLayout.type, true), true)
+  }
+
+  /** The address of an element, or 0 if it is not in the array part of the table. */
+  #elementAt(table: number, position: number): number {
+    if (position < 1 || position > this.#word(table + tableLayout.elementCount)) return 0
+    return this.#word(table + tableLayout.elements) + (position - 1) * valueLayout.bytes
+  }
+
   // Reading
 
   get top(): number {
-    return this.c.lua_gettop(this.state)
+    return ((this.#end() - this.#slot(1)) / valueLayout.bytes) | 0
   }
 
-  set top(index: number) {
-    this.c.lua_settop(this.state, index)
+  set top(count: number) {
+    const end = this.#slot(count + 1)
+    while (this.#end() < end) this.#pushSlot(luaType.nil)
+    this.#setEnd(end)
   }
 
   type(index: number): number {
-    return this.c.lua_type(this.state, index)
+    return this.#typeAt(this.#slot(index))
+  }
+
+  /** 0 for other values. */
+  tableAddress(index: number): number {
+    const slot = this.#slot(index)
+    return this.#typeAt(slot) === luaType.table ? this.#word(slot) : 0
   }
 
   /** The argument is nil or missing. */
@@ -184,21 +265,30 @@ export class Lua {
   }
 
   boolean(index: number): boolean {
-    return this.c.lua_toboolean(this.state, index) !== 0
+    const type = this.type(index)
+    return type === luaType.boolean ? this.#word(this.#slot(index)) !== 0 : type > luaType.nil
   }
 
   number(index: number): number {
-    return this.c.lua_tonumber(this.state, index)
+    const slot = this.#slot(index)
+    const type = this.#typeAt(slot)
+    if (type === luaType.number) return this.view.getFloat64(slot, true)
+    return type === luaType.string ? this.c.lua_tonumber(this.state, index) : 0
   }
 
   /** Where a string is in `memory`. A number becomes a string first. 0 for other values. */
   stringStart(index: number): number {
-    return this.c.lua_tolstring(this.state, index, this.scratch)
+    const slot = this.#slot(index)
+    if (this.#typeAt(slot) !== luaType.string)
+      return this.c.lua_tolstring(this.state, index, 0) && this.stringStart(index)
+    const string = this.#word(slot)
+    this.stringLength = this.#word(string + stringLayout.length)
+    return string + stringLayout.bytes
   }
 
-  /** Read it directly after `stringStart`. */
-  get stringLength(): number {
-    return this.memory.readInt32LE(this.scratch)
+  /** As `stringStart`, with an error for other values. */
+  stringArgument(index: number): number {
+    return this.stringStart(index) || this.c.luaL_checklstring(this.state, index, 0)
   }
 
   /** Of a string or a number. */
@@ -210,12 +300,12 @@ export class Lua {
   }
 
   textArgument(index: number): string {
-    this.c.luaL_checklstring(this.state, index, 0)
+    this.stringArgument(index)
     return this.text(index)!
   }
 
   numberArgument(index: number): number {
-    return this.c.luaL_checknumber(this.state, index)
+    return this.type(index) === luaType.number ? this.number(index) : this.c.luaL_checknumber(this.state, index)
   }
 
   integerArgument(index: number, ifAbsent?: number): number {
@@ -225,28 +315,35 @@ export class Lua {
   // Pushing
 
   pop(count = 1): void {
-    this.top = -count - 1
+    this.#setEnd(this.#end() - count * valueLayout.bytes)
   }
 
   /** Makes room for a few more values. */
   growStack(): void {
     this.work(20)
-    if (this.c.lua_checkstack(this.state, 5) === 0) this.fail('stack overflow')
+    const limit = this.#word(this.#word(this.state + stateLayout.call) + callLayout.limit)
+    if (this.#end() + 5 * valueLayout.bytes > limit && this.c.lua_checkstack(this.state, 5) === 0)
+      this.fail('stack overflow')
   }
 
   /** `undefined` is nil, and `null` is `cjson.null`. Returns 1, the number of results of a function that ends with it. */
   push(value: string | number | boolean | null | undefined): 1 {
-    const { c, state } = this
-    if (typeof value === 'number') c.lua_pushnumber(state, value)
-    else if (typeof value === 'boolean') c.lua_pushboolean(state, Number(value))
-    else if (value === undefined) c.lua_pushnil(state)
-    else if (value === null) c.lua_pushlightuserdata(state, 0)
-    else if (value.length > 32) this.pushBytes(Buffer.from(value, 'latin1'), 0, value.length)
-    else {
-      for (let i = 0; i < value.length; i++) this.memory[this.scratch + i] = value.charCodeAt(i)
-      c.lua_pushlstring(state, this.scratch, value.length)
-    }
+    if (typeof value === 'number') this.pushNumber(value)
+    else if (typeof value === 'string') this.#pushText(value)
+    else if (value === undefined) this.#pushSlot(luaType.nil)
+    else this.view.setInt32(this.#pushSlot(value === null ? luaType.null : luaType.boolean), value ? 1 : 0, true)
     return 1
+  }
+
+  pushNumber(value: number): void {
+    this.view.setFloat64(this.#pushSlot(luaType.number), value, true)
+  }
+
+  #pushText(text: string): void {
+    const { length } = text
+    const at = this.#roomFor(length)
+    writeText(text, this.memory, at)
+    this.#pushRoom(at, length)
   }
 
   /** Replaces an argument. */
@@ -255,14 +352,25 @@ export class Lua {
     this.c.lua_replace(this.state, index)
   }
 
-  pushBytes(bytes: Buffer, start: number, end: number): void {
-    const length = end - start
-    const at = length <= scratchBytes ? this.scratch : this.c.malloc(length)
-    const { memory } = this
-    if (length > 32) bytes.copy(memory, at, start, end)
-    else for (let i = 0; i < length; i++) memory[at + i] = bytes[start + i]!
-    this.c.lua_pushlstring(this.state, at, length)
+  /** A caller that often has the same `bytes` is faster with a copier of its own. */
+  pushBytes(bytes: Buffer, start: number, end: number, copier: SliceCopier = this.#copier): void {
+    const at = this.#roomFor(end - start)
+    copier.copy(bytes, start, end, this.memory, this.view, at)
+    this.#pushRoom(at, end - start)
+  }
+
+  #roomFor(length: number): number {
+    return length <= scratchBytes ? this.scratch : this.c.malloc(length)
+  }
+
+  #pushRoom(at: number, length: number): void {
+    this.pushSlice(at, length)
     if (at !== this.scratch) this.c.free(at)
+  }
+
+  /** Pushes bytes of `memory`. If they are a part of a string, that must be on the stack. */
+  pushSlice(at: number, length: number): void {
+    this.c.lua_pushlstring(this.state, at, length)
   }
 
   pushCopy(index: number): void {
@@ -277,6 +385,7 @@ export class Lua {
     }
     const table = this.c.__indirect_function_table
     const pointer = table.grow(1)
+    this.#functions.set(pointer, run)
     table.set(pointer, (new WebAssembly.Instance(modules!.adapter, { e: { f } }).exports as { f: CFunction }).f)
     this.c.lua_pushcclosure(this.state, pointer, 0)
   }
@@ -300,22 +409,72 @@ export class Lua {
   }
 
   pushKept(kept: number): void {
-    this.pushElement(registryIndex, kept)
+    this.c.lua_rawgeti(this.state, registryIndex, kept)
   }
 
   // Tables, without metamethods
 
-  pushTable(elements = 0): void {
-    this.c.lua_createtable(this.state, elements, 0)
+  pushTable(elements = 0, pairs = 0): void {
+    this.c.lua_createtable(this.state, elements, pairs)
+  }
+
+  /**
+   * Pushes a table with the first of `count` values, and returns how many it has taken. It gets the size that it would have
+   * after growing one by one, as in Redis: if it has a nil, now or later, `#` depends on that.
+   */
+  beginList(count: number, source: ValueSource): number {
+    // The place of the table. So each level takes room on the stack, which limits the depth.
+    this.push(undefined)
+    const gatheredMax = Math.min(count, gatheredTopMax - this.top)
+    let gathered = 0
+    let hasNil = false
+    while (gathered < gatheredMax && !hasNil) {
+      this.growStack()
+      source.pushValue()
+      hasNil = this.type(-1) === luaType.nil
+      if (hasNil) this.pop()
+      else gathered++
+    }
+    this.#gather(gathered)
+    if (!hasNil) return gathered
+    this.push(undefined)
+    this.setElement(gathered + 1)
+    return gathered + 1
+  }
+
+  /** Pops values into a table, which replaces the value below them. */
+  #gather(count: number): void {
+    this.pushTable(count === 0 ? 0 : 1 << (32 - Math.clz32(count - 1)))
+    const elements = this.#word(this.tableAddress(-1) + tableLayout.elements)
+    const first = this.#slot(-count - 1)
+    for (let i = 0; i < count; i++) this.#copyValue(first + i * valueLayout.bytes, elements + i * valueLayout.bytes)
+    this.#copyValue(this.#slot(-1), first - valueLayout.bytes)
+    this.pop(count + 1)
   }
 
   pushElement(table: number, position: number): void {
-    this.c.lua_rawgeti(this.state, table, position)
+    const element = this.#elementAt(this.tableAddress(table), position)
+    if (element === 0) this.c.lua_rawgeti(this.state, table, position)
+    else this.#copyValue(element, this.#pushSlot(luaType.nil))
   }
 
   /** Pops a value into the table below it. */
   setElement(position: number): void {
-    this.c.lua_rawseti(this.state, -2, position)
+    const table = this.tableAddress(-2)
+    const element = this.#elementAt(table, position)
+    if (element === 0 || (this.view.getUint8(table + tableLayout.marks) & blackMark) !== 0)
+      this.c.lua_rawseti(this.state, -2, position)
+    else {
+      this.pop()
+      this.#copyValue(this.#end(), element)
+    }
+  }
+
+  /** False: the table at the top has only elements. */
+  mayHaveFields(): boolean {
+    const table = this.tableAddress(-1)
+    if (this.view.getUint8(table + tableLayout.pairCountLog) > 0) return true
+    return this.#word(this.#word(table + tableLayout.pairs) + valueLayout.type) !== luaType.nil
   }
 
   /** Pops a key and a value into the table below them. */
@@ -323,17 +482,19 @@ export class Lua {
     this.c.lua_rawset(this.state, -3)
   }
 
+  /** The addresses of strings that are kept for ever. Lua moves nothing. */
   readonly #names = new Map<string, number>()
 
   /** As `push`, but faster, for text that does not come from scripts. */
   pushName(name: string): void {
-    let kept = this.#names.get(name)
-    if (kept === undefined) {
+    let address = this.#names.get(name)
+    if (address === undefined) {
       this.push(name)
-      kept = this.keep()
-      this.#names.set(name, kept)
+      address = this.#word(this.#slot(-1))
+      this.keep()
+      this.#names.set(name, address)
     }
-    this.pushKept(kept)
+    this.view.setInt32(this.#pushSlot(luaType.string), address, true)
   }
 
   /** Pushes a field of the table at the top if it has this type. */
@@ -364,8 +525,10 @@ export class Lua {
   /** Replaces a function of C in the table at the top. `run` may change the arguments before it calls `original`. */
   wrap(name: string, run: (original: () => number) => number): void {
     this.pushField(name, luaType.function)
-    const inner = this.c.__indirect_function_table.get(this.c.lua_tocfunction(this.state, -1))
-    const original = () => inner(this.state)
+    const pointer = this.c.lua_tocfunction(this.state, -1)
+    const own = this.#functions.get(pointer)
+    const inner = this.c.__indirect_function_table.get(pointer)
+    const original = own === undefined ? () => inner(this.state) : () => own(this)
     this.pop()
     this.setFields({ [name]: () => run(original) })
   }

@@ -10,13 +10,13 @@ export function protectGlobals(lua: Lua): void {
   const { c } = lua
   /** By the address of each proxy: its real table. */
   const tables = new Map<number, number>()
-  const tableOfArgument = () => tables.get(c.lua_topointer(lua.state, 1))
+  const tableOfArgument = () => tables.get(lua.tableAddress(1))
 
   /** Replaces the table at the top with a proxy. `pushShown` pushes what `getmetatable` gives for it. */
   const protect = (pushShown: () => unknown = () => lua.push(false)) => {
     const table = lua.keep()
     lua.pushTable()
-    tables.set(c.lua_topointer(lua.state, -1), table)
+    tables.set(lua.tableAddress(-1), table)
     lua.pushTable()
     lua.setFields({ __newindex: () => lua.fail(readOnly) })
     lua.pushKept(table)

@@ -48,7 +48,7 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
 
 /** The count would overflow in `unpack`, which would then overwrite the memory of Lua (CVE-2025-46817). */
 function unpacksTooMany(lua: Lua): boolean {
-  if (lua.type(1) !== luaType.table) return false
+  if (lua.type(1) !== luaType.table || lua.top === 1) return false
   const { c, state } = lua
   const first = lua.isAbsent(2) ? 1 : c.lua_tointeger(state, 2)
   const last = lua.isAbsent(3) ? c.lua_objlen(state, 1) : c.lua_tointeger(state, 3)

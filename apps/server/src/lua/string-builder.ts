@@ -1,10 +1,14 @@
-import { type Lua, luaBytesMax, outOfMemory } from './lua.js'
+import { copyBytes } from '@caskade/engine'
+import { type Lua, luaBytesMax, outOfMemory, writeText } from './lua.js'
+
+/** No code of a script runs while a string is built, so all builders can begin in the same bytes. */
+const firstBytes = Buffer.allocUnsafeSlow(4096)
 
 /** Builds a string for Lua, within the limits of the script for time and memory. */
 export class StringBuilder {
   length = 0
   readonly #lua: Lua
-  #bytes = Buffer.allocUnsafe(128)
+  #bytes = firstBytes
 
   constructor(lua: Lua) {
     this.#lua = lua
@@ -31,7 +35,13 @@ export class StringBuilder {
 
   text(text: string): void {
     const at = this.#extend(text.length)
-    this.#bytes.write(text, at, 'latin1')
+    writeText(text, this.#bytes, at)
+  }
+
+  /** Bytes of Lua's memory. */
+  slice(start: number, end: number): void {
+    const at = this.#extend(end - start)
+    copyBytes(this.#lua.memory, start, end, this.#bytes, at)
   }
 
   integer(value: bigint, size: number, isLittleEndian = false): void {

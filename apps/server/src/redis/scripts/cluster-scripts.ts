@@ -3,7 +3,7 @@ import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand, hasUserFlag } from '../../keyspace/passed-command-format.js'
 import { type Command, scriptKeyCount } from '../command.js'
 import type { QueuedCommand, RespNode, Session } from '../session.js'
-import { type Script, scriptOf } from './script-cache.js'
+import { type Script, scriptOf, shaLength } from './script-cache.js'
 import type { Scripts } from './scripts.js'
 
 /*
@@ -17,8 +17,6 @@ export type ScriptQuestion =
   | { to: 'send'; sha: string }
   | { to: 'find'; shas: string[] }
   | { to: 'flush' | 'kill' }
-
-export const shaLength = 40
 
 const base64Of = ({ source }: Script) => Buffer.from(source, 'latin1').toString('base64')
 const scriptIn = (base64: string) => scriptOf(Buffer.from(base64, 'base64').toString('latin1'))
@@ -49,7 +47,7 @@ const shaOf = (args: CommandArguments) => args.text(1).toLowerCase()
 
 /** Whether the command names a script that only other nodes may know. */
 export const lacksScript = ({ scripts }: RespNode, { script }: Command, args: CommandArguments): boolean =>
-  script?.bySha === true && args.length(1) === shaLength && !scripts.cache.bySha.has(shaOf(args))
+  script?.bySha === true && args.length(1) === shaLength && scripts.cache.named(args) === undefined
 
 /** Gets the scripts that commands name: from other nodes, or from earlier ones of the commands. */
 export async function fetchScripts(node: RespNode, commands: readonly QueuedCommand[]): Promise<void> {
@@ -127,7 +125,7 @@ export function encodeForLeader(
 /** EVALSHA becomes EVAL. */
 function withSource(node: RespNode, command: Command, args: CommandArguments): CommandArguments {
   if (command.script?.bySha === false && scriptKeyCount(args) >= 0) remember(node, args.text(1))
-  const script = command.script?.bySha ? node.scripts.cache.bySha.get(shaOf(args)) : undefined
+  const script = command.script?.bySha ? node.scripts.cache.named(args) : undefined
   if (script === undefined) return args
   const name = command.isWrite ? 'eval' : 'eval_ro'
   const rest = args.bytes.subarray(args.start(2), args.end(args.count - 1))

@@ -1,3 +1,4 @@
+import { SliceCopier } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { JsonSettings } from '../../lua/cjson.js'
 import { Lua, luaBytesMax, luaType } from '../../lua/lua.js'
@@ -21,6 +22,7 @@ const countKilobytes = 3
 export class Interpreter {
   readonly #lua = new Lua()
   readonly #client: ScriptClient
+  readonly #copier = new SliceCopier()
   readonly #check: () => void
   /** By SHA-1: the compiled function. */
   readonly #functions = new Map<string, number>()
@@ -35,7 +37,12 @@ export class Interpreter {
     this.#client = new ScriptClient(node)
     this.#check = check
     this.#lua.pushFunction(() => this.#notePlace())
-    openSandbox(this.#lua, redisLibrary(this.#client), () => (this.#json ??= new JsonSettings()), node.random)
+    openSandbox(
+      this.#lua,
+      redisLibrary(this.#lua, this.#client),
+      () => (this.#json ??= new JsonSettings()),
+      node.random,
+    )
   }
 
   /** False: a new interpreter must replace this one. That is also the only way to give its memory back. */
@@ -95,7 +102,7 @@ export class Interpreter {
     lua.pushName(name)
     lua.pushTable(count)
     for (let i = 0; i < count; i++) {
-      lua.pushBytes(args.bytes, args.start(first + i), args.end(first + i))
+      lua.pushBytes(args.bytes, args.start(first + i), args.end(first + i), this.#copier)
       lua.setElement(i + 1)
     }
     lua.setPair()

@@ -1,5 +1,6 @@
-import { numberText, toInt64 } from '../../lua/c-numbers.js'
-import { type Lua, luaType } from '../../lua/lua.js'
+import { SliceCopier } from '@caskade/engine'
+import { numberText, readDigits, toInt64 } from '../../lua/c-numbers.js'
+import { type Lua, luaType, type ValueSource } from '../../lua/lua.js'
 import { ReplyTooLargeError, type ReplyWriter } from '../reply-writer.js'
 
 /* Conversions between replies and values of Lua: docs/server/scripts.md */
@@ -16,43 +17,94 @@ export function pushNamed(lua: Lua, name: string, text: string): 1 {
   return 1
 }
 
-/** Pushes the reply that begins at `start`, and returns its end. */
-export function pushReply(lua: Lua, bytes: Buffer, start: number): number {
-  const type = String.fromCharCode(bytes[start]!)
-  let lineEnd = start + 1
-  while (bytes[lineEnd] !== 13) lineEnd++
-  const next = lineEnd + 2
-  if (type === '+' || type === '-') {
-    lua.pushTable()
-    lua.pushBytes(bytes, start + 1, lineEnd)
-    lua.setField(type === '+' ? 'ok' : 'err')
-    // Scripts can see this field in Redis.
-    if (type === '-') lua.setFields({ ignore_error_stats_update: true })
-    return next
+/** The first bytes of replies. */
+const kind = {
+  ...{ status: 0x2b, error: 0x2d, double: 0x2c, integer: 0x3a, null: 0x5f },
+  ...{ bulk: 0x24, verbatim: 0x3d, array: 0x2a, map: 0x25 },
+}
+
+/** Makes values of Lua from the replies to the commands of scripts. */
+export class ReplyReader implements ValueSource {
+  readonly #lua: Lua
+  readonly #out: ReplyWriter
+  readonly #copier = new SliceCopier()
+  #at = 0
+
+  constructor(lua: Lua, out: ReplyWriter) {
+    this.#lua = lua
+    this.#out = out
   }
-  if (type === ',') {
-    lua.pushTable()
-    lua.setFields({ double: Number(bytes.toString('latin1', start + 1, lineEnd).replace('inf', 'Infinity')) })
-    return next
+
+  /** Pushes the reply that `out` has. False: it is an error. */
+  push(): boolean {
+    this.#at = 0
+    this.pushValue()
+    return this.#out.bytes[0] !== kind.error
   }
-  const number = integerIn(bytes, start + 1, lineEnd)
-  if (type === ':') lua.push(number)
-  else if (type === '_') lua.push(undefined)
-  else if (number < 0) lua.push(false)
-  else if (type === '$' || type === '=') {
-    if (type === '$') lua.pushBytes(bytes, next, next + number)
-    else pushVerbatim(lua, bytes.toString('latin1', next, next + number))
-    return next + number + 2
-  } else return pushElements(lua, type, number, bytes, next)
-  return next
+
+  pushValue(): void {
+    const lua = this.#lua
+    const { bytes } = this.#out
+    const type = bytes[this.#at]!
+    const start = this.#at + 1
+    let end = start
+    while (bytes[end] !== 13) end++
+    this.#at = end + 2
+    if (type === kind.status || type === kind.error) {
+      lua.pushTable(0, 1)
+      lua.pushName(type === kind.status ? 'ok' : 'err')
+      lua.pushBytes(bytes, start, end, this.#copier)
+      lua.setPair()
+      // Scripts can see this field in Redis.
+      if (type === kind.error) lua.setFields({ ignore_error_stats_update: true })
+    } else if (type === kind.double) {
+      lua.pushTable(0, 1)
+      lua.setFields({ double: Number(bytes.toString('latin1', start, end).replace('inf', 'Infinity')) })
+    } else if (type === kind.null) lua.push(undefined)
+    else if (type === kind.integer) lua.pushNumber(integerIn(bytes, start, end))
+    else this.#pushCounted(type, readDigits(bytes, start, end) | 0)
+  }
+
+  #pushCounted(type: number, count: number): void {
+    const lua = this.#lua
+    const start = this.#at
+    if (count < 0) lua.push(false)
+    else if (type === kind.bulk || type === kind.verbatim) {
+      this.#at += count + 2
+      if (type === kind.bulk) lua.pushBytes(this.#out.bytes, start, start + count, this.#copier)
+      else pushVerbatim(lua, this.#out.bytes.toString('latin1', start, start + count))
+    } else if (type === kind.array) this.#pushList(count)
+    else this.#pushPairs(type === kind.map ? 'map' : 'set', count)
+  }
+
+  #pushList(count: number): void {
+    const lua = this.#lua
+    for (let taken = lua.beginList(count, this); taken < count; taken++) {
+      lua.growStack()
+      this.pushValue()
+      lua.setElement(taken + 1)
+    }
+  }
+
+  #pushPairs(name: 'map' | 'set', count: number): void {
+    const lua = this.#lua
+    lua.pushTable(0, 1)
+    lua.pushTable()
+    for (let i = 0; i < count; i++) {
+      lua.growStack()
+      this.pushValue()
+      if (name === 'map') this.pushValue()
+      else lua.push(true)
+      lua.setPair()
+    }
+    lua.setField(name)
+  }
 }
 
 function integerIn(bytes: Buffer, start: number, end: number): number {
-  if (end - start > 15) return Number(bytes.toString('latin1', start, end))
   if (bytes[start] === 0x2d) return -integerIn(bytes, start + 1, end)
-  let value = 0
-  for (let at = start; at < end; at++) value = 10 * value + bytes[at]! - 0x30
-  return value
+  const value = readDigits(bytes, start, end)
+  return value < 0 ? Number(bytes.toString('latin1', start, end)) : value
 }
 
 function pushVerbatim(lua: Lua, text: string): void {
@@ -60,23 +112,6 @@ function pushVerbatim(lua: Lua, text: string): void {
   lua.pushTable()
   lua.setFields({ string: text.slice(4), format: text.slice(0, 3) })
   lua.setField('verbatim_string')
-}
-
-/** Of an array, a map or a set. */
-function pushElements(lua: Lua, type: string, count: number, bytes: Buffer, start: number): number {
-  let at = start
-  lua.growStack()
-  if (type !== '*') lua.pushTable()
-  lua.pushTable()
-  for (let position = 1; position <= count; position++) {
-    if (type === '*') lua.push(position)
-    at = pushReply(lua, bytes, at)
-    if (type === '%') at = pushReply(lua, bytes, at)
-    else if (type === '~') lua.push(true)
-    lua.setPair()
-  }
-  if (type !== '*') lua.setField(type === '%' ? 'map' : 'set')
-  return at
 }
 
 /** The string at the top as a line of a reply. As in Redis, it ends at a NUL byte. */
@@ -116,7 +151,7 @@ export class ResultWriter {
     else if (depth === depthMax) out.error('ERR reached lua stack limit')
     else {
       lua.growStack()
-      if (this.#named(depth + 1)) lua.pop()
+      if (lua.mayHaveFields() && this.#named(depth + 1)) lua.pop()
       else this.#array(depth + 1)
     }
     lua.pop()

@@ -1,9 +1,9 @@
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { numberText } from '../../lua/c-numbers.js'
+import { numberText, writeInteger } from '../../lua/c-numbers.js'
 import { type Library, type Lua, luaType, workPerCheck } from '../../lua/lua.js'
 import { findCommand } from '../command-run.js'
 import { redisVersion } from '../info-report.js'
-import { lineOf, pushNamed, pushReply, withoutLineEnds } from './lua-replies.js'
+import { lineOf, pushNamed, ReplyReader, withoutLineEnds } from './lua-replies.js'
 import { sha1Of } from './script-cache.js'
 import type { ScriptClient } from './script-client.js'
 
@@ -13,6 +13,9 @@ const commandWork = 200
 const workPerCommandMs = workPerCheck / 2
 /** Less work of Lua takes a few microseconds, which count for the next command. That saves reading the clock. */
 const untimedWork = 2000
+/** The first arguments of a command have room for the text of an integer, so that it needs no string of Lua. */
+const integerRooms = 64
+const integerBytes = 17
 const loggedBytesMax = 1024
 const notOneString = 'ERR wrong number or type of arguments'
 
@@ -22,13 +25,21 @@ function raise(lua: Lua, message: string): never {
 }
 
 /** Makes `args` the arguments of the function, without a copy. Returns what is wrong with them. */
-function readArguments(lua: Lua, args: CommandArguments): string | undefined {
+function readArguments(lua: Lua, args: CommandArguments, rooms: number): string | undefined {
   const { top } = lua
   if (top === 0) return 'Please specify at least one argument for this redis lib call'
   args.count = 0
   for (let index = 1; index <= top; index++) {
-    // Lua would keep only 14 digits.
-    if (lua.type(index) === luaType.number) lua.replace(index, numberText(lua.number(index), 17))
+    if (lua.type(index) === luaType.number) {
+      const value = lua.number(index)
+      if (index <= integerRooms && Number.isSafeInteger(value)) {
+        const end = rooms + index * integerBytes
+        args.add(writeInteger(value, lua.memory, end), end)
+        continue
+      }
+      // Lua would keep only 14 digits.
+      lua.replace(index, numberText(value, 17))
+    }
     const start = lua.stringStart(index)
     if (start === 0) return 'Lua redis lib command arguments must be strings or integers'
     args.add(start, start + lua.stringLength)
@@ -40,14 +51,16 @@ function readArguments(lua: Lua, args: CommandArguments): string | undefined {
 const hasOneString = (lua: Lua) => lua.top === 1 && lua.type(1) === luaType.string
 
 /** The table `redis` of scripts. */
-export function redisLibrary(client: ScriptClient): Library {
+export function redisLibrary(lua: Lua, client: ScriptClient): Library {
   const { node, out } = client
   const args = new CommandArguments()
+  const rooms = lua.c.malloc(integerRooms * integerBytes)
+  const replies = new ReplyReader(lua, out)
   let workAtMark = 0
 
   /** Pushes the reply. False: it is an error. */
-  const call = (lua: Lua): boolean => {
-    const problem = readArguments(lua, args)
+  const call = (): boolean => {
+    const problem = readArguments(lua, args, rooms)
     if (problem !== undefined) {
       pushNamed(lua, 'err', `ERR ${problem}`)
       return false
@@ -62,19 +75,17 @@ export function redisLibrary(client: ScriptClient): Library {
     lua.work(Math.min(commandWork + workPerCommandMs * (node.mark - started), workPerCheck) | 0)
     workAtMark = lua.workDone
     lua.top = 0
-    pushReply(lua, out.bytes, 0)
-    return out.bytes[0] !== 0x2d
+    return replies.push()
   }
 
   return {
-    call: (lua) => (call(lua) ? 1 : lua.raise()),
-    pcall(lua) {
-      call(lua)
+    call: () => (call() ? 1 : lua.raise()),
+    pcall() {
+      call()
       return 1
     },
-    status_reply: (lua) =>
-      hasOneString(lua) ? pushNamed(lua, 'ok', lua.text(1)!) : pushNamed(lua, 'err', notOneString),
-    error_reply(lua) {
+    status_reply: () => (hasOneString(lua) ? pushNamed(lua, 'ok', lua.text(1)!) : pushNamed(lua, 'err', notOneString)),
+    error_reply() {
       const text = hasOneString(lua) ? lineOf(lua).replace(/^-/, '') : notOneString
       const blank = text.indexOf(' ')
       return pushNamed(
@@ -83,15 +94,15 @@ export function redisLibrary(client: ScriptClient): Library {
         `${blank < 0 ? 'ERR' : text.slice(0, blank)} ${withoutLineEnds(text.slice(blank + 1))}`,
       )
     },
-    sha1hex: (lua) => (lua.top === 1 ? lua.push(sha1Of(lua.text(1) ?? '')) : raise(lua, 'wrong number of arguments')),
-    setresp(lua) {
+    sha1hex: () => (lua.top === 1 ? lua.push(sha1Of(lua.text(1) ?? '')) : raise(lua, 'wrong number of arguments')),
+    setresp() {
       if (lua.top !== 1) raise(lua, 'redis.setresp() requires one argument.')
       const protocol = Math.trunc(lua.number(1))
       out.protocol = protocol === 2 || protocol === 3 ? protocol : raise(lua, 'RESP version must be 2 or 3.')
       return 0
     },
     ...logLevels,
-    log(lua) {
+    log() {
       if (lua.top < 2) raise(lua, 'redis.log() requires two arguments or more.')
       if (!lua.c.lua_isnumber(lua.state, 1)) raise(lua, 'First argument must be a number (log level).')
       const level = Math.trunc(lua.number(1))
@@ -103,22 +114,22 @@ export function redisLibrary(client: ScriptClient): Library {
       node.onEvent(level === logLevels.LOG_WARNING ? 'warn' : 'info', 'message of a script', { text })
       return 0
     },
-    acl_check_cmd(lua) {
-      const problem = readArguments(lua, args)
+    acl_check_cmd() {
+      const problem = readArguments(lua, args, rooms)
       if (problem !== undefined) raise(lua, problem)
       const command = findCommand(node, args) ?? raise(lua, 'Invalid command passed to redis.acl_check_cmd()')
       return lua.push(client.mayRun(command, args))
     },
     // All writes are replicated, whatever a script asks for.
-    replicate_commands: (lua) => lua.push(true),
+    replicate_commands: () => lua.push(true),
     ...{ REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 },
-    set_repl(lua) {
+    set_repl() {
       if (lua.top !== 1) raise(lua, 'redis.set_repl() requires two arguments.')
       if ((lua.number(1) & ~3) === 0) return 0
       return raise(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.')
     },
     // As in Redis outside of its debugger.
-    breakpoint: (lua) => lua.push(false),
+    breakpoint: () => lua.push(false),
     debug: () => 0,
     REDIS_VERSION: redisVersion,
     REDIS_VERSION_NUM: redisVersion.split('.').reduce((number, part) => 256 * number + Number(part), 0),

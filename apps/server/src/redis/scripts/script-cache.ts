@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { LimitError } from '@caskade/engine'
+import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { KeyUse } from './declared-keys-policy.js'
 
 export interface Script {
@@ -14,6 +15,7 @@ export interface Script {
   keyUse?: KeyUse
 }
 
+export const shaLength = 40
 const scriptsMax = 10_000
 const bytesMax = 32 * 1024 * 1024
 const sourceBytesMax = 8 * 1024 * 1024
@@ -48,6 +50,19 @@ export class ScriptCache {
   readonly spanning = new Set<Script>()
   bytes = 0
   readonly #notLoaded = new Set<Script>()
+  /** Scripts that `named` has found, by a hash of the first digits of their SHA-1. */
+  readonly #recent = new Array<Script | undefined>(1024).fill(undefined)
+
+  /** The script of an EVALSHA. Usually this makes no string. */
+  named(args: CommandArguments): Script | undefined {
+    if (args.length(1) !== shaLength) return undefined
+    let hash = 0
+    for (let i = 0; i < 4; i++) hash = 31 * hash + args.bytes[args.start(1) + i]!
+    const cell = hash % this.#recent.length
+    const recent = this.#recent[cell]
+    if (recent === undefined || !args.is(1, recent.sha)) this.#recent[cell] = this.bySha.get(args.text(1).toLowerCase())
+    return this.#recent[cell]
+  }
 
   add(script: Script, isLoaded: boolean): void {
     const known = this.bySha.get(script.sha)
@@ -62,6 +77,7 @@ export class ScriptCache {
       this.bySource.delete(oldest!.source)
       this.#notLoaded.delete(oldest!)
       this.spanning.delete(oldest!)
+      this.#recent.fill(undefined)
       this.bytes -= oldest!.source.length
     }
     this.bySha.set(script.sha, script)

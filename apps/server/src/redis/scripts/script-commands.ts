@@ -4,7 +4,8 @@ import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
-import { askOthers, encodeForLeader, fetchScripts, shaLength, shareScript } from './cluster-scripts.js'
+import { askOthers, encodeForLeader, fetchScripts, shareScript } from './cluster-scripts.js'
+import { shaLength } from './script-cache.js'
 
 const noScript = 'NOSCRIPT No matching script. Please use EVAL.'
 /** So many fit into one question to other nodes. */
@@ -19,7 +20,7 @@ function evaluate({ bySha, writes }: ScriptKind, context: CommandContext, args: 
   if (keyCount < 0) return out.error("ERR Number of keys can't be negative")
   const { scripts } = context
   const user = scripts.takeCaller()
-  const script = bySha ? scripts.cache.bySha.get(args.text(1).toLowerCase()) : scripts.add(args.text(1), false)
+  const script = bySha ? scripts.cache.named(args) : scripts.add(args.text(1), false)
   if (script === undefined) return out.error(noScript)
   const onlyReads = script.flags?.includes('no-writes')
   if (!writes && onlyReads === false)

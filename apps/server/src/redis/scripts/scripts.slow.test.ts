@@ -1,6 +1,7 @@
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeConfig } from '../../config/node-config.js'
+import { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Node } from '../../node.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
@@ -106,6 +107,23 @@ describe('limits', () => {
     for (let i = 0; i < 5; i++) cache.add(scriptOf(String(i).repeat(8 << 20)), true)
     expect(cache.bySha.size).toBe(4)
   })
+})
+
+test('a script is found by all of its SHA-1, in any case, until the cache forgets it', () => {
+  const cache = new ScriptCache()
+  const named = (sha: string) => {
+    const args = new CommandArguments()
+    args.bytes = Buffer.from(sha)
+    args.add(0, 0)
+    args.add(0, sha.length)
+    return cache.named(args)
+  }
+  const script = scriptOf('return 1')
+  const { sha } = script
+  cache.add(script, false)
+  expect([sha, `${sha.slice(0, -1)}x`, sha.toUpperCase(), sha].map(named)).toEqual([script, undefined, script, script])
+  for (let i = 0; i < 10_000; i++) cache.add(scriptOf(`--${i}`), false)
+  expect(named(sha)).toBeUndefined()
 })
 
 test('a script cannot reach the system, or change what later scripts see', async () => {

@@ -1,7 +1,8 @@
 import { type Asker, type CommandStore, handBack, protocolOf } from '@caskade/cluster'
 import { handBackProtocol } from '@caskade/cluster/internal'
-import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { storeBelow } from '../../keyspace/key-view.js'
+import { readRedisCommand } from '../../keyspace/passed-command-format.js'
 import { outcomeOf } from '../../routing/partition-error.js'
 import { severalPartitions } from '../../routing/request.js'
 import { runOnce } from '../../routing/run-once.js'
@@ -37,7 +38,7 @@ export const mayFollow = ({ onlyPartition, count }: PartitionReplies, site: numb
   site === onlyPartition && count < togetherMax
 
 const scriptIn = ({ scripts: { cache } }: RespNode, { script }: Command, args: CommandArguments) =>
-  script!.bySha ? cache.bySha.get(args.text(1).toLowerCase()) : cache.bySource.get(args.text(1))
+  script!.bySha ? cache.named(args) : cache.bySource.get(args.text(1))
 
 /** Whether it must be a transaction, although its arguments may name only one partition. */
 export function hasOtherKeys(node: RespNode, command: Command, args: CommandArguments): boolean {
@@ -90,7 +91,7 @@ export function orAsTransaction(
     // Leaders of the release before would run the later commands.
     replies.isClosed = protocolOf(member.topology!) < handBackProtocol
   }
-  const request = new CommandRequest().of(session, command, args.own())
+  const request = new CommandRequest().of(session, command, args)
   return {
     client: replies.client,
     answered(place, outcome, reply) {
@@ -98,6 +99,9 @@ export function orAsTransaction(
       if (script !== undefined) node.scripts.cache.spanning.add(script)
       // Its source was misread. Later commands may have run, so it must not.
       if (!keepsPlace) return replies.answered(place, 'unavailable', reply)
+      // The connection has reused its arguments.
+      request.args = new CommandArguments()
+      readRedisCommand(bytes, request.args)
       if (request.writes) session.noteWritten(request.lockedKeys())
       const release = member.strong!.holdBack()
       const answered: Asker['answered'] = (_, ended, result) => {
