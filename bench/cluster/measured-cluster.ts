@@ -43,14 +43,20 @@ export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage
 
 export const allKeys = (keys: number): Int32Array => new Int32Array(keys).map((_, number) => number)
 
-/** Asks the node at this port as a cluster client does. For each leader, the keys of its slots. */
-export async function leadersAt(askedPort: number, keys: number): Promise<Target[]> {
+/** Asks the node at this port as a cluster client does. For each slot, the port of its leader. */
+export async function leaderPortsAt(askedPort: number): Promise<Uint16Array> {
   const client = await RespClient.connect(askedPort)
   const reply = await client.call('CLUSTER', 'SLOTS').finally(() => client.close())
   const portOfSlot = new Uint16Array(slotCount)
   // The first and the last slot of a run, then the host and the port of its leader.
   for (const [, first, last, port] of reply.matchAll(/:(\d+)\s+:(\d+)\s+\*\d+\s+\$\d+\s+\S+\s+:(\d+)/g))
     portOfSlot.fill(Number(port), Number(first), Number(last) + 1)
+  return portOfSlot
+}
+
+/** For each leader, the keys of its slots. */
+export async function leadersAt(askedPort: number, keys: number): Promise<Target[]> {
+  const portOfSlot = await leaderPortsAt(askedPort)
   const found = new Map<number, number[]>([...new Set(portOfSlot)].map((port) => [port, []]))
   for (let number = 0; number < keys; number++) {
     const key = Buffer.from(keyOf(number))

@@ -1,26 +1,28 @@
 import { Queue, Worker } from 'bullmq'
 import { inTurns, median, medianRatio, option, rounded, startBench } from '../runner/index.js'
-import { type MeasuredServer, startCaskade, startRedis } from './measured-server.js'
+import { caskadeSubject, redisSubject, type Subject, tag } from './subjects.js'
 
 const { options, report, save } = startBench('jobs', {
-  jobs: option.count(20_000, 'of a round'),
+  jobs: option.count(10_000, 'of a round'),
   rounds: option.count(5, 'after one to warm up'),
+  nodes: option.counts([1, 3], 'of Caskade'),
+  keep: option.count(1000, 'completed jobs that stay in the queue', 0),
 })
-const { jobs, rounds } = options
+const { jobs, rounds, nodes, keep } = options
 const concurrency = 50
 
 interface Round {
   readonly jobsPerSecond: number
-  /** Of the server, for a job. */
+  /** Of all servers, for a job. */
   readonly cpuUs: number
 }
 
-async function round(server: MeasuredServer): Promise<Round> {
+async function round(server: Subject): Promise<Round> {
   const connection = { host: '127.0.0.1', port: server.port }
-  const queue = new Queue('bench', { connection, defaultJobOptions: { removeOnComplete: true } })
-  const worker = new Worker('bench', async () => {}, { connection, concurrency, autorun: false })
+  const queue = new Queue('bench', { connection, prefix: tag, defaultJobOptions: { removeOnComplete: keep } })
+  const worker = new Worker('bench', async () => {}, { connection, prefix: tag, concurrency, autorun: false })
   await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()])
-  const [startMs, startCpuUs] = [performance.now(), server.cpuUs()]
+  const [startMs, startCpuUs] = [performance.now(), await server.cpuUs()]
   let [added, completed] = [0, 0]
   const add = async (): Promise<void> => {
     while (added++ < jobs) await queue.add('job', { text: 'x'.repeat(100) })
@@ -32,20 +34,23 @@ async function round(server: MeasuredServer): Promise<Round> {
   })
   const result = {
     jobsPerSecond: (1000 * jobs) / (performance.now() - startMs),
-    cpuUs: (server.cpuUs() - startCpuUs) / jobs,
+    cpuUs: ((await server.cpuUs()) - startCpuUs) / jobs,
   }
   await Promise.all([worker.close(), queue.close()])
   return result
 }
 
-await using redis = await startRedis()
-await using caskade = await startCaskade()
-const found = await inTurns([redis, caskade], { rounds, warmUps: 1 }, round)
-for (const [i, own] of found.entries())
-  report({
-    subject: ['redis', 'caskade'][i],
-    jobsPerSecond: Math.round(median(own.map(({ jobsPerSecond }) => jobsPerSecond))),
-    cpuUs: Math.round(median(own.map(({ cpuUs }) => cpuUs))),
-    ratio: rounded(medianRatio(own, found[0]!, ({ jobsPerSecond }) => jobsPerSecond)),
-  })
-save({ jobs, rounds, concurrency })
+for (const count of nodes) {
+  await using redis = await redisSubject(1)
+  await using caskade = await caskadeSubject(count)
+  const subjects = [redis, caskade]
+  const found = await inTurns(subjects, { rounds, warmUps: 1 }, (subject) => subject.awake(() => round(subject)))
+  for (const [i, own] of found.entries())
+    report({
+      subject: subjects[i]!.name,
+      jobsPerSecond: Math.round(median(own.map(({ jobsPerSecond }) => jobsPerSecond))),
+      cpuUs: Math.round(median(own.map(({ cpuUs }) => cpuUs))),
+      ratio: rounded(medianRatio(own, found[0]!, ({ jobsPerSecond }) => jobsPerSecond)),
+    })
+}
+save({ jobs, rounds, concurrency, keep })

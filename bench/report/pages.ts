@@ -67,9 +67,13 @@ const headlines: [result: string, rows: RegExp, text: string, field?: string][] 
   ['peers', /^put caskade-lsm/, 'the engine below it, against PEER: puts of bytes'],
   ['peers', /^get-present caskade-lsm/, 'the engine, against PEER: gets of bytes'],
   ['redis', /^redis-[sg]et-/, 'one server, against Redis: `GET` and `SET` of strings'],
-  ['redis-collections', /-p1 /, 'the same for hashes, lists, sets, sorted sets and streams, without a pipeline'],
-  ['redis-collections', /-p16 /, 'these collections in pipelines of 16'],
-  ['jobs', /caskade/, 'one server, against Redis: jobs of BullMQ'],
+  [
+    'redis-collections',
+    /-p1 caskade /,
+    'the same for hashes, lists, sets, sorted sets and streams, without a pipeline',
+  ],
+  ['redis-collections', /-p16 caskade /, 'these collections in pipelines of 16'],
+  ['jobs', /caskade /, 'one server, against Redis: jobs of BullMQ'],
   ['cluster', /redis-cluster$/, 'three nodes, against Redis Cluster with `WAIT 1`, by processor time', 'cpuRatio'],
 ]
 

@@ -69,7 +69,14 @@ export const tables: Record<string, Table[]> = {
   scan: [{ round: 'round', medianMs: 'median step', p99Ms: 'p99', longestMs: 'longest' }],
   indexes: [{ records: 'records', workload: '', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
   redis: [versus('opsPerSec', 'requests a second', /./), versus('p50Us', '', /start /), versus('rssBytes', '', /idle/)],
-  'redis-collections': [versus('opsPerSec', 'requests a second', /./)],
+  'redis-collections': [
+    { only: /geometric-mean/, bench: '', subject: '', bestPeer: 'against', ratio: 'ratio' },
+    versus('opsPerSec', 'requests a second', /./),
+  ],
+  holds: [
+    { subject: '', ...versus('heldMs', 'longest wait', /./) },
+    { subject: '', bench: 'refused', heldMs: 'longest wait', error: 'reply' },
+  ],
   jobs: [{ subject: '', jobsPerSecond: 'jobs a second', cpuUs: 'processor time of the server', ratio: 'ratio' }],
   collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'processor time', bytes: 'bytes written' }],
   client: [{ subject: 'client', ...rate, serverCpuUsPerOp: 'processor time of the nodes' }],

@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
@@ -52,4 +52,32 @@ test('bench:compaction compares flushes, compactions and opens with another chec
   )
   for (const row of ['flush', 'merge', 'reopen', 'reopen-unflushed'])
     expect(page).toMatch(RegExp(`\\| ${row} \\| against \\| \\*\\*`))
+})
+
+const lacksRedis = ['redis-server', 'redis-benchmark'].some((name) => spawnSync(name, ['--version']).status !== 0)
+
+test.skipIf(lacksRedis)(
+  'bench:redis gives the geometric mean of 14 loads over collections',
+  async () => {
+    const { lines } = await run(
+      'redis',
+      'redis --collections --members 100 --seconds 0.01 --repetitions 1 --pipelines 16',
+    )
+    for (const peer of ['redis', 'redis-3']) {
+      const ratios = lines.filter(({ bestPeer }) => bestPeer === peer).map(({ ratio }) => ratio as number)
+      expect(ratios).toHaveLength(15)
+      expect(ratios.pop()).toBeCloseTo(ratios.reduce((a, b) => a * b) ** (1 / 14), 1)
+    }
+  },
+  400_000,
+)
+
+test.skipIf(lacksRedis)('bench:jobs compares a node alone and three nodes with Redis', async () => {
+  const { page } = await run('redis', 'jobs --jobs 50 --rounds 1')
+  expect(page).toMatch(/\| redis \|.*\| caskade \|.*\| caskade-3 \|/s)
+})
+
+test.skipIf(lacksRedis)('bench:holds has a ratio for each command, alone and on three nodes', async () => {
+  const { page } = await run('redis', 'holds --members 200 --rounds 1')
+  expect(page.match(/\| redis \| \*\*/g)).toHaveLength(2 * 16)
 })
