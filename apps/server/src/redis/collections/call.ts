@@ -18,6 +18,7 @@ import { storedKey } from '../../keyspace/keys.js'
 import type { CommandContext } from '../command.js'
 import { WrongTypeError } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
+import { indexesFrom } from './arguments.js'
 import type { CollectionRules } from './collection-rules.js'
 import type { OpenCollection } from './open-collections.js'
 
@@ -196,6 +197,18 @@ export class Call implements CollectionPlace {
   /** For a command that opens very many, one after another. */
   closeLast(): void {
     this.rules.open.close(opened.pop()!)
+  }
+
+  /** Of a command over very many keys. Those that are missing or repeated share their collection. `open` reads one. */
+  readAll(first: number, count: number, open: (index: number) => Collection): Collection[] {
+    const byKey = new Map<string | undefined, Collection>()
+    return indexesFrom(first, count).map((index) => {
+      const collection = open(index)
+      const name = collection.exists ? this.args.text(index) : undefined
+      if (byKey.has(name)) this.closeLast()
+      else byKey.set(name, collection)
+      return byKey.get(name)!
+    })
   }
 
   /** `Members.find` for this argument. */

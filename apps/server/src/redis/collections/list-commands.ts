@@ -74,7 +74,10 @@ function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: numb
   const { out } = call
   for (const index of keys) {
     const list = call.open(index, 'list')
-    if (!list.exists) continue
+    if (!list.exists) {
+      call.closeLast()
+      continue
+    }
     const count = Math.min(wanted ?? 1, list.size)
     out.array(2)
     out.bulkBytes(list.key)

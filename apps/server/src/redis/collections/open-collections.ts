@@ -11,7 +11,7 @@ import type { PageCache } from '@caskade/engine/internal'
 
 /** So many closed ones of each type are kept for later commands. */
 const sparesMax = 64
-const sharedKeyBytesMax = 256
+const sharedKeyBytesMax = 128
 
 /** A collection that a command has opened. The object serves other keys after it is closed. */
 export class OpenCollection extends Collection {
@@ -20,9 +20,8 @@ export class OpenCollection extends Collection {
   isStored = false
   /** A command of the group has changed it. */
   isChanged = false
-  readonly #keyRoom = Buffer.allocUnsafeSlow(sharedKeyBytesMax)
-  /** Views of the room, by their length. */
-  readonly #keys: (Buffer | undefined)[] = new Array(sharedKeyBytesMax + 1).fill(undefined)
+  /** Memory for keys, by their length. */
+  readonly #keys: Buffer[] = []
 
   /** It keeps a copy of the key: the arguments of a script's next command take the place of these. */
   openKey(
@@ -33,7 +32,7 @@ export class OpenCollection extends Collection {
     record: BorrowedRecord | undefined,
   ): void {
     const length = end - start
-    if (length <= sharedKeyBytesMax) this.#keys[length] ??= this.#keyRoom.subarray(0, length)
+    if (length <= sharedKeyBytesMax) this.#keys[length] ??= Buffer.alloc(length)
     const key = length <= sharedKeyBytesMax ? this.#keys[length]! : Buffer.allocUnsafe(length)
     copyBytes(source, start, end, key, 0)
     this.isStored = record !== undefined

@@ -8,7 +8,7 @@ import {
   type SetOperation,
   union,
 } from '@caskade/engine/internal'
-import { countAt, indexesFrom, integerFrom, limitFrom, syntaxError } from './arguments.js'
+import { countAt, integerFrom, limitFrom, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { randomMembers, scanMembers, writeAllMembers } from './samples.js'
 import { anyOrder, anyResult, type CollectionSpec, noFixedKeys } from './specs.js'
@@ -88,7 +88,7 @@ function smembers(call: Call): void {
 }
 
 const setsFrom = (call: Call, first: number, count = call.args.count - first): MemberSource[] =>
-  indexesFrom(first, count).map((index) => ({ tree: read(call, index).tree, weight: 1 }))
+  call.readAll(first, count, (index) => call.read(index, 'set')).map(({ trees }) => ({ tree: trees[0]!, weight: 1 }))
 
 const answering = (operation: SetOperation) => (call: Call) => {
   const { out } = call

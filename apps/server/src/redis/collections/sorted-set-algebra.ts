@@ -11,7 +11,7 @@ import {
   union,
 } from '@caskade/engine/internal'
 import { lookup } from '../command-replies.js'
-import { choiceAt, doubleAt, indexesFrom, integerAt, limitFrom, syntaxError } from './arguments.js'
+import { choiceAt, doubleAt, integerAt, limitFrom, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { beginMembers } from './sorted-ranges.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
@@ -23,12 +23,11 @@ function sourcesOf(call: Call, keyCountAt: number): MemberSource[] {
   const count = integerAt(args, keyCountAt)
   if (count < 1) throw new RangeError(`at least 1 input key is needed for '${args.text(0).toLowerCase()}' command`)
   if (count > args.count - keyCountAt - 1) throw syntaxError()
-  return indexesFrom(keyCountAt + 1, count).map((index) => {
+  const sets = call.readAll(keyCountAt + 1, count, (index) => {
     const record = lookup(context, args, index)
-    const isSet = record?.tag === valueTag.set
-    const { trees } = call.of(args.view(index), isSet ? 'set' : 'zset', record)
-    return { tree: trees.at(-1)!, weight: 1 }
+    return call.of(args.view(index), record?.tag === valueTag.set ? 'set' : 'zset', record)
   })
+  return sets.map(({ trees }) => ({ tree: trees.at(-1)!, weight: 1 }))
 }
 
 const combining = (operation: SetOperation, stores: boolean) => (call: Call) => {

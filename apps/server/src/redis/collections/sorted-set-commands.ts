@@ -56,6 +56,7 @@ function add(call: Call, options: AddOptions): void {
     if (old !== undefined && ((gt && score <= old) || (lt && score >= old))) continue
     latest = score
     if (score === old) continue
+    if (call.cache.loads.mayWait) members.lookAt(args.bytes, args.start(i + 1), args.end(i + 1), score)
     members.putFound(args.bytes, args.start(i + 1), args.end(i + 1), score, old)
     if (old === undefined) added++
     else updated++
@@ -151,7 +152,10 @@ function popFirst(call: Call, keys: readonly number[], side: Side, wanted?: numb
   const { out } = call
   for (const index of keys) {
     const set = call.open(index, 'zset')
-    if (!set.exists) continue
+    if (!set.exists) {
+      call.closeLast()
+      continue
+    }
     const count = Math.min(wanted ?? 1, set.size)
     out.array(wanted === undefined ? 3 : 2)
     out.bulkBytes(set.key)

@@ -98,9 +98,10 @@ function xread(call: Call): void {
       throw new RangeError(
         'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
       )
-    if (args.is(at, '$')) return []
-    const ranks = stream.ranks(idAt(args, at) + 1n, streamIdMax, limit)
-    return ranks.count === 0 ? [] : [[args.view(index), () => writeEntries(call.out, stream, ranks)]]
+    const ranks = args.is(at, '$') ? undefined : stream.ranks(idAt(args, at) + 1n, streamIdMax, limit)
+    if (ranks !== undefined && ranks.count > 0) return [[args.view(index), () => writeEntries(call.out, stream, ranks)]]
+    call.closeLast()
+    return []
   })
   writeFound(call, found)
 }
@@ -125,7 +126,10 @@ function xreadgroup(call: Call): void {
       )
     const seenId = args.is(at, '>') ? undefined : idAt(args, at)
     const fresh = seenId === undefined ? after(stream, group.lastId, limit) : []
-    if (seenId === undefined && fresh.length === 0) return []
+    if (seenId === undefined && fresh.length === 0) {
+      call.closeLast()
+      return []
+    }
     const isNew = group.see(consumer, deliveredMs)
     for (const { id } of fresh) {
       group.advance(id)
@@ -140,6 +144,7 @@ function xreadgroup(call: Call): void {
     )
     group.store()
     saveStream(call, stream, isNew ? 'xgroup-createconsumer' : undefined)
+    call.closeLast()
     return [[args.view(index), () => writeDelivered(call, [...fresh, ...again])]]
   })
   writeFound(call, found)

@@ -65,6 +65,7 @@ export class Collection {
   attributesLength = 0
   readonly #pages: Pages
   readonly #roots: readonly TreeRoot[]
+  #deletedPagesMax = deletedPagesMax
 
   /** `record`: its head, which must be of this type. Without one it is empty. `key` must stay as it is. */
   constructor(place: CollectionPlace, key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined) {
@@ -106,7 +107,9 @@ export class Collection {
   /** Gives its memory back to the cache. What was not saved is lost, and it is empty. */
   close(): void {
     this.#pages.close()
+    if (this.type === 'stream') this.attributeBytes.fill(0)
     this.attributesLength = 0
+    this.#deletedPagesMax = deletedPagesMax
     for (let i = 0; i < this.trees.length; i++) this.trees[i]!.cursor.clear()
   }
 
@@ -217,7 +220,9 @@ export class Collection {
    */
   leaveRemovedPages(): boolean {
     const pages = this.#pages
-    if (pages.removed.length <= deletedPagesMax || pages.place.batches === undefined) return false
+    if (pages.removed.length <= this.#deletedPagesMax || pages.place.batches === undefined) return false
+    // The next changes need not look again.
+    this.#deletedPagesMax = 2 * pages.removed.length
     const kept: number[] = []
     let left = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)
     const isUnchanged = (number: number) => pages.find(number) === 0 || !pages.memory.isHeld(pages.find(number))
@@ -268,6 +273,8 @@ export class Collection {
   }
 
   #copyPage(number: number, target: Pages): void {
+    // So it does not begin again for each page beyond those that it has waited for.
+    this.#pages.cache.loads.searches++
     const { bytes, valueStart, valueEnd } = this.#pages.peek(number)
     if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)
     else {

@@ -72,6 +72,8 @@ function compare(a: TreeCursor, b: TreeCursor): number {
   return compareSlices(a.bytes, a.keyStart + hashBytes, a.keyEnd, b.bytes, b.keyStart + hashBytes, b.keyEnd)
 }
 
+const hasMembers = ({ tree }: MemberSource): boolean => tree.count > 0
+
 /** Sums depend on their order, which is this one in Redis. */
 const bySize = (sources: readonly MemberSource[]) => sources.toSorted((a, b) => a.tree.count - b.tree.count)
 
@@ -84,7 +86,9 @@ function firstChild(heap: readonly Reader[], parent: number): number {
 }
 
 export const union: SetOperation = (sources, aggregate, visit) => {
-  const readers = bySize(sources).map((source, place) => new Reader(source, place))
+  const readers = bySize(sources)
+    .filter(hasMembers)
+    .map((source, place) => new Reader(source, place))
   const heap = readers.filter(({ hasMember }) => hasMember).sort(compareReaders)
   let score = 0
   for (let isRepeated = false; heap.length > 0; ) {
@@ -111,7 +115,7 @@ export const union: SetOperation = (sources, aggregate, visit) => {
 /** Each member of the first source is looked up in the others. None if it is empty. */
 function readersOf(sources: readonly MemberSource[]): Reader[] {
   const { count } = sources[0]!.tree
-  return count === 0 ? [] : sources.map((source, place) => new Reader(source, place, count))
+  return count === 0 ? [] : sources.filter(hasMembers).map((source, place) => new Reader(source, place, count))
 }
 
 export const intersection: SetOperation = (sources, aggregate, visit) => {

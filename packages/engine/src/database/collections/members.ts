@@ -72,8 +72,8 @@ export class Members {
     return this.deleteFrom(name, 0, name.length)
   }
 
-  entries(): Generator<TreeEntry, undefined> {
-    return entriesFrom(this.tree.cursorAt(0), false, this.nameAt)
+  *entries(): Generator<TreeEntry, undefined> {
+    yield* entriesFrom(this.tree.cursorAt(0), false, this.nameAt)
   }
 
   /** There must be one. */

@@ -47,8 +47,8 @@ export class PageMemory {
   #chains: Int32Array
   #hand = headerBytes
   #round = 1
-  /** Added in this round. */
-  #addedBytes = 0
+  /** Of the pages that this round has used. */
+  #roundBytes = 0
   /** Free blocks of the usual size, which the processor probably still has. */
   readonly #spares: number[] = []
 
@@ -63,12 +63,12 @@ export class PageMemory {
   /** The addresses of pages that are not held may be wrong from now on. */
   endRound(): void {
     this.#round = (this.#round & 0xfff_ffff) + 1
-    this.#addedBytes = 0
+    this.#roundBytes = 0
   }
 
-  /** This round has added so much that a scan should not add its pages. */
+  /** This round has used so much that a scan should leave the rest to others. */
   get isCrowded(): boolean {
-    return this.#addedBytes > this.bytes.length >> 2
+    return this.#roundBytes > this.bytes.length >> 2
   }
 
   lengthOf(page: number): number {
@@ -92,12 +92,21 @@ export class PageMemory {
   /** 0: it is not here. */
   find(owner: number, number: number): number {
     const { words } = this
-    for (let page = this.#chains[this.#chainOf(owner, number)]!; page !== 0; page = words[(page >> 2) + nextAt]!) {
-      if (words[(page >> 2) + numberAt] !== (number | 0) || words[(page >> 2) + ownerAt] !== owner) continue
+    const page = this.peek(owner, number)
+    if (page !== 0 && words[(page >> 2) + usedAt] !== this.#round) {
       words[(page >> 2) + usedAt] = this.#round
-      return page
+      this.#roundBytes += words[(page >> 2) + sizeAt]!
     }
-    return 0
+    return page
+  }
+
+  /** The same, but it does not count as used: it may go as soon as another page is added. */
+  peek(owner: number, number: number): number {
+    const { words } = this
+    let page = this.#chains[this.#chainOf(owner, number)]!
+    while (page !== 0 && (words[(page >> 2) + numberAt] !== (number | 0) || words[(page >> 2) + ownerAt] !== owner))
+      page = words[(page >> 2) + nextAt]!
+    return page
   }
 
   /** An empty page. With the owner 0 it cannot be found. */
@@ -106,7 +115,7 @@ export class PageMemory {
     const page = (room === usualRoom && this.#spares.pop()) || this.#allocate(size)
     this.#clear(page, size)
     this.words[(page >> 2) + usedAt] = this.#round
-    this.#addedBytes += size
+    this.#roundBytes += size
     if (owner !== 0) this.#link(page, owner, number)
     return page
   }
@@ -118,6 +127,7 @@ export class PageMemory {
     this.words[(page >> 2) + usedAt] = 0
     this.setHeld(page, isSpare)
     if (isSpare) this.#spares.push(page)
+    else if (page + size === this.#hand) this.#hand = page
   }
 
   /** Returns the address of the page, which moves if it has less room. */

@@ -101,7 +101,7 @@ export class Pages {
   }
 
   #load(number: number): number {
-    const { bytes, valueStart, valueEnd } = this.borrow(number)
+    const { bytes, valueStart, valueEnd } = this.#borrow(number)
     const page = this.memory.add(this.#owner, number, Math.max(usualRoom, valueEnd - valueStart))
     this.#fill(page, bytes, valueStart, valueEnd)
     return page
@@ -126,8 +126,10 @@ export class Pages {
 
   /** Without bringing it into memory. Valid until the next call. */
   peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
-    const page = number < 0 ? this.at(number) : this.find(number)
-    if (page === 0) return this.borrow(number)
+    const page = number < 0 ? this.at(number) : this.memory.peek(this.#owner, number)
+    if (page === 0) return this.#borrow(number)
+    this.place.onPage?.()
+    this.cache.hits++
     return { bytes: this.memory.bytes, valueStart: page, valueEnd: page + this.memory.lengthOf(page) }
   }
 
@@ -137,7 +139,7 @@ export class Pages {
   }
 
   /** From the store. */
-  borrow(number: number): BorrowedRecord {
+  #borrow(number: number): BorrowedRecord {
     if (this.cache.loads.mayWait && this.isOnItsWay(number)) throw pageNotLoaded
     this.place.onPage?.()
     this.cache.misses++
@@ -148,7 +150,11 @@ export class Pages {
 
   /** See `PageLoads.isOnItsWay`. */
   isOnItsWay(number: number): boolean {
-    return number > 0 && this.find(number) === 0 && this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
+    return (
+      number > 0 &&
+      this.memory.peek(this.#owner, number) === 0 &&
+      this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
+    )
   }
 
   #keyEnd(number: number): number {

@@ -79,6 +79,12 @@ export class SortedMembers {
     this.byScore.cursor.remove()
   }
 
+  /** Reads the pages that `putFound` with this score will need. A wait for one in the middle of a change costs the cached ones. */
+  lookAt(member: Uint8Array, start: number, end: number, score: number): void {
+    const keyEnd = writeScored(score, member, start, end)
+    this.byScore.cursor.seek(scored.bytes, 0, keyEnd)
+  }
+
   /** Returns whether it was there. */
   delete(member: Uint8Array): boolean {
     return this.deleteFrom(member, 0, member.length)

@@ -71,7 +71,6 @@ export class Stream {
   constructor(collection: Collection) {
     this.collection = collection
     this.#tree = collection.trees[0]!
-    if (collection.attributesLength === 0) collection.attributeBytes.fill(0)
   }
 
   /** The highest id that it has ever had. Its bytes are the first of the attributes. */

@@ -4,7 +4,7 @@ import type { Pages } from './pages.js'
 /* Work on all pages below one. A leaf has the level 0. */
 
 /** One request asks for at most so many pages at a time. They must all be in memory when it runs again. */
-export const loadedPagesMax = 32_768
+export const loadedPagesMax = 4096
 /** An inner page that is on its way counts for so many. */
 const childrenEstimate = 32
 

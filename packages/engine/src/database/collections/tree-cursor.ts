@@ -14,6 +14,7 @@ import { childrenOf, loadedPagesMax, loadSubtrees } from './subtrees.js'
 
 /** A scan that meets a page on disk loads so many further ones for each that it has passed. */
 const readAhead = 16
+const randomTriesMax = 32
 
 /**
  * A position in a tree, before an entry or at the end of a leaf. After `read`, `next`, `previous`, or a search that has found its
@@ -221,22 +222,30 @@ export class TreeCursor {
     this.#arrive(number)
   }
 
-  /** Entries of short leaves are chosen more often. The tree must not be empty. */
+  /** Entries of pages that are half full are chosen twice as often as those of full ones. The tree must not be empty. */
   seekRandom(random: () => number): void {
+    this.pages.cache.loads.searches++
+    for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax; ) tries++
+    this.#touchLeaf()
+    this.#skip(Math.floor(random() * membersOf(this.bytes, this.start, this.stop, true)))
+    this.read()
+  }
+
+  /** False: try again. That is the more likely the shorter its pages are, whose few entries would else be chosen too often. */
+  #descendAtRandom(random: () => number): boolean {
     const { pages } = this
     const { memory } = pages
     let number = this.root.root
-    pages.cache.loads.searches++
+    let chance = 1
     this.#leave()
     for (let level = this.root.height; level > 0; level--) {
       const page = memory.withIndex(pages.at(number))
       const link = Math.floor(random() * memory.entriesOf(page))
       number = this.#follow(level, number, page, page + memory.words[memory.indexOf(page) + link]!, link === 0)
+      chance *= Math.min(1, (2 * memory.lengthOf(pages.at(number))) / pages.pageBytes)
     }
     this.#arrive(number)
-    this.#touchLeaf()
-    this.#skip(Math.floor(random() * membersOf(this.bytes, this.start, this.stop, true)))
-    this.read()
+    return chance === 1 || random() < chance
   }
 
   /** The rank of the first entry in the leaf of this rank. */
@@ -315,8 +324,8 @@ export class TreeCursor {
       const page = pages.at(number)
       linkEnds[level - 1] = isBack ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
-    // Each wait would repeat too much of the scan.
-    if (++this.#steps > 2 * loadedPagesMax) pages.cache.loads.searches++
+    // After a wait, the pages up to here would have to come from the disk again.
+    if (++this.#steps > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
     this.#enterInScan(numbers[0]!)
     if (isBack) this.at = this.stop
     return true
@@ -336,14 +345,13 @@ export class TreeCursor {
 
   #enterInScan(number: number): void {
     const { pages } = this
-    const isCached = pages.find(number) !== 0
-    if (isCached) pages.place.onPage?.()
-    if (isCached || !pages.memory.isCrowded) {
+    if (!pages.memory.isCrowded) {
+      if (pages.find(number) !== 0) pages.place.onPage?.()
       this.enter(pages.at(number), 0)
       this.#touchLeaf()
       return
     }
-    const { bytes, valueStart, valueEnd } = pages.borrow(number)
+    const { bytes, valueStart, valueEnd } = pages.peek(number)
     if (this.#copy === undefined || this.#copy.bytes.length < valueEnd - valueStart) {
       const room = new Uint8Array(Math.max(2 * pages.pageBytes, valueEnd - valueStart))
       this.#copy = { bytes: room, view: viewOf(room) }
