@@ -23,6 +23,7 @@ The last line is a JSON object. If it counts a violation, the exit code is 1.
   --seed N         default 1. It repeats the rounds; what a fault interrupts still varies
   --cycles N       so often each kind of round comes, default 1
   --only NAME      only this kind of round; may be given several times
+  --tiny-cache     servers have room for only a few pages of collections
   --work-dir DIR   where the files, logs and the trace of a failed run stay
 `
 
@@ -32,15 +33,17 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     cycles: { type: 'string', default: '1' },
     only: { type: 'string', multiple: true },
+    'tiny-cache': { type: 'boolean', default: false },
     'work-dir': { type: 'string', default: tmpdir() },
     help: { type: 'boolean', default: false },
   },
 })
 
+const cacheBytes = values['tiny-cache'] ? 32 << 10 : 16 << 20
 const grounds: Record<string, (random: SeededRandom, directory: string) => Promise<Ground>> = {
   embedded: EmbeddedGround.start,
-  alone: (...given) => ServerGround.start(1, ...given),
-  cluster: (...given) => ServerGround.start(3, ...given),
+  alone: (...given) => ServerGround.start(1, ...given, cacheBytes),
+  cluster: (...given) => ServerGround.start(3, ...given, cacheBytes),
 }
 const start = grounds[values.ground]
 const [seed, cycles] = [Number(values.seed), Number(values.cycles)]

@@ -17,7 +17,7 @@ const options = { concurrent: true, timeout: 600_000 }
 /** A short run has each kind of round on some ground. A full one has all on each. */
 const fewRounds: Record<string, string[]> = {
   cluster: ['kill', 'messages held back', 'kill of all', 'expiry'],
-  alone: ['compaction', 'restart', 'new index', 'deletion of all', 'clock behind'],
+  alone: ['compaction', 'restart', 'new index', 'deletion of all', 'clock behind', 'restore in place'],
   embedded: ['power cut', 'power cut without syncs', 'clock ahead', 'going back'],
 }
 
@@ -46,7 +46,8 @@ describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('see
     options,
     async (ground, { signal }) => {
       const only = fewRounds[ground]!.slice(0, rounds(0, Number.POSITIVE_INFINITY)).flatMap((name) => ['--only', name])
-      const report = await agreement(['--ground', ground, '--seed', `${seed}`, ...only], signal)
+      const cache = (seed % 2 === 1) === (ground === 'cluster') ? ['--tiny-cache'] : []
+      const report = await agreement(['--ground', ground, '--seed', `${seed}`, ...only, ...cache], signal)
       expect(report, report.message).toMatchObject({ violations: 0 })
       // A product that refuses all writes, or offers no earlier moment, would agree with itself.
       for (const route of ground === 'embedded' ? ['batch', 'atomic'] : ['batch', 'http', 'multi', 'script'])

@@ -67,6 +67,12 @@ export class BackupCopy {
     if (withIndexes) await compareIndexes('a restore', indexesOf(store), expected)
   }
 
+  /** The newest moment, into a server that is empty. */
+  async restoreInto(database: Database): Promise<void> {
+    this.restores++
+    await restore(this.#target, database)
+  }
+
   /** Of the newest moment. A server gives the records new versions. */
   async compareInServer(nodes: number, expected: Contents): Promise<void> {
     this.restores++

@@ -1,3 +1,7 @@
+import { cacheBugs } from '../cache-bugs.js'
+
+const stalePages = /do not fit|differs? from|undone write|is damaged/
+
 export interface AgreementBug {
   readonly title: string
   /** In the compiled module whose path ends with `file`, `instead` stands for `text`. */
@@ -109,6 +113,12 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
       round: 'compaction',
       disagreement: /half a commit|differs? from|do not fit/,
     },
+  ],
+  'the cache of collections shows what is no longer true': [
+    { ...cacheBugs.undoneAlone, ground: 'alone', round: 'compaction', disagreement: stalePages },
+    { ...cacheBugs.restore, ground: 'alone', round: 'restore in place', disagreement: stalePages },
+    { ...cacheBugs.expiry, ground: 'alone', round: 'expiry', disagreement: stalePages },
+    { ...cacheBugs.term, ground: 'cluster', round: 'messages held back', disagreement: stalePages },
   ],
   'another past or a wrong clock goes unnoticed': [
     {

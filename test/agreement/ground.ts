@@ -23,6 +23,8 @@ export interface Ground extends AsyncDisposable {
   readonly indexes: StoreIndexes
   /** For a backup. If it is another one after a fault, `beforeEnd` was awaited. */
   readonly database: Database
+  /** A backup can be restored into it while it runs. */
+  readonly takesRestores?: boolean
   beforeEnd?: () => Promise<void>
   run(operation: Operation): Promise<Outcome>
   /** The values at one moment. */

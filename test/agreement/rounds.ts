@@ -39,6 +39,16 @@ export function roundsOf(run: AgreementRun): Record<string, () => Promise<void>>
       await ground.deleteAll()
       run.expectRecords(new Map())
     },
+    ...(ground.takesRestores === true && {
+      async 'restore in place'() {
+        const saved = modelOf(run.contents)
+        await run.backup.stop()
+        await run.write()
+        await ground.deleteAll()
+        await run.backup.restoreInto(ground.database)
+        run.expectRecords(saved)
+      },
+    }),
     async 'going back'() {
       const copied = modelOf(run.contents)
       run.allow('reset')

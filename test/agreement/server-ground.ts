@@ -26,6 +26,7 @@ export class ServerGround implements Ground {
     'script',
     'script',
   ]
+  readonly takesRestores = true
   database!: Client
   #cluster!: TestCluster
   readonly #random: SeededRandom
@@ -39,11 +40,17 @@ export class ServerGround implements Ground {
   }
 
   /** `directory` gets the files at the end. The logs lie beside it. */
-  static async start(nodes: number, random: SeededRandom, directory: string): Promise<Ground> {
+  static async start(
+    nodes: number,
+    random: SeededRandom,
+    directory: string,
+    collectionCacheBytes: number,
+  ): Promise<Ground> {
     const ground = new ServerGround(random, directory)
     const config = (node: number) => ({
       clock: () => Date.now() + (ground.#clockErrorsMs.get(node) ?? 0),
       memtableBytes: 1 << 20,
+      collectionCacheBytes,
       requestTimeoutMs: 30_000,
       clusterSecret,
       logLevel: 'info',

@@ -2,6 +2,7 @@ import type { Client, Operation as ClientOperation } from '@caskade/client'
 import { valueTag } from '@caskade/engine'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import type { TestClusterNode } from '@caskade/server/testing'
+import { Disagreement } from './contents.js'
 import type { Outcome } from './ground.js'
 import type { Write } from './model.js'
 import { databasePrefix, type Operation } from './operations.js'
@@ -21,6 +22,7 @@ const refusals = /TRYAGAIN|CASKADE_(UNAVAILABLE|OVERLOADED|CLOSED)|\b\d+ ms\b/
 
 function outcomeOfError(text: string, { route }: Operation): Outcome {
   if (/UNCERTAIN/.test(text)) return 'unknown'
+  if (/is damaged/.test(text)) throw new Disagreement(text)
   if (!refusals.test(text)) throw new Error(`a request by the route ${route} has failed: ${text}`)
   return route === 'range' ? 'unknown' : 'refused'
 }

@@ -267,6 +267,17 @@ test.each([['DEL'], ['PEXPIRE', '1']])('after %s, a long list goes in small step
   expect(writesInTurnMax).toBeLessThan(600)
 })
 
+test.each(places)('in %s, a trim leaves no page behind', async (_, start) => {
+  const { node, call, pages } = await start()
+  for (let i = 0; i < 5; i++) await call('RPUSH', 'list', ...elements)
+  expect(await call('LTRIM', 'list', '400', '-1')).toBe('OK')
+  await vi.waitUntil(() => pages() > 1600 && pages() < 1700, patience)
+  expect(await call('LTRIM', 'list', '398', '401')).toBe('OK')
+  await node.collectPages()
+  await vi.waitUntil(() => pages() < 10, patience)
+  expect(await call('LRANGE', 'list', '0', '-1')).toEqual([...elements.slice(-2), ...elements.slice(0, 2)])
+})
+
 test.each([
   ['the collector', (node: Node) => node.collectPages()],
   ['a listing over HTTP', (node: Node) => fetch(`http://127.0.0.1:${node.http.port}/api/v1/kv?limit=1`)],
@@ -303,8 +314,12 @@ test('in a cluster, a command that works for too long changes nothing and names 
 })
 
 test('a collection that lacks its root page can be deleted', async () => {
-  const { node, call, pages } = await alone()
-  await call('RPUSH', 'list', ...elements.slice(0, 3))
+  const dataDir = directory()
+  const before = await alone({ dataDir })
+  await before.call('RPUSH', 'list', ...elements.slice(0, 3))
+  // So that no cache has the page.
+  await before.node.close()
+  const { node, call, pages } = await alone({ dataDir })
   // The root is made when the first leaf is split.
   node.store.deleteSync([...node.store.scan(pageKeys)][2]!.key)
   expect(await call('LINDEX', 'list', '0')).toContain('page 3 is missing')

@@ -81,13 +81,15 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     node: { ...defaultCoordinatedNodeConfig.node, ...repairConfig(plan.seed) },
   }
   const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
+  // The smallest cache has room for seven pages.
+  const cacheBytes = [0, 8 << 20, 64 << 10, 8 << 20][plan.seed % 4]!
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
     factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
       const { collections, indexes, history } = plan.strong ?? {}
       const server =
         collections || indexes || history
-          ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, random })
+          ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, cacheBytes, random })
           : undefined
       const runJson = inPlace(runCommand)
       const node: CoordinatedNode = new Node({

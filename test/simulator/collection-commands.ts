@@ -57,6 +57,12 @@ export class CollectionCommands {
     return [random.pick(['LPUSH', 'RPUSH']), random.pick(this.#lists), ...elements()]
   }
 
+  /** The commands of an EXEC whose last one undoes its push, and a write of only the head, which may get the same version. */
+  undonePush(): { queue: Words[]; next: Words } {
+    const push = this.push()
+    return { queue: [push, ['EXPIRE', push[1]!, '99999999999999']], next: ['PEXPIREAT', push[1]!, '8000000000000'] }
+  }
+
   pop(): Pop {
     const random = this.#random
     const [first, second] = random.shuffled(this.#lists) as [string, string]

@@ -33,7 +33,7 @@ export class CollectionLoad {
   #mayBeLost = 0
   #running = 0
   #isStopped = false
-  readonly #counts = { commits: 0, blockingPops: 0, unknownPops: 0, garbage: 0, checkedAtEnd: 0 }
+  readonly #counts = { commits: 0, blockingPops: 0, unknownPops: 0, undone: 0, garbage: 0, checkedAtEnd: 0 }
 
   constructor(world: World, partitions: number) {
     this.#world = world
@@ -56,6 +56,7 @@ export class CollectionLoad {
       this.#repeat(100, (server, next) => this.#pop(server, next))
     for (let count = random.between(1, 4); count > 0; count--)
       this.#repeat(200, (server, next) => this.#call(server, this.#commands.other(), next))
+    this.#repeat(1000, (server, next) => this.#pushAndUndo(server, next))
     // As FLUSHDB and FLUSHALL do. Otherwise few rounds of the collector would meet a fault.
     this.#repeat(500, (server, next) => {
       server.use(async ({ garbage }) => (random.chance(0.3) ? garbage.collectEverywhere() : garbage.wake()))
@@ -99,6 +100,17 @@ export class CollectionLoad {
           this.#pushed.set(element, isUnknown(reply) ? 'unknown' : 'acknowledged')
       next()
     })
+  }
+
+  #pushAndUndo(server: SimulatedServer, next: () => void): void {
+    const undone = this.#commands.undonePush()
+    server.use(
+      () => server.exec(undone.queue),
+      (_, error) => {
+        if (error?.message.includes('invalid expire time')) this.#counts.undone++
+      },
+    )
+    this.#call(server, undone.next, next)
   }
 
   #pop(server: SimulatedServer, next: () => void): void {

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { cells, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
+import { cacheBugs } from '../cache-bugs.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import { collectionPlan } from './collection-plans.js'
 import { simulationRun } from './simulation-run.js'
@@ -15,7 +16,7 @@ test('collections stay whole through kills and moves, and the same seed gives th
   const faults = ['crash', 'partition-full', 'join']
   const { violations, counts, traceHash } = await run(2, faults)
   expect(violations).toEqual([])
-  for (const name of ['commits', 'blockingPops', 'garbage', 'checkedAtEnd'])
+  for (const name of ['commits', 'blockingPops', 'undone', 'garbage', 'checkedAtEnd'])
     expect(counts[`collections.${name}`], name).toBeGreaterThan(0)
   expect((await run(2, faults)).traceHash).toBe(traceHash)
 })
@@ -73,7 +74,17 @@ const bugs = [
   },
 ].slice(0, rounds(7, 5))
 
-test.each(cells(bugs, 2, 3, 4).map(({ name, ...each }) => [name, each] as const))(
+const stalePages = 'after the commit of|popped|is damaged'
+const staleCaches = [
+  { bug: cacheBugs.undoneAtLeader, seed: 1, faults: [] },
+  { bug: cacheBugs.fullDisk, seed: 1, faults: ['disk-full'] },
+  { bug: cacheBugs.term, seed: 1, faults: ['partition-full'] },
+  { bug: cacheBugs.snapshot, seed: 1, faults: ['partition-full'] },
+  { bug: cacheBugs.healing, seed: 1, faults: ['bit-rot'] },
+  { bug: cacheBugs.expiry, seed: 1, faults: [] },
+].map((each) => ({ name: each.bug.title, violation: stalePages, ...each }))
+
+test.each([...cells(bugs, 2, 3, 4), ...cells(staleCaches, 0, 2)].map(({ name, ...each }) => [name, each] as const))(
   'the checks notice that %s',
   { timeout },
   async (_, { bug, ...search }) => {

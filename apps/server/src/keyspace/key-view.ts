@@ -1,6 +1,6 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
 import type { BorrowedRecord, Entry, RecordLoader, WriteOptions } from '@caskade/engine'
-import { tagIs } from '@caskade/engine/internal'
+import { type Batches, tagIs } from '@caskade/engine/internal'
 import { type BucketTable, changingError } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
@@ -121,6 +121,10 @@ class KeyView implements PartitionStore {
   /** It takes keys as the store has them. */
   get loader(): RecordLoader | undefined {
     return this.store.loader
+  }
+
+  get batches(): Batches | undefined {
+    return this.store.batches
   }
 
   // Only at a leader.

@@ -1,5 +1,6 @@
 import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
 import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
+import { kindOf } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
 import { loadKeys, loadOperations } from './key-loading.js'
@@ -201,6 +202,8 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
       const expiresAt = reader.expiryOf(i, now) ?? store.borrow(key, start, end)?.expiresAt ?? 0
       const value = reader.valueBytes(i)
       const tag = reader.tagOf(i)
+      // A restore writes pages apart from their heads.
+      if (kindOf(tag) === 'page') store.batches?.forgetAll()
       version = store.putFrom(key, start, end, value, reader.valueStart(i), reader.valueEnd(i), expiresAt, tag, now)
     } else if (type === 'delete' && (!looksFirst || store.borrow(key, start, end) !== undefined))
       version = store.deleteFrom(key, start, end)

@@ -357,12 +357,18 @@ export function runLoaded(
 ): void {
   const context = node.leaderContext
   const { loader } = context.store
-  if (loader === undefined) return void runOnKeys(node, command, context, database, args, out, started)
-  if (loadCommand(loader, command, database, args) !== undefined) return
+  if (loader === undefined) runOnKeys(node, command, context, database, args, out, started)
+  else if (loadCommand(loader, command, database, args) === undefined)
+    withPageLoads(node, loader, runOnKeys.bind(undefined, node, command, context, database, args, out, started))
+}
+
+/** At a leader, whose `loader` makes the request run again. A call within another one is a part of its request. */
+export function withPageLoads<T>(node: RespNode, loader: RecordLoader | undefined, run: () => T): T {
   const { loads } = node.collections.cache
+  if (loader === undefined || loads.hasBegun) return run()
   loads.begin(loader)
   try {
-    runOnKeys(node, command, context, database, args, out, started)
+    return run()
   } finally {
     void loads.end()
   }

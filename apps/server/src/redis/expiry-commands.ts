@@ -1,6 +1,5 @@
 import { collectionTypeOf, versionOf } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { storeBelow } from '../keyspace/key-view.js'
 import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
 import { lookup, ownValue } from './command-replies.js'
 import { type ExpireUnit, expireTime } from './expire-time.js'
@@ -68,7 +67,7 @@ const expire =
       const before = versionOf(record)
       const version = store.putFrom(args.bytes, args.start(1), args.end(1), value, 0, value.length, time, tag, now)
       if (collectionTypeOf(tag) !== undefined)
-        context.collections.cache.keepPages(value, before, version, storeBelow(store).batches)
+        context.collections.cache.keepPages(value, before, version, store.batches)
     }
     out.integer(1)
   }

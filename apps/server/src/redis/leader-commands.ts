@@ -15,7 +15,7 @@ import {
   readRedisCommand,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { findCommand, listsAtLeader, runLoaded } from './command-run.js'
+import { findCommand, listsAtLeader, runLoaded, withPageLoads } from './command-run.js'
 import { listAtLeader } from './leader-listing.js'
 import { limitReply, wholeOrNothing } from './own-limits.js'
 import { ReplyError } from './record-type.js'
@@ -87,7 +87,8 @@ export function commandRunner(node: RespNode): { readonly run: RunCommand; reado
     out.clear()
     try {
       if (bytes[0] === commandKind.versions) return versions(bytes)
-      if (bytes[0] === commandKind.transaction) return scripts.time.together(() => transaction(bytes))
+      if (bytes[0] === commandKind.transaction)
+        return scripts.time.together(() => withPageLoads(node, store.loader, () => transaction(bytes)))
     } catch (error) {
       if (error instanceof ReplyError) return encodeFailure({ code: 'CASKADE_TOO_LARGE', message: error.message })
       // The store has failed before a command has run.

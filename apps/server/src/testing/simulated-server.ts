@@ -6,7 +6,7 @@ import type { RunningNode, Topology } from '@caskade/cluster'
 import { ClusterHistory, type ModelStrongStore } from '@caskade/cluster/testing'
 import { keyName } from '../keyspace/keys.js'
 import { unobserved } from '../keyspace/operations.js'
-import { encodeRedisCommand } from '../keyspace/passed-command-format.js'
+import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/passed-command-format.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { argumentsOf, blockingMs } from '../redis/blocking/waiter.js'
 import { Waiters } from '../redis/blocking/waiters.js'
@@ -38,6 +38,7 @@ export interface SimulatedServerOptions {
   readonly store: ModelStrongStore
   readonly partitions: number
   readonly pageBytes: number
+  readonly cacheBytes: number
   readonly random: () => number
 }
 
@@ -68,7 +69,7 @@ export class SimulatedServer {
     this.router = router
     this.#partitions = partitions
     const collections: CollectionRules = {
-      ...collectionRules(random, router, 1 << 20),
+      ...collectionRules(random, router, options.cacheBytes),
       pageBytes,
       newId: () => Buffer.from(Array.from({ length: 8 }, () => 256 * random())),
       admit() {},
@@ -92,6 +93,9 @@ export class SimulatedServer {
       slowLog: new SlowLog(),
       latency: new LatencyEvents(),
       users: {},
+      effects: router.effects,
+      counted: new Map(),
+      scripts: { time: { together: (run: () => unknown) => run() } },
       traffic: { isWatched: false },
       notifications: { isOn: false },
       onEvent() {},
@@ -132,6 +136,18 @@ export class SimulatedServer {
       () => this.#reply(words),
       (reply, error) => answered(error === undefined ? reply : `-${errorReply(error)}`),
     )
+  }
+
+  /** The commands as one EXEC. Resolves to their replies, and rejects if it is undone. */
+  async exec(queue: readonly (readonly string[])[]): Promise<unknown> {
+    const queued = queue
+      .map(argumentsOf)
+      .map((args) => ({ command: findCommand(this.#node, args)!, args, database: 0 }))
+    const command = encodeTransaction(
+      new Map(),
+      queued.map(({ args }) => encodeRedisCommand(2, 0, args)),
+    )
+    return decodeReplies((await this.#partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply)
   }
 
   /** The process has ended. */

@@ -13,7 +13,7 @@ import {
 import { type Batches, type PageCache, pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { loadedKeysMax } from '../../keyspace/key-loading.js'
-import { databaseOf, hiddenIn, noteEvent, storeBelow } from '../../keyspace/key-view.js'
+import { databaseOf, hiddenIn, noteEvent } from '../../keyspace/key-view.js'
 import { storedKey } from '../../keyspace/keys.js'
 import type { CommandContext } from '../command.js'
 import { WrongTypeError } from '../record-type.js'
@@ -106,7 +106,7 @@ export class Call implements CollectionPlace {
   }
 
   get batches(): Batches | undefined {
-    return storeBelow(this.heads).batches
+    return this.heads.batches
   }
 
   storedKey(key: Uint8Array): Uint8Array {

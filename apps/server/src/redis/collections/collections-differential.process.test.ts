@@ -1,20 +1,38 @@
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createTestCluster as startCluster } from '../../test-cluster/index.js'
 import { RandomCollectionCommands } from '../../testing/random-collection-commands.js'
 import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
 import { createTestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 
-const anyOrder = /^(hgetall|hkeys|hvals|smembers|sinter|sunion|sdiff|[hsz]scan|[hsz]rand\w+|exec)$/i
+const anyOrder = /^(hgetall|hkeys|hvals|smembers|sinter|sunion|sdiff|[hsz]scan|[hsz]rand\w+|exec|eval)$/i
 /** They tell times, or how an entry is stored. */
-const withTimes = /^(xpending|xinfo|exec)$/i
+const withTimes = /^(xpending|xinfo|exec|eval)$/i
 
 function comparable([name]: readonly string[], reply: string): string {
   const timeless = withTimes.test(name!)
     ? reply.replace(/(?<=(?:idle|radix-tree-\w+|\$2\r\nc\d)\r\n):\d+|:\d{13}/g, ':some')
     : reply
   return anyOrder.test(name!) ? timeless.split('\r\n').sort().join(' ') : timeless
+}
+
+/** Each command in ARGV follows the number of its words. */
+const script = `local at, replies = 1, {}
+while at <= #ARGV do
+  local reply = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
+  replies[#replies + 1] = type(reply) == 'table' and reply.err and 'failed' or reply
+  at = at + ARGV[at] + 1
+end
+return replies`
+
+/** Every second batch has commands of one type, so that they meet in a write group. */
+function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): string[][] {
+  const wanted = random.chance(0.5) ? /./ : random.pick([/^(H|DEL|EXP)/, /^(L|R|EXI)/, /^S/, /^Z/, /^X(A|L|T|D|RA)/])
+  const batch: string[][] = []
+  while (batch.length < 5) batch.push(...[commands.next()].filter(([name]) => wanted.test(name!)))
+  return batch
 }
 
 async function expectSameReplies(port: number, seed: number, count: number): Promise<void> {
@@ -26,9 +44,11 @@ async function expectSameReplies(port: number, seed: number, count: number): Pro
   const differences: string[] = []
   let errors = 0
   for (let done = 0; done < count && differences.length < 10; done += 5) {
-    const batch = Array.from({ length: 5 }, () => commands.next())
+    const batch = nextBatch(commands, random)
     if (done === count / 2) batch.unshift(['HELLO', '3'])
     else if (random.chance(0.2)) batch.splice(0, 5, ['MULTI'], ...batch, ['EXEC'])
+    else if (random.chance(0.25))
+      batch.splice(0, 5, ['EVAL', script, '1', 'h1', ...batch.flatMap((words) => [`${words.length}`, ...words])])
     for (const client of clients) client.send(Buffer.concat(batch.map(encodeCommand)))
     const [theirs, ours] = await Promise.all(clients.map((client) => client.replies(batch.length)))
     for (const [i, words] of batch.entries()) {
@@ -88,10 +108,17 @@ describe.skipIf(redisMajor() !== 7).each([1024, 64])(
     test.each(['lsm', 'bitcask'] as const)('at a node alone: %s', async (store) => {
       usePages()
       await expectSameReplies(
-        (await testNode({ store })).node.resp.port,
+        (await testNode({ store, ...(store === 'bitcask' && { collectionCacheBytes: 32 << 10 }) })).node.resp.port,
         pageBytes + store.length,
         rounds(30_000, 3000),
       )
+    })
+
+    test('at the leader of all keys', async () => {
+      usePages()
+      const cluster = await startCluster({ nodes: 3, partitions: 1, config: { requestTimeoutMs: 60_000 } })
+      onTestFinished(() => cluster.close())
+      await expectSameReplies(cluster.leaderOf('key').port, pageBytes + 1, rounds(10_000, 1500))
     })
 
     test('at a node of three, with keys of two partitions', async () => {

@@ -101,7 +101,8 @@ export class WriteGroup {
 
   /** Call it before a command of a script that does not join. It writes what that command may read from the store. */
   writeFor(command: Command, args: CommandArguments): void {
-    if (this.#members.length === 0 || this.#failure !== undefined || command.publishes === true) return
+    if (this.#failure !== undefined) throw this.#failure
+    if (this.#members.length === 0 || command.publishes === true) return
     if (command.runOnKeys === undefined || command.usesOtherKeys?.(args) === true) this.write()
     else for (const at of keyIndexes(command, args)) this.#writeKey(args.bytes, args.start(at), args.end(at))
   }

@@ -80,7 +80,9 @@ export class ScriptClient {
   call(args: CommandArguments): void {
     const { node, out } = this
     const command = findCommand(node, args)
-    const { group } = node.collections
+    const { group, cache } = node.collections
+    // It has caught the error of a command that waits for the disk.
+    cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
       group.writeFor(command, args)
     const refusal = command ? this.#refused(command, args) : 'ERR Unknown Redis command called from script'

@@ -105,7 +105,10 @@ export class Scripts {
       const node = this.#node()
       const start = node.monotonic()
       loaded ??= require('./interpreter.js') as typeof import('./interpreter.js')
-      this.#interpreter = new loaded.Interpreter(node, this.time.check)
+      this.#interpreter = new loaded.Interpreter(node, () => {
+        node.collections.cache.loads.noteWork()
+        this.time.check()
+      })
       this.time.count(node.monotonic() - start)
     }
     try {

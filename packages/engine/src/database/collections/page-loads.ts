@@ -46,6 +46,15 @@ export class PageLoads {
     }
   }
 
+  get hasBegun(): boolean {
+    return this.#loader !== undefined
+  }
+
+  /** A script has done much work of its own, which each wait would repeat. */
+  noteWork(): void {
+    this.searches += searchesMax / 2
+  }
+
   get mayWait(): boolean {
     return this.#loader !== undefined && (this.searches <= searchesMax || this.#pending.length > 0)
   }
