@@ -1,6 +1,5 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
-import { databaseKeys } from '../../database-key-format.js'
 import { CaskadeError } from '../../errors.js'
 import type { Entry } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
@@ -51,8 +50,8 @@ async function sampleIfEmpty(ground: Pick<Ground, 'list'>, shape: IndexShape): P
     limit: 1,
   })
   if (entries.length > 0) return []
-  // Other databases and hidden records would fill the sample.
-  const gte = keys.gte.length === 0 ? databaseKeys.lt : keys.gte
+  // Keys of other databases, hidden records and tokens begin with 0. They would fill the sample.
+  const gte = keys.gte.length === 0 ? Uint8Array.of(1) : keys.gte
   const records = await firstOf({ gte, lt: keys.lt, limit: sampledMax, withValues: true })
   return records.filter(({ key }) => shape.covers(key, 0, key.length))
 }
