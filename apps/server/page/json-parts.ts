@@ -9,7 +9,7 @@ export function partsOf(json: string): string[] {
     else if (character === '"') isInString = !isInString
     else if (isInString) continue
     else if (depth === 0 && ',:]}'.includes(character)) {
-      parts.push(json.slice(start, at))
+      if (at > start) parts.push(json.slice(start, at))
       start = at + 1
     } else if ('[{'.includes(character)) depth++
     else if (']}'.includes(character)) depth--
