@@ -1,8 +1,11 @@
+import { viewOf } from '../../bytes/bytes.js'
+import { noBytes } from '../../bytes/copy-bytes.js'
 import { FoundRecord } from '../../log/record.js'
 import { readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
+import { settleLayout } from '../object-layout.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { MemtableBytes } from './memtable-check.js'
-import type { SortedRun } from './sorted-run.js'
+import { SortedRun } from './sorted-run.js'
 
 /** A cursor over records of a segment in the order of a sorted run of their offsets. */
 export class RunCursor extends FoundRecord implements RecordCursor {
@@ -95,3 +98,5 @@ export class RunCursor extends FoundRecord implements RecordCursor {
     this.#moveTo(position)
   }
 }
+
+settleLayout(() => new RunCursor(new SortedRun({ bytes: noBytes, view: viewOf(noBytes) }, new Uint32Array())))

@@ -2,6 +2,7 @@ import { compareSlices } from '../../bytes/bytes.js'
 import type { RecordFields } from '../../log/record.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { KeyInterval } from '../../scan-range.js'
+import { settleLayout } from '../object-layout.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { BlockLoads } from '../table/block-loads.js'
@@ -56,6 +57,15 @@ export class LiveTable {
   }
 }
 
+let areCursorsSettled = false
+
+/** Once, with the first table of the process. */
+function settleCursors(table: LiveTable): void {
+  if (areCursorsSettled) return
+  areCursorsSettled = true
+  settleLayout(() => [table.reader.cursor(), new LevelCursor([table])])
+}
+
 /**
  * An immutable set of tables. Tables of level 0 may overlap, and the newest comes first. In each level below, they are
  * sorted by key and do not overlap. A read that takes more than one call retains the version, which keeps its tables
@@ -77,6 +87,7 @@ export class Version {
     const levels: LiveTable[][] = Array.from({ length: levelCount }, () => [])
     for (const table of tables) {
       table.retain()
+      settleCursors(table)
       levels[table.meta.level]!.push(table)
     }
     levels[0]!.sort((a, b) => b.meta.largestSequence - a.meta.largestSequence || b.meta.number - a.meta.number)
