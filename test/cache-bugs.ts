@@ -13,15 +13,16 @@ interface CacheBug extends Change {
 
 const before = (file: string, text: string, added: string): Change => ({ file, text, instead: `${added} ${text}` })
 
-/** Pages of the batches in the range `batches.kept` are used, whichever version their head has. */
+/** Pages of the batches in the ranges `batches.kept` are used, whichever version their head has. */
 const usesKept = before(
   'collections/page-cache.js',
   'const isSame =',
-  `const batch = view.getFloat64(label + batchAt, true);
-  if (batch >= batches.kept?.[0] && batch <= batches.kept[1]) return owner;`,
+  `const batch = view.getFloat64(marker + batchAt, true);
+  if (batches.kept?.some(([first, last]) => batch >= first && batch <= last)) return generation;`,
 )
-const keepCurrent = (batches: string): string => `${batches}.kept = [${batches}.current, ${batches}.current];`
-const keepAll = (batches: string): string => `${batches}.kept = [0, ${batches}.current];`
+const keepCurrent = (batches: string): string =>
+  `(${batches}.kept ??= []).push([${batches}.current, ${batches}.current]);`
+const keepAll = (batches: string): string => `${batches}.kept = [[0, ${batches}.current]];`
 const onLead = (condition: string): Change =>
   before('journal/leading.js', 'this.#view.batches.forgetAll();', `if (${condition}) ${keepAll('this.#view.batches')}`)
 

@@ -117,8 +117,6 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'the cache of collections shows what is no longer true': [
     { ...cacheBugs.undoneAlone, ground: 'alone', round: 'compaction', disagreement: stalePages },
     { ...cacheBugs.restore, ground: 'alone', round: 'restore in place', disagreement: stalePages },
-    { ...cacheBugs.expiry, ground: 'alone', round: 'expiry', disagreement: stalePages },
-    { ...cacheBugs.term, ground: 'cluster', round: 'messages held back', disagreement: stalePages },
   ],
   'another past or a wrong clock goes unnoticed': [
     {

@@ -68,14 +68,21 @@ export class OperationMaker {
   next(offered: readonly Route[], model: Model): Operation {
     const random = this.#random
     const route = random.pick(offered)
-    const facts: RouteFacts = routes[route]
-    const database = (facts.isRedis || route === 'range') && random.chance(0.25) ? this.#writer : 0
+    const usual: RouteFacts = routes[route]
+    // One collection lives long, and no transaction over partitions goes round its cached pages.
+    const isCached = usual.isRedis === true && random.chance(0.3)
+    const facts: RouteFacts = isCached
+      ? { ...usual, types: ['add', 'add', 'add', 'remove', 'remove', 'expire'] }
+      : usual
+    const database = !isCached && (facts.isRedis || route === 'range') && random.chance(0.25) ? this.#writer : 0
     const isUndone = facts.isAtomic === true && random.chance(0.25)
     const mark = isUndone ? undoneMark : 'done'
     // Keys with one tag need no transaction over partitions.
-    const isSpanning = random.chance(0.7)
+    const isSpanning = !isCached && random.chance(0.7)
     const keys = Array.from({ length: keysPerWriter }, (_, i) => this.#key(database, i))
-    const chosen = random.shuffled(isSpanning ? keys : keys.filter((key) => key.endsWith('}')))
+    const chosen = isCached
+      ? [this.#key(0, keysPerWriter)]
+      : random.shuffled(isSpanning ? keys : keys.filter((key) => key.endsWith('}')))
     const writes: Write[] = []
     for (const count = facts.isAtomic ? random.between(1, 5) : 1; writes.length < count; ) {
       const key = facts.isRedis ? random.pick(chosen) : chosen[writes.length]!

@@ -98,6 +98,15 @@ export class CollectionCommands {
     ]
   }
 
+  /** For sets that no transaction uses, so that their pages stay in the caches. Two of them expire now and then. */
+  cached(): Words {
+    const random = this.#random
+    const number = random.below(12)
+    if (number < 2 && random.chance(0.3)) return ['PEXPIRE', `cached-${number}`, '800', 'NX']
+    const members = Array.from({ length: 5 }, () => `${random.below(16)}`.padEnd(40, '.'))
+    return [random.pick(['SADD', 'SADD', 'SREM']), `cached-${number}`, ...members]
+  }
+
   /** Many get WRONGTYPE, because the keys change their types. */
   other(): Words {
     const random = this.#random

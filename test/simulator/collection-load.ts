@@ -35,7 +35,7 @@ export class CollectionLoad {
   #isStopped = false
   readonly #counts = { commits: 0, blockingPops: 0, unknownPops: 0, undone: 0, garbage: 0, checkedAtEnd: 0 }
 
-  constructor(world: World, partitions: number) {
+  constructor(world: World, partitions: number, hasOnlyCached = false) {
     this.#world = world
     const random = randomStream(world.options.seed, 'collections')
     this.#random = random
@@ -50,6 +50,12 @@ export class CollectionLoad {
         this.#problem = `after the commit of ${entry.time} in partition ${partition}, ${problem}`
       else this.#counts.garbage = Math.max(this.#counts.garbage, records.garbage(0))
     }
+    // It waits for no reply, so that it also writes while some nodes do not answer.
+    this.#repeat(hasOnlyCached ? 20 : 300, (server, next) => {
+      this.#call(server, this.#commands.cached(), () => {})
+      next()
+    })
+    if (hasOnlyCached) return
     for (let count = random.between(1, 4); count > 0; count--)
       this.#repeat(300, (server, next) => this.#push(server, next))
     for (let count = random.between(2, 6); count > 0; count--)

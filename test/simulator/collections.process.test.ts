@@ -5,12 +5,12 @@ import { cells, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { cacheBugs } from '../cache-bugs.js'
 import { caskadeCluster } from './caskade-cluster.js'
-import { collectionPlan } from './collection-plans.js'
+import { plans } from './collection-plans.js'
 import { simulationRun } from './simulation-run.js'
 
 const timeout = 600_000
-const run = (seed: number, faults: readonly string[]) =>
-  simulationRun(collectionPlan(seed, faults), { cluster: caskadeCluster })
+const run = (seed: number, faults: readonly string[], plan: keyof typeof plans = 'collectionPlan') =>
+  simulationRun(plans[plan](seed, faults), { cluster: caskadeCluster })
 
 test('collections stay whole through kills and moves, and the same seed gives the same run', { timeout }, async () => {
   const faults = ['crash', 'partition-full', 'join']
@@ -72,7 +72,9 @@ const bugs = [
     seed: 1,
     faults: [],
   },
-].slice(0, rounds(7, 5))
+]
+  .slice(0, rounds(7, 5))
+  .map((each) => ({ ...each, plan: 'collectionPlan' as const }))
 
 const stalePages = 'after the commit of|popped|is damaged'
 const staleCaches = [
@@ -80,9 +82,14 @@ const staleCaches = [
   { bug: cacheBugs.fullDisk, seed: 1, faults: ['disk-full'] },
   { bug: cacheBugs.term, seed: 1, faults: ['partition-full'] },
   { bug: cacheBugs.snapshot, seed: 1, faults: ['partition-full'] },
-  { bug: cacheBugs.healing, seed: 1, faults: ['bit-rot'] },
-  { bug: cacheBugs.expiry, seed: 1, faults: [] },
-].map((each) => ({ name: each.bug.title, violation: stalePages, ...each }))
+  { bug: cacheBugs.healing, seed: 1, faults: ['store-damaged'] },
+  { bug: cacheBugs.expiry, seed: 1, faults: ['partition-full'] },
+].map((each) => ({
+  name: each.bug.title,
+  violation: stalePages,
+  plan: each.faults.length === 0 ? ('collectionPlan' as const) : ('returningLeaderPlan' as const),
+  ...each,
+}))
 
 test.each([...cells(bugs, 2, 3, 4), ...cells(staleCaches, 0, 2)].map(({ name, ...each }) => [name, each] as const))(
   'the checks notice that %s',
@@ -93,6 +100,6 @@ test.each([...cells(bugs, 2, 3, 4), ...cells(staleCaches, 0, 2)].map(({ name, ..
     const env = { ...process.env, CHAOS_BUG: JSON.stringify(bug) }
     const { stdout } = await promisify(execFile)(process.execPath, args, { env })
     expect(stdout, 'the seed that finds it').toMatch(/^\d+\n$/)
-    expect((await run(Number(stdout), search.faults)).violations).toEqual([])
+    expect((await run(Number(stdout), search.faults, search.plan)).violations).toEqual([])
   },
 )

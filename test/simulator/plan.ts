@@ -42,6 +42,8 @@ export interface StrongPlan {
   readonly indexes?: boolean
   /** Each node has the server's commands over collections and its collector, and clients use them. */
   readonly collections?: boolean
+  /** Of these, only the commands that use the cache of pages most. */
+  readonly hasOnlyCached?: boolean
 }
 
 /** All input of a run. The same plan gives the same run. */

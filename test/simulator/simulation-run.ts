@@ -115,7 +115,9 @@ class SimulationRun {
     this.#transactions = transactions
     this.#history = plan.strong?.history ? new HistoryLoad(world, partitions) : undefined
     this.#indexes = plan.strong?.indexes ? new IndexLoad(world, partitions) : undefined
-    this.#collections = plan.strong?.collections ? new CollectionLoad(world, partitions) : undefined
+    this.#collections = plan.strong?.collections
+      ? new CollectionLoad(world, partitions, plan.strong?.hasOnlyCached)
+      : undefined
     const done = () => clients.every(({ isDone }) => isDone)
     await world.run(plan.healAtMs)
     nemesis.heal()

@@ -195,6 +195,6 @@ function* ofMachine(machine: string, visits: readonly Visit[]): Generator<Findin
   if (used > memoryShareMax * checkup.memoryBytes)
     yield warning(
       `The nodes on ${machine} use ${bytesText(used)} of ${bytesText(checkup.memoryBytes)} of memory.`,
-      'Add memory, or lower --cache-bytes and --memtable-bytes.',
+      'Add memory, or lower --cache-bytes, --collection-cache-bytes and --memtable-bytes.',
     )
 }

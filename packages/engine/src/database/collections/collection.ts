@@ -211,7 +211,7 @@ export class Collection {
       at = encoded.copyViewed(pages.memory, leaf, leaf + length, writeTree(bytes, at, this.#roots[i]!, length))
     }
     const version = pages.place.heads.putFrom(key, 0, key.length, bytes, 0, at, this.expiresAt, this.tag, 0)
-    if (pages.nextPage !== 0) pages.label(version)
+    if (pages.nextPage !== 0) pages.mark(version)
   }
 
   /**

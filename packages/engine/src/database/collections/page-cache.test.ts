@@ -106,7 +106,7 @@ test('scans of a list that is larger than the cache need no more memory', () => 
 test('a long head does not push other pages out', () => {
   const { cache, use, change } = setUp('list', 1024, 128 << 10)
   change(({ trees }) => trees[0]!.insertAt(0, none, Buffer.alloc(4000)))
-  cache.memory.add(cache.newOwner(), 1, 1000)
+  cache.memory.add(cache.newGeneration(), 1, 1000)
   for (let i = 0; i < 200; i++) use(elementsOf)
   expect(cache.figures.evictions).toBe(0)
 })

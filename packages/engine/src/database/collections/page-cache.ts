@@ -7,17 +7,17 @@ import { PageMemory } from './page-memory.js'
 /*
  * docs/engine/collections.md#the-cache
  *
- * In memory, the pages of a collection belong to an *owner*, which is a number. A *label* tells, for the id of a collection, which
- * owner has the pages of which version of its head. To forget a collection is to remove its label: the hand takes the pages later.
+ * In memory, the pages of a collection belong to a *generation*, which is a number. A *marker* tells, for the id of a collection, which
+ * generation has the pages of which version of its head. To forget a collection is to remove its marker: the hand takes the pages later.
  */
 
 const versionAt = 0
 const batchAt = 8
-const ownerAt = 16
-const labelBytes = 20
-/** Labels are found as pages of negative owners. */
-const labelBit = 1 << 31
-const ownersMax = 2 ** 30
+const generationAt = 16
+const markerBytes = 20
+/** Markers are found as pages of negative generations. */
+const markerBit = 1 << 31
+const generationsMax = 2 ** 30
 
 export interface PageCacheFigures {
   readonly bytes: number
@@ -41,12 +41,12 @@ export class PageCache {
   changedBytes = 0
   readonly #bytesMax: number
   #memory: PageMemory | undefined
-  #owners = 0
+  #generations = 0
   #earlierEvictions = 0
-  /** Of the store that the labels are for. It is another one when a node has joined a cluster. */
+  /** Of the store that the markers are for. It is another one when a node has joined a cluster. */
   #batches: Batches | undefined
-  /** Labels with a lower owner are for an earlier store. */
-  #firstOwner = 0
+  /** Markers with a lower generation are for an earlier store. */
+  #firstGeneration = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -70,58 +70,58 @@ export class PageCache {
 
   /** Call it when no collection is open. Returns whether it has given up its memory, which had grown for a large command. */
   shrink(): boolean {
-    if (this.#memory?.hasGrown !== true && this.#owners < ownersMax) return false
+    if (this.#memory?.hasGrown !== true && this.#generations < generationsMax) return false
     this.#earlierEvictions = this.figures.evictions
     this.#memory = undefined
-    this.#owners = this.#firstOwner = 0
+    this.#generations = this.#firstGeneration = 0
     return true
   }
 
   /** One without pages. */
-  newOwner(): number {
-    return ++this.#owners
+  newGeneration(): number {
+    return ++this.#generations
   }
 
-  /** Who has the pages of the head with this version. 0: nobody. */
-  ownerOf(source: Uint8Array, at: number, version: number, batches: Batches): number {
-    const label = this.#find(source, at)
-    if (label === 0 || batches !== this.#batches) return 0
+  /** That of the pages of the head with this version. 0: there is none. */
+  generationOf(source: Uint8Array, at: number, version: number, batches: Batches): number {
+    const marker = this.#find(source, at)
+    if (marker === 0 || batches !== this.#batches) return 0
     const { view } = this.memory
-    const owner = view.getInt32(label + ownerAt, true)
-    const isSame = view.getFloat64(label + versionAt, true) === version
-    const stands = batches.stands(view.getFloat64(label + batchAt, true))
-    return isSame && stands && owner >= this.#firstOwner ? owner : 0
+    const generation = view.getInt32(marker + generationAt, true)
+    const isSame = view.getFloat64(marker + versionAt, true) === version
+    const stands = batches.stands(view.getFloat64(marker + batchAt, true))
+    return isSame && stands && generation >= this.#firstGeneration ? generation : 0
   }
 
-  /** The pages of the owner are those of the head with this version. */
-  label(source: Uint8Array, at: number, version: number, batches: Batches, owner: number): void {
+  /** The pages of the generation are those of the head with this version. */
+  mark(source: Uint8Array, at: number, version: number, batches: Batches, generation: number): void {
     if (batches !== this.#batches) {
       this.#batches = batches
-      this.#firstOwner = owner
+      this.#firstGeneration = generation
     }
     const { memory } = this
-    const label =
-      this.#find(source, at) || memory.add(u32At(source, at) | labelBit, u32At(source, at + 4) | 0, labelBytes)
-    memory.view.setFloat64(label + versionAt, version, true)
-    memory.view.setFloat64(label + batchAt, batches.current, true)
-    memory.view.setInt32(label + ownerAt, owner, true)
+    const marker =
+      this.#find(source, at) || memory.add(u32At(source, at) | markerBit, u32At(source, at + 4) | 0, markerBytes)
+    memory.view.setFloat64(marker + versionAt, version, true)
+    memory.view.setFloat64(marker + batchAt, batches.current, true)
+    memory.view.setInt32(marker + generationAt, generation, true)
   }
 
   /** A head with these bytes has got another version and nothing else, as with EXPIRE. */
   keepPages(head: Uint8Array, before: number, version: number, batches: Batches | undefined): void {
     const at = idInHead(head)
     if (at < 0 || batches === undefined) return
-    const owner = this.ownerOf(head, at, before, batches)
-    if (owner !== 0) this.label(head, at, version, batches, owner)
+    const generation = this.generationOf(head, at, before, batches)
+    if (generation !== 0) this.mark(head, at, version, batches, generation)
   }
 
   /** Call it before a page changes. So whatever keeps the change from being written, nobody else sees it. */
   forget(source: Uint8Array, at: number): void {
-    const label = this.#find(source, at)
-    if (label !== 0) this.memory.view.setInt32(label + ownerAt, 0, true)
+    const marker = this.#find(source, at)
+    if (marker !== 0) this.memory.view.setInt32(marker + generationAt, 0, true)
   }
 
   #find(source: Uint8Array, at: number): number {
-    return this.memory.find(u32At(source, at) | labelBit, u32At(source, at + 4) | 0)
+    return this.memory.find(u32At(source, at) | markerBit, u32At(source, at + 4) | 0)
   }
 }

@@ -12,7 +12,7 @@ const headerBytes = 32
 const sizeAt = -8
 const lengthAt = -7
 /** 0: it cannot be found. */
-const ownerAt = -6
+const generationAt = -6
 const numberAt = -5
 /** In its chain of the hash table. */
 const nextAt = -4
@@ -90,9 +90,9 @@ export class PageMemory {
   }
 
   /** 0: it is not here. */
-  find(owner: number, number: number): number {
+  find(generation: number, number: number): number {
     const { words } = this
-    const page = this.peek(owner, number)
+    const page = this.peek(generation, number)
     if (page !== 0 && words[(page >> 2) + usedAt] !== this.#round) {
       words[(page >> 2) + usedAt] = this.#round
       this.#roundBytes += words[(page >> 2) + sizeAt]!
@@ -101,28 +101,31 @@ export class PageMemory {
   }
 
   /** The same, but it does not count as used: it may go as soon as another page is added. */
-  peek(owner: number, number: number): number {
+  peek(generation: number, number: number): number {
     const { words } = this
-    let page = this.#chains[this.#chainOf(owner, number)]!
-    while (page !== 0 && (words[(page >> 2) + numberAt] !== (number | 0) || words[(page >> 2) + ownerAt] !== owner))
+    let page = this.#chains[this.#chainOf(generation, number)]!
+    while (
+      page !== 0 &&
+      (words[(page >> 2) + numberAt] !== (number | 0) || words[(page >> 2) + generationAt] !== generation)
+    )
       page = words[(page >> 2) + nextAt]!
     return page
   }
 
-  /** An empty page. With the owner 0 it cannot be found. */
-  add(owner: number, number: number, room: number): number {
+  /** An empty page. With the generation 0 it cannot be found. */
+  add(generation: number, number: number, room: number): number {
     const size = blockBytes(room)
     const page = (room === usualRoom && this.#spares.pop()) || this.#allocate(size)
     this.#clear(page, size)
     this.words[(page >> 2) + usedAt] = this.#round
     this.#roundBytes += size
-    if (owner !== 0) this.#link(page, owner, number)
+    if (generation !== 0) this.#link(page, generation, number)
     return page
   }
 
   free(page: number): void {
     const size = this.words[(page >> 2) + sizeAt]!
-    if (this.words[(page >> 2) + ownerAt] !== 0) this.#unlink(page)
+    if (this.words[(page >> 2) + generationAt] !== 0) this.#unlink(page)
     const isSpare = size === usualRoom + headerBytes && this.#spares.length < sparesMax
     this.words[(page >> 2) + usedAt] = 0
     this.setHeld(page, isSpare)
@@ -138,7 +141,11 @@ export class PageMemory {
   #move(page: number, room: number): number {
     const length = this.lengthOf(page)
     const word = page >> 2
-    const moved = this.add(this.words[word + ownerAt]!, this.words[word + numberAt]!, room + Math.min(room >> 2, 4096))
+    const moved = this.add(
+      this.words[word + generationAt]!,
+      this.words[word + numberAt]!,
+      room + Math.min(room >> 2, 4096),
+    )
     this.bytes.copyWithin(moved, page, page + length)
     this.setLength(moved, length)
     this.setHeld(moved, this.isHeld(page))
@@ -181,7 +188,7 @@ export class PageMemory {
     const { words } = this
     const word = page >> 2
     words[word + sizeAt] = size
-    words[word + lengthAt] = words[word + ownerAt] = words[word + usedAt] = 0
+    words[word + lengthAt] = words[word + generationAt] = words[word + usedAt] = 0
     words[word + heldAt] = words[word + indexedAt] = 0
   }
 
@@ -201,7 +208,7 @@ export class PageMemory {
       else if (words[word + usedAt] !== 0 && chances-- > 0) {
         words[word + usedAt] = 0
         first = next
-      } else if (words[word + ownerAt] !== 0) {
+      } else if (words[word + generationAt] !== 0) {
         this.#unlink(page)
         this.evictions++
       }
@@ -227,20 +234,20 @@ export class PageMemory {
     this.usedBytes = 0
     this.hasGrown = true
     for (let page = headerBytes; page < old.length; page += words[(page >> 2) + sizeAt]!) {
-      const owner = words[(page >> 2) + ownerAt]!
-      if (owner !== 0) this.#link(page, owner, words[(page >> 2) + numberAt]!)
+      const generation = words[(page >> 2) + generationAt]!
+      if (generation !== 0) this.#link(page, generation, words[(page >> 2) + numberAt]!)
     }
     return this.bytes.length + headerBytes
   }
 
-  #chainOf(owner: number, number: number): number {
-    return ((Math.imul(owner, 0x9e3779b1) >>> 8) + number) & (this.#chains.length - 1)
+  #chainOf(generation: number, number: number): number {
+    return ((Math.imul(generation, 0x9e3779b1) >>> 8) + number) & (this.#chains.length - 1)
   }
 
-  #link(page: number, owner: number, number: number): void {
+  #link(page: number, generation: number, number: number): void {
     const { words } = this
-    const chain = this.#chainOf(owner, number)
-    words[(page >> 2) + ownerAt] = owner
+    const chain = this.#chainOf(generation, number)
+    words[(page >> 2) + generationAt] = generation
     words[(page >> 2) + numberAt] = number
     words[(page >> 2) + nextAt] = this.#chains[chain]!
     this.#chains[chain] = page
@@ -250,14 +257,14 @@ export class PageMemory {
   #unlink(page: number): void {
     const { words } = this
     const word = page >> 2
-    const chain = this.#chainOf(words[word + ownerAt]!, words[word + numberAt]!)
+    const chain = this.#chainOf(words[word + generationAt]!, words[word + numberAt]!)
     let before = this.#chains[chain]!
     if (before === page) this.#chains[chain] = words[word + nextAt]!
     else {
       while (words[(before >> 2) + nextAt] !== page) before = words[(before >> 2) + nextAt]!
       words[(before >> 2) + nextAt] = words[word + nextAt]!
     }
-    words[word + ownerAt] = 0
+    words[word + generationAt] = 0
     this.usedBytes -= words[word + sizeAt]!
   }
 }

@@ -42,8 +42,8 @@ export class Pages {
   #hasSlot = false
   /** The store has no page from this one on. 0: it has no owner record either. */
   #firstNew = 0
-  #owner = 0
-  #isLabelled = false
+  #generation = 0
+  #isMarked = false
   readonly #leaves = [0, 0]
   readonly #changed: number[] = []
 
@@ -61,18 +61,18 @@ export class Pages {
     const { batches } = this.place
     this.nextPage = this.#firstNew = nextPage
     copyBytes(source, at, at + idBytes, this.key, idAt)
-    this.#owner = batches === undefined ? 0 : this.cache.ownerOf(this.key, idAt, version, batches)
-    this.#isLabelled = true
-    if (this.#owner !== 0) return
-    this.#owner = this.cache.newOwner()
-    this.label(version)
+    this.#generation = batches === undefined ? 0 : this.cache.generationOf(this.key, idAt, version, batches)
+    this.#isMarked = true
+    if (this.#generation !== 0) return
+    this.#generation = this.cache.newGeneration()
+    this.mark(version)
   }
 
   /** The pages in memory are those of the head with this version. */
-  label(version: number): void {
+  mark(version: number): void {
     const { batches } = this.place
-    this.#isLabelled = true
-    if (batches !== undefined) this.cache.label(this.key, idAt, version, batches, this.#owner)
+    this.#isMarked = true
+    if (batches !== undefined) this.cache.mark(this.key, idAt, version, batches, this.#generation)
   }
 
   /** Drops what was not written. Afterwards it is like a new one. */
@@ -82,19 +82,19 @@ export class Pages {
     this.#drop(leafInHead(1))
     if (this.removed.length > 0) this.removed = []
     this.nextPage = this.#firstNew = 0
-    this.#hasSlot = this.#isLabelled = false
+    this.#hasSlot = this.#isMarked = false
   }
 
   // Reading
 
   /** 0: it is not in memory. */
   find(number: number): number {
-    return number < 0 ? this.#leaves[~number]! : this.memory.find(this.#owner, number)
+    return number < 0 ? this.#leaves[~number]! : this.memory.find(this.#generation, number)
   }
 
   at(number: number): number {
     if (number < 0) return this.#leaves[~number] || this.#addLeaf(number, 0)
-    const page = this.memory.find(this.#owner, number)
+    const page = this.memory.find(this.#generation, number)
     if (page === 0) return this.#load(number)
     this.cache.hits++
     return page
@@ -102,7 +102,7 @@ export class Pages {
 
   #load(number: number): number {
     const { bytes, valueStart, valueEnd } = this.#borrow(number)
-    const page = this.memory.add(this.#owner, number, Math.max(usualRoom, valueEnd - valueStart))
+    const page = this.memory.add(this.#generation, number, Math.max(usualRoom, valueEnd - valueStart))
     this.#fill(page, bytes, valueStart, valueEnd)
     return page
   }
@@ -126,7 +126,7 @@ export class Pages {
 
   /** Without bringing it into memory. Valid until the next call. */
   peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
-    const page = number < 0 ? this.at(number) : this.memory.peek(this.#owner, number)
+    const page = number < 0 ? this.at(number) : this.memory.peek(this.#generation, number)
     if (page === 0) return this.#borrow(number)
     this.place.onPage?.()
     this.cache.hits++
@@ -152,7 +152,7 @@ export class Pages {
   isOnItsWay(number: number): boolean {
     return (
       number > 0 &&
-      this.memory.peek(this.#owner, number) === 0 &&
+      this.memory.peek(this.#generation, number) === 0 &&
       this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
     )
   }
@@ -173,8 +173,8 @@ export class Pages {
 
   #noteChange(): void {
     this.cache.changes++
-    if (this.#isLabelled) this.cache.forget(this.key, idAt)
-    this.#isLabelled = false
+    if (this.#isMarked) this.cache.forget(this.key, idAt)
+    this.#isMarked = false
   }
 
   /** The caller changes bytes of it. */
@@ -208,7 +208,7 @@ export class Pages {
     const { memory } = this
     if (this.nextPage === 0) this.begin(this.place.newId(), 1)
     const number = this.nextPage++
-    const page = memory.add(this.#owner, number, Math.max(usualRoom, end - start))
+    const page = memory.add(this.#generation, number, Math.max(usualRoom, end - start))
     if (end > start) memory.bytes.copyWithin(page, start, end)
     memory.setLength(page, end - start)
     this.change(number)
@@ -217,7 +217,7 @@ export class Pages {
 
   /** Gives it all its bytes, without reading it. */
   set(number: number, source: Uint8Array): void {
-    if (number > 0 && this.find(number) === 0) this.memory.add(this.#owner, number, usualRoom)
+    if (number > 0 && this.find(number) === 0) this.memory.add(this.#generation, number, usualRoom)
     this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
   }
 
@@ -225,7 +225,7 @@ export class Pages {
   begin(id: Uint8Array, nextPage: number): void {
     this.key.set(id, idAt)
     this.nextPage = nextPage
-    this.#owner = this.cache.newOwner()
+    this.#generation = this.cache.newGeneration()
   }
 
   remove(number: number): void {
