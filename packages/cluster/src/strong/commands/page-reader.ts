@@ -1,6 +1,7 @@
 import {
   derivedKeys,
   hiddenPrefix,
+  hiddenSpace,
   isDerivedKey,
   isIndexKey,
   isWithinDerived,
@@ -9,7 +10,7 @@ import {
   scanRange,
   wallMsOf,
 } from '@caskade/engine'
-import { kindOf, tagIs } from '@caskade/engine/internal'
+import { kindOf, queryStep, type StepSink, spaceAround, tagIs } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
@@ -57,6 +58,8 @@ interface Page {
 
 /** A question takes at least as long as so many records. */
 const questionCost = 50
+/** For each record that a query finds, it also passes the entries of about two other leaders. */
+const joinedCost = 3
 /** If an answer cannot be given yet, the next attempt is so much later. */
 const retryMs = 10
 /** So long other questions wait for a page that passes deleted keys. */
@@ -79,6 +82,17 @@ export class PageReader {
   #questions: Question[] = []
   /** For the first question. Its records so far are in `#list`. */
   #open: OpenPage | undefined
+  /** Chooses the records of the open page, and takes the entries of an index with their records. */
+  readonly #sink: Required<StepSink> = {
+    wants: ({ keyBytes, keyStart, keyEnd, expiresAt }) => {
+      const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
+      // The store knows only the time of this node. That of an earlier leader may have been later.
+      const hasExpired = expiresAt !== 0 && expiresAt <= wallMsOf(this.#strong.timeOf(partition))
+      return !hasExpired && hasPartition(this.#open!.wanted, partition)
+    },
+    take: (keys, entryStart, _, end, { bytes, valueStart, valueEnd, expiresAt, tag, stamp }) =>
+      this.#list.put(keys, entryStart, end, bytes, valueStart, valueEnd, expiresAt, tag, stamp),
+  }
   #pages: Page[] = []
   wakeAtMs = Number.POSITIVE_INFINITY
 
@@ -161,9 +175,12 @@ export class PageReader {
   /** Looks at up to `most` records, and returns at how many. A step of sorting or of passing deleted keys counts as `most`. */
   #read(question: Question, most: number, nowMs: number): number {
     const { partitions, range } = question.request
+    const isNew = this.#open === undefined
     this.#open ??= this.#begin(partitions, range.after, nowMs)
     const open = this.#open
     if (open.led.length === 0) return this.#finish(undefined, 0)
+    const cost = isNew ? this.#readInOneStep(range) : undefined
+    if (cost !== undefined) return cost
     if (open.scan === undefined) {
       open.scan = this.#scan(range, open.after, most + 1)
       open.scanLeft = most
@@ -186,10 +203,7 @@ export class PageReader {
         open.scan = undefined
         return seen
       }
-      const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
-      // The store knows only the time of this node. That of an earlier leader may have been later.
-      const hasExpired = expiresAt !== 0 && expiresAt <= wallMsOf(this.#strong.timeOf(partition))
-      const isWanted = kindOf(tag) !== 'note' && !hasExpired && hasPartition(open.wanted, partition)
+      const isWanted = kindOf(tag) !== 'note' && this.#sink.wants(record)
       const isJoined = isWanted && tagIs.derived(tag) && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
       const entryKey = isJoined ? ownedCopy(keyBytes, keyStart, keyEnd) : undefined
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
@@ -209,13 +223,32 @@ export class PageReader {
     }
   }
 
+  /** Reads the whole page if it is a short query of an index. Returns its cost then. */
+  #readInOneStep({
+    gte,
+    lt,
+    after,
+    prefix,
+    keysOnly,
+    reverse = false,
+    limit,
+    bytesMax,
+  }: PageRange): number | undefined {
+    if (keysOnly || !gte || !lt || prefix.length > 0 || limit < 1 || limit * joinedCost > this.#perTurn)
+      return undefined
+    if (spaceAround({ lower: gte, upper: lt }) !== hiddenSpace.index) return undefined
+    const range = { gte, lt, after: after.length > 0 ? after : undefined, reverse, limit, bytesMax }
+    const step = queryStep(this.#store.records, range, this.#sink)
+    if (step !== undefined) return this.#finish(step.last, joinedCost * this.#list.count)
+    this.#list.clear()
+    return undefined
+  }
+
   /** An entry of an index is listed with the value of its record, which may have changed since the scan began. */
   #putRecordOf(entryKey: Uint8Array): void {
     const key = recordKeyOf(entryKey)
     const record = this.#store.records.borrow(key, 0, key.length)
-    if (record === undefined) return
-    const { bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
-    this.#list.put(entryKey, 0, entryKey.length, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+    if (record !== undefined) this.#sink.take(entryKey, 0, entryKey.length - key.length, entryKey.length, record)
   }
 
   #scan({ prefix, keysOnly, reverse, gte, lt }: PageRange, after: Uint8Array, limit: number): BorrowingScan {
