@@ -102,9 +102,9 @@ export class CollectionCommands {
   cached(): Words {
     const random = this.#random
     const number = random.below(12)
-    if (number < 2 && random.chance(0.3)) return ['PEXPIRE', `cached-${number}`, '800', 'NX']
+    if (number < 2 && random.chance(0.3)) return ['PEXPIRE', `{${number}}cached`, '800', 'NX']
     const members = Array.from({ length: 5 }, () => `${random.below(16)}`.padEnd(40, '.'))
-    return [random.pick(['SADD', 'SADD', 'SREM']), `cached-${number}`, ...members]
+    return [random.pick(['SADD', 'SADD', 'SREM']), `{${number}}cached`, ...members]
   }
 
   /** Many get WRONGTYPE, because the keys change their types. */
