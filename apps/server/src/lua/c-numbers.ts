@@ -43,6 +43,12 @@ export function numberText(value: number, digits: number): string {
   if (value < 0 || Object.is(value, -0)) return `-${numberText(-value, digits)}`
   if (value === Number.POSITIVE_INFINITY) return 'inf'
   if (value === 0) return '0'
+  if (digits >= 14 && value >= 0.001 && value < 1e13) {
+    // Such a number has at most 14 digits.
+    if (value < 1e6 && Number.isInteger(256 * value)) return String(value)
+    // This one has too many to lie exactly between two results.
+    if (!Number.isInteger(2 ** 24 * value)) return value.toPrecision(digits).replace(/\.?0*$/, '')
+  }
   // Exactly between two results, C takes the even one, and JavaScript the larger one.
   const exact = value.toExponential(100).replace('.', '')
   const roundsDown = /^[02468]50*e/.test(exact.slice(digits - 1))

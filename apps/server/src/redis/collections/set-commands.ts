@@ -105,8 +105,8 @@ const answering = (operation: SetOperation) => (call: Call) => {
 const storing = (operation: SetOperation) => (call: Call) => {
   const sets = setsFrom(call, 2)
   const size = call.replace(1, 'set', call.args.text(0).toLowerCase(), ({ trees: [tree] }) =>
-    operation(sets, aggregates.sum, ({ bytes, keyStart, keyEnd }) => {
-      tree!.append(bytes, keyStart, keyEnd, bytes, 0, 0)
+    operation(sets, aggregates.sum, (member) => {
+      tree!.append(member, member.keyStart, member.keyEnd, member.keyEnd)
       return false
     }),
   )

@@ -1,12 +1,4 @@
-import {
-  type CollectionType,
-  collectionTypeOf,
-  compareBytes,
-  Fields,
-  Members,
-  noPage,
-  SortedMembers,
-} from '@caskade/engine'
+import { type CollectionType, collectionTypeOf, Fields, Members, noPage, SortedMembers } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyProblem } from '../../keyspace/keys.js'
 import { lookup } from '../command-replies.js'
@@ -84,14 +76,14 @@ function sorted(call: Call, elements: readonly Buffer[], by: string, isAlpha: bo
     const value = valueFor(call, by, element)
     const score = isAlpha || !value?.length ? 0 : readDouble(value.toString('latin1').trimStart())
     if (Number.isNaN(score)) throw new RangeError("One or more scores can't be converted into double")
-    return { element, value, score }
+    // Strings are compared much faster than buffers.
+    return { element, text: (isAlpha ? value : element)?.toString('latin1'), score }
   })
   type Weighted = (typeof weighted)[number]
   const order = (a: Weighted, b: Weighted) => {
-    if (!isAlpha) return a.score === b.score ? compareBytes(a.element, b.element) : a.score < b.score ? -1 : 1
-    return a.value && b.value
-      ? compareBytes(a.value, b.value)
-      : Number(a.value !== undefined) - Number(b.value !== undefined)
+    if (a.score !== b.score) return a.score < b.score ? -1 : 1
+    if (a.text === undefined || b.text === undefined) return Number(a.text !== undefined) - Number(b.text !== undefined)
+    return a.text < b.text ? -1 : Number(a.text !== b.text)
   }
   return weighted.sort((a, b) => sign * order(a, b)).map(({ element }) => element)
 }

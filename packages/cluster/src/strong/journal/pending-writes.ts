@@ -1,3 +1,4 @@
+import { hiddenSpace, hiddenSpaceOf } from '@caskade/engine'
 import type { Entry } from './entry.js'
 import type { Owner } from './owner.js'
 import { WriteCursor } from './write-list.js'
@@ -12,11 +13,16 @@ export interface Pending {
 }
 
 export const keyText = (source: Uint8Array, start: number, end: number): string =>
-  Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
+  source instanceof Buffer
+    ? source.toString('latin1', start, end)
+    : Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
 
 export type PendingFinder = Pick<PendingWrites, 'find'>
 
 const cursor = new WriteCursor()
+
+const isPage = (source: Uint8Array, start: number, end: number): boolean =>
+  hiddenSpaceOf(source, start, end) === hiddenSpace.page
 
 /**
  * What the entries of a leader have written that are not committed yet, by key. Most entries are committed before a
@@ -26,23 +32,33 @@ export class PendingWrites {
   readonly #byKey = new Map<string, Pending>()
   /** Later entries have not been added. */
   #added = 0
+  /** The same for pages of collections, which most commands find in their cache. */
+  #addedPages = 0
 
   find({ journal, commit }: Owner, source: Uint8Array, start: number, end: number): Pending | undefined {
     if (journal.last === commit) return undefined
-    for (let number = Math.max(this.#added, commit) + 1; number <= journal.last; number++) {
+    const wantsPage = isPage(source, start, end)
+    for (
+      let number = Math.max(wantsPage ? this.#addedPages : this.#added, commit) + 1;
+      number <= journal.last;
+      number++
+    ) {
       const { writes, time: version } = journal.entry(number)!
       cursor.begin(writes)
       for (let at = 0; cursor.next(); at = cursor.valueEnd)
-        this.#byKey.set(keyText(writes, cursor.keyStart, cursor.keyEnd), { number, version, writes, at })
+        if (isPage(writes, cursor.keyStart, cursor.keyEnd) === wantsPage)
+          this.#byKey.set(keyText(writes, cursor.keyStart, cursor.keyEnd), { number, version, writes, at })
     }
-    this.#added = journal.last
+    if (wantsPage) this.#addedPages = journal.last
+    else this.#added = journal.last
     return this.#byKey.get(keyText(source, start, end))
   }
 
   /** The entry is committed, and the store has its writes. */
   remove(number: number, entry: Entry): void {
-    if (number > this.#added) return
+    if (number > this.#added && number > this.#addedPages) return
     for (cursor.beginEntry(entry); cursor.next(); ) {
+      if (number > this.#addedPages && isPage(cursor.bytes, cursor.keyStart, cursor.keyEnd)) continue
       const text = keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd)
       if (this.#byKey.get(text)?.number === number) this.#byKey.delete(text)
     }

@@ -24,6 +24,8 @@ const flagExpires = 2
 /** The stamp is not the time of the entry. Only snapshots have such writes. */
 const flagStamp = 4
 
+const sharedEntryBytesMax = 32 << 10
+
 export const noWrites = new Uint8Array()
 
 /** Collects the writes of a command. */
@@ -31,6 +33,8 @@ export class WriteListBuilder {
   readonly #writer = new ByteWriter()
   /** Short entries share it. They are kept only until the followers have applied them, or for about a second. */
   readonly #entryMemory = new OwnedMemory(64 << 10)
+  /** The same for longer ones, such as those with several pages of collections. */
+  readonly #longEntryMemory = new OwnedMemory(8 * sharedEntryBytesMax)
   readonly sealed: SealedEntry = new SealedEntry()
   /** Number of writes. */
   count = 0
@@ -108,10 +112,11 @@ export class WriteListBuilder {
   seal(commit: number, hasHidden: boolean): SealedEntry {
     const { length } = this.#writer
     const size = paddedBytes(entryHeaderBytes + length)
-    const isShort = size <= ownedTogetherMax
-    const start = entryHeaderBytes + (isShort ? this.#entryMemory.reserve(size) : 0)
-    const bytes = isShort ? this.#entryMemory.bytes : Buffer.allocUnsafeSlow(size)
-    const view = isShort ? this.#entryMemory.view : viewOf(bytes)
+    const isShared = size <= sharedEntryBytesMax
+    const memory = size <= ownedTogetherMax ? this.#entryMemory : this.#longEntryMemory
+    const start = entryHeaderBytes + (isShared ? memory.reserve(size) : 0)
+    const bytes = isShared ? memory.bytes : Buffer.allocUnsafeSlow(size)
+    const view = isShared ? memory.view : viewOf(bytes)
     const entry = this.sealed
     entry.bytes = bytes
     entry.start = start

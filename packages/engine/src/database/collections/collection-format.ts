@@ -24,6 +24,7 @@ import {
  */
 
 const format = 1
+const signBit = 1 << 31
 export const idBytes = 8
 export const linkBytes = 8
 export const noPage: Buffer = Buffer.alloc(0)
@@ -139,6 +140,15 @@ export function readEntry(page: Uint8Array, at: number): number {
   return keyStart + keyLength + valueLength
 }
 
+/** The first four bytes of a key, filled up with zeros. If those of two keys differ, these numbers have the order of the keys. */
+export function firstWordOf(key: Uint8Array, start: number, end: number): number {
+  if (end - start >= 4)
+    return ((key[start]! - 128) << 24) | (key[start + 1]! << 16) | (key[start + 2]! << 8) | key[start + 3]!
+  let word = signBit
+  for (let at = start; at < end; at++) word ^= key[at]! << (24 - 8 * (at - start))
+  return word
+}
+
 /** By the lengths of its key and its value. */
 export const entryBytes = (key: number, value: number): number => varintBytes(key) + varintBytes(value) + key + value
 
@@ -159,7 +169,6 @@ export const setLinkBefore = (page: Uint8Array, end: number, child: number, coun
 export const hashBytes = 4
 export const scoreBytes = 8
 
-const signBit = 1 << 31
 const double = new DataView(new ArrayBuffer(scoreBytes))
 
 /** The bytes have the order of the numbers. -0 becomes 0. */

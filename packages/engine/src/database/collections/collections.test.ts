@@ -5,6 +5,7 @@ import { rounds, SeededRandom } from '../../testing/index.js'
 import { Collection, type CollectionPlace, type CollectionType } from './collection.js'
 import { Fields, Members } from './members.js'
 import { SortedMembers } from './sorted-members.js'
+import { Stream, streamIdMax } from './stream.js'
 
 const none = Buffer.alloc(0)
 
@@ -207,6 +208,25 @@ test('pages change their owner within a slot, are copied otherwise, and are dele
   expect(open('{key}2').deletePages()).toBe(true)
   expect([stored(hiddenSpace.page).length, owners()]).toEqual([pages, ['other']])
   expect(values('other')).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+})
+
+test('a stream keeps its entries and its last id', () => {
+  const { open, change } = setUp('stream', 64)
+  const entries = [1n, 2n ** 70n].map((id) => ({
+    id,
+    fields: ['a', '', 'bc', 'x'.repeat(200)].map((each) => Buffer.from(each)),
+  }))
+  change((collection) => {
+    const stream = new Stream(collection)
+    for (const { id, fields } of entries) stream.add(id, fields)
+    stream.store()
+  })
+  const stream = new Stream(open())
+  expect([stream.lastId, stream.added, ...stream.range(0n, streamIdMax, 10).entries]).toEqual([
+    2n ** 70n,
+    2,
+    ...entries,
+  ])
 })
 
 test('a missing page is an error', () => {

@@ -1,4 +1,3 @@
-import { copyBytes } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { Collection } from './collection.js'
 import { hashBytes, noPage } from './collection-format.js'
@@ -38,7 +37,7 @@ export class Members {
   find(name: Uint8Array, start: number, end: number): boolean {
     const { cursor } = this.tree
     const key = sought.withRoom(hashBytes + end - start)
-    soughtEnd = copyBytes(name, start, end, key, hashBytes)
+    soughtEnd = sought.copy(name, start, end, hashBytes)
     if (cursor.staysInHead) return cursor.seekInHead(key, hashBytes, soughtEnd)
     sought.view.setUint32(0, hashKey(name, start, end))
     return cursor.seek(key, 0, soughtEnd)

@@ -132,7 +132,7 @@ test('a member that has a leaf to itself is not chosen much more often than othe
   const random = new SeededRandom(1)
   use((set) => {
     const tree = set.trees[0]!
-    for (let i = 0; set.pagesPrefix === undefined; i++) tree.append(Buffer.alloc(20, i), 0, 20, none, 0, 0)
+    for (let i = 0; set.pagesPrefix === undefined; i++) tree.put(Buffer.alloc(20, i), none)
     const chosen = Array.from({ length: 1000 }, () => new Members(tree).random(() => random.next()).key[0])
     expect(chosen.filter((number) => number === set.size - 1).length).toBeLessThan(3000 / set.size)
   })

@@ -1,6 +1,6 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { LimitError } from '../../errors.js'
-import { readEntry } from './collection-format.js'
+import { entryParts, firstWordOf, readEntry } from './collection-format.js'
 
 /*
  * All pages lie in one array, and a page is the address of its bytes there. So the garbage collector of V8 sees none of them.
@@ -44,6 +44,8 @@ export class PageMemory {
   usedBytes = 0
   evictions = 0
   hasGrown = false
+  /** Keeps the compiler from dropping the reads of `prefetch`. */
+  touched = 0
   #chains: Int32Array
   #hand = headerBytes
   #round = 1
@@ -112,6 +114,16 @@ export class PageMemory {
     return page
   }
 
+  /** Reads the lines of what is probably this page. The processor then waits for all of them at once, not for one after another. */
+  prefetch(generation: number, number: number): void {
+    const { words } = this
+    const at = this.#chains[this.#chainOf(generation, number)]! >> 2
+    if (at + 256 > words.length) return
+    let sum = 0
+    for (let line = 0; line < 208; line += 16) sum |= words[at + line]!
+    this.touched = sum & 1
+  }
+
   /** An empty page. With the generation 0 it cannot be found. */
   add(generation: number, number: number, room: number): number {
     const size = blockBytes(room)
@@ -164,16 +176,17 @@ export class PageMemory {
     const length = this.lengthOf(given)
     let count = 0
     for (let at = given; at < given + length; count++) at = readEntry(this.bytes, at)
-    const page = this.withRoom(given, length + 4 * count + 3)
+    const page = this.withRoom(given, length + 8 * count + 3)
     for (let i = 0, at = page, index = this.indexOf(page); i < count; i++) {
       at = readEntry(this.bytes, at)
-      this.words[index + i] = at - page
+      this.words[index + 2 * i] = firstWordOf(this.bytes, entryParts.keyStart, entryParts.keyEnd)
+      this.words[index + 2 * i + 1] = at - page
     }
     this.words[(page >> 2) + indexedAt] = count
     return page
   }
 
-  /** From there on, `words` tell where in the page each entry ends. */
+  /** From there on, `words` has two numbers for each entry: `firstWordOf` its key, and where in the page it ends. */
   indexOf(page: number): number {
     return (page + this.lengthOf(page) + 3) >> 2
   }
@@ -269,4 +282,4 @@ export class PageMemory {
   }
 }
 
-const chainsFor = (bytes: number): Int32Array => new Int32Array(1 << (31 - Math.clz32(bytes >> 9)))
+const chainsFor = (bytes: number): Int32Array => new Int32Array(1 << (31 - Math.clz32(bytes >> 8)))

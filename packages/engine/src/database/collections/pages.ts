@@ -1,4 +1,4 @@
-import { copyBytes } from '../../bytes/copy-bytes.js'
+import { copyBytes, wideBytes } from '../../bytes/copy-bytes.js'
 import { hiddenSpace } from '../../hidden-key-format.js'
 import { kindOf } from '../../spaces.js'
 import type { BorrowedRecord } from '../../store.js'
@@ -38,11 +38,12 @@ export class Pages {
   readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax)
   /** Pages that the store has, and that `write` deletes. */
   removed: number[] = []
+  /** See `PageCache`. */
+  generation = 0
   readonly #storedKey: () => Uint8Array
   #hasSlot = false
   /** The store has no page from this one on. 0: it has no owner record either. */
   #firstNew = 0
-  #generation = 0
   #isMarked = false
   readonly #leaves = [0, 0]
   readonly #changed: number[] = []
@@ -61,10 +62,10 @@ export class Pages {
     const { batches } = this.place
     this.nextPage = this.#firstNew = nextPage
     copyBytes(source, at, at + idBytes, this.key, idAt)
-    this.#generation = batches === undefined ? 0 : this.cache.generationOf(this.key, idAt, version, batches)
+    this.generation = batches === undefined ? 0 : this.cache.generationOf(this.key, idAt, version, batches)
     this.#isMarked = true
-    if (this.#generation !== 0) return
-    this.#generation = this.cache.newGeneration()
+    if (this.generation !== 0) return
+    this.generation = this.cache.newGeneration()
     this.mark(version)
   }
 
@@ -72,7 +73,7 @@ export class Pages {
   mark(version: number): void {
     const { batches } = this.place
     this.#isMarked = true
-    if (batches !== undefined) this.cache.mark(this.key, idAt, version, batches, this.#generation)
+    if (batches !== undefined) this.cache.mark(this.key, idAt, version, batches, this.generation)
   }
 
   /** Drops what was not written. Afterwards it is like a new one. */
@@ -89,12 +90,12 @@ export class Pages {
 
   /** 0: it is not in memory. */
   find(number: number): number {
-    return number < 0 ? this.#leaves[~number]! : this.memory.find(this.#generation, number)
+    return number < 0 ? this.#leaves[~number]! : this.memory.find(this.generation, number)
   }
 
   at(number: number): number {
     if (number < 0) return this.#leaves[~number] || this.#addLeaf(number, 0)
-    const page = this.memory.find(this.#generation, number)
+    const page = this.memory.find(this.generation, number)
     if (page === 0) return this.#load(number)
     this.cache.hits++
     return page
@@ -102,7 +103,7 @@ export class Pages {
 
   #load(number: number): number {
     const { bytes, valueStart, valueEnd } = this.#borrow(number)
-    const page = this.memory.add(this.#generation, number, Math.max(usualRoom, valueEnd - valueStart))
+    const page = this.memory.add(this.generation, number, Math.max(usualRoom, valueEnd - valueStart))
     this.#fill(page, bytes, valueStart, valueEnd)
     return page
   }
@@ -126,7 +127,7 @@ export class Pages {
 
   /** Without bringing it into memory. Valid until the next call. */
   peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
-    const page = number < 0 ? this.at(number) : this.memory.peek(this.#generation, number)
+    const page = number < 0 ? this.at(number) : this.memory.peek(this.generation, number)
     if (page === 0) return this.#borrow(number)
     this.place.onPage?.()
     this.cache.hits++
@@ -152,7 +153,7 @@ export class Pages {
   isOnItsWay(number: number): boolean {
     return (
       number > 0 &&
-      this.memory.peek(this.#generation, number) === 0 &&
+      this.memory.peek(this.generation, number) === 0 &&
       this.cache.loads.isOnItsWay(this.key, this.#keyEnd(number))
     )
   }
@@ -203,12 +204,23 @@ export class Pages {
     return page
   }
 
+  /** Makes a page longer that is changed already, and still at this address. False: it is not, or the bytes and `wideBytes` more do not fit. */
+  extend(number: number, page: number, added: number): boolean {
+    const { memory } = this
+    if (memory.peek(this.generation, number) !== page || !memory.isHeld(page)) return false
+    const length = memory.lengthOf(page) + added
+    if (length > this.pageBytes || length + wideBytes > usualRoom) return false
+    memory.setLength(page, length)
+    this.cache.changedBytes += added
+    return true
+  }
+
   /** Returns the number of a new page, with the bytes of `memory` from `start` to `end`. */
   add(start = 0, end = 0): number {
     const { memory } = this
     if (this.nextPage === 0) this.begin(this.place.newId(), 1)
     const number = this.nextPage++
-    const page = memory.add(this.#generation, number, Math.max(usualRoom, end - start))
+    const page = memory.add(this.generation, number, Math.max(usualRoom, end - start))
     if (end > start) memory.bytes.copyWithin(page, start, end)
     memory.setLength(page, end - start)
     this.change(number)
@@ -217,7 +229,7 @@ export class Pages {
 
   /** Gives it all its bytes, without reading it. */
   set(number: number, source: Uint8Array): void {
-    if (number > 0 && this.find(number) === 0) this.memory.add(this.#generation, number, usualRoom)
+    if (number > 0 && this.find(number) === 0) this.memory.add(this.generation, number, usualRoom)
     this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
   }
 
@@ -225,7 +237,7 @@ export class Pages {
   begin(id: Uint8Array, nextPage: number): void {
     this.key.set(id, idAt)
     this.nextPage = nextPage
-    this.#generation = this.cache.newGeneration()
+    this.generation = this.cache.newGeneration()
   }
 
   remove(number: number): void {

@@ -6,6 +6,11 @@ import { hashBytes, scoreBytes, writeScore } from './collection-format.js'
 import { Scratch } from './scratch.js'
 import type { TreeCursor } from './tree-cursor.js'
 
+interface Numbered {
+  readonly numbers: Float64Array
+  readonly indexes: Int32Array
+}
+
 const hashed = new Scratch()
 
 /** Collects different members with their scores, as the keys of the first tree of a sorted set, one behind the other. */
@@ -37,38 +42,58 @@ export class ScoredList {
   }
 
   /** The indexes of the members, in the order of a sorted set. */
-  byScore(): number[] {
-    return this.#sorted(this.#scores)
+  byScore(): Int32Array {
+    return this.#sorted(new Float64Array(this.#scores))
   }
 
-  #sorted(numbers: readonly number[]): number[] {
+  /** A merge sort that moves each number with its index, since looking it up would miss the cache of the processor. */
+  #sorted(numbers: Float64Array): Int32Array {
+    const { length } = numbers
+    let from: Numbered = { numbers, indexes: new Int32Array(length) }
+    let to: Numbered = { numbers: new Float64Array(length), indexes: new Int32Array(length) }
+    let starts = [0]
+    for (let i = 1; i < length; i++) {
+      from.indexes[i] = i
+      if (!this.#isBefore(from, i - 1, i)) starts.push(i)
+    }
+    for (; starts.length > 1; [from, to] = [to, from]) {
+      for (let run = 0; run < starts.length; run += 2)
+        this.#merge(from, to, starts[run]!, starts[run + 1] ?? length, starts[run + 2] ?? length)
+      starts = starts.filter((_, run) => run % 2 === 0)
+    }
+    return from.indexes
+  }
+
+  #merge(from: Numbered, to: Numbered, start: number, middle: number, end: number): void {
+    for (let at = start, left = start, right = middle; at < end; at++) {
+      const taken = right === end || (left < middle && this.#isBefore(from, left, right)) ? left++ : right++
+      to.numbers[at] = from.numbers[taken]!
+      to.indexes[at] = from.indexes[taken]!
+    }
+  }
+
+  #isBefore({ numbers, indexes }: Numbered, first: number, second: number): boolean {
+    if (numbers[first] !== numbers[second]) return numbers[first]! < numbers[second]!
     const { bytes, bounds } = this
-    return numbers
-      .map((_, index) => index)
-      .sort((a, b) => {
-        if (numbers[a] !== numbers[b]) return numbers[a]! < numbers[b]! ? -1 : 1
-        return compareSlices(
-          bytes,
-          bounds[a]! + scoreBytes,
-          bounds[a + 1]!,
-          bytes,
-          bounds[b]! + scoreBytes,
-          bounds[b + 1]!,
-        )
-      })
+    const a = indexes[first]!
+    const b = indexes[second]!
+    return (
+      compareSlices(bytes, bounds[a]! + scoreBytes, bounds[a + 1]!, bytes, bounds[b]! + scoreBytes, bounds[b + 1]!) < 0
+    )
   }
 
   /** Builds both trees of an empty sorted set. */
   fill({ trees: [byScore, byName] }: Collection): void {
     const { bytes, bounds } = this
-    for (const index of this.byScore()) byScore!.append(bytes, bounds[index]!, bounds[index + 1]!, bytes, 0, 0)
-    const hashes = this.#scores.map((_, index) => hashKey(bytes, bounds[index]! + scoreBytes, bounds[index + 1]!))
-    for (const index of this.#sorted(hashes)) {
+    for (const index of this.byScore()) byScore!.append(this, bounds[index]!, bounds[index + 1]!, bounds[index + 1]!)
+    const hashes = new Uint32Array(this.#scores.length)
+    for (let i = 0; i < hashes.length; i++) hashes[i] = hashKey(bytes, bounds[i]! + scoreBytes, bounds[i + 1]!)
+    for (const index of this.#sorted(new Float64Array(hashes))) {
       const start = bounds[index]!
-      const key = hashed.withRoom(bounds[index + 1]! - start)
+      hashed.withRoom(hashBytes + bounds[index + 1]! - start)
       hashed.view.setUint32(0, hashes[index]!)
       const keyEnd = hashed.copyViewed(this, start + scoreBytes, bounds[index + 1]!, hashBytes)
-      byName!.append(key, 0, keyEnd, bytes, start, start + scoreBytes)
+      byName!.append(hashed, 0, keyEnd, hashed.copyViewed(this, start, start + scoreBytes, keyEnd))
     }
   }
 }

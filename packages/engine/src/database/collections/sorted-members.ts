@@ -16,9 +16,9 @@ const scored = new Scratch()
 
 /** Returns where it ends. */
 function writeScored(score: number, member: Uint8Array, start: number, end: number): number {
-  const key = scored.withRoom(scoreBytes + end - start)
+  scored.withRoom(scoreBytes + end - start)
   writeScore(scored.view, 0, score)
-  return copyBytes(member, start, end, key, scoreBytes)
+  return scored.copy(member, start, end, scoreBytes)
 }
 
 /** Of a key of the first tree, or a value of the second. */

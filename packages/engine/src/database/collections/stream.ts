@@ -117,23 +117,23 @@ export class Stream {
 
   /** The id must be above `lastId`. */
   add(id: StreamId, fields: readonly Uint8Array[]): void {
-    let end = 0
-    const bounds = fields.flatMap(({ length }) => [end, (end += length)])
-    this.addFrom(encodeStreamId(id), Buffer.concat(fields), Int32Array.from(bounds), 0, fields.length)
+    const bounds = new Int32Array(2 * fields.length + 1)
+    for (const [i, { length }] of fields.entries()) bounds.fill(bounds[2 * i]! + length, 2 * i + 1, 2 * i + 3)
+    this.addFrom(encodeStreamId(id), Buffer.concat(fields), bounds, 0, fields.length)
   }
 
   /** The same with an encoded id, and the fields from `first` to before `end`. Field `i` is `source[bounds[2 * i], bounds[2 * i + 1])`. */
   addFrom(id: Uint8Array, source: Uint8Array, bounds: Int32Array, first: number, end: number): void {
-    let length = 0
+    let length = idBytes
     for (let i = 2 * first; i < 2 * end; i += 4)
       length += entryBytes(bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
     const bytes = pairs.withRoom(length)
-    for (let i = 2 * first, at = 0; i < 2 * end; i += 4) {
+    for (let i = 2 * first, at = copyBytes(id, 0, idBytes, bytes, 0); i < 2 * end; i += 4) {
       at = writeLengths(bytes, at, bounds[i + 1]! - bounds[i]!, bounds[i + 3]! - bounds[i + 2]!)
-      at = copyBytes(source, bounds[i]!, bounds[i + 1]!, bytes, at)
-      at = copyBytes(source, bounds[i + 2]!, bounds[i + 3]!, bytes, at)
+      at = pairs.copy(source, bounds[i]!, bounds[i + 1]!, at)
+      at = pairs.copy(source, bounds[i + 2]!, bounds[i + 3]!, at)
     }
-    this.#tree.append(id, 0, idBytes, bytes, 0, length)
+    this.#tree.append(pairs, 0, idBytes, length)
     copyBytes(id, 0, idBytes, this.collection.attributeBytes, 0)
     this.added++
   }

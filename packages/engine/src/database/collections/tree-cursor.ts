@@ -5,6 +5,7 @@ import {
   countBefore,
   damagedCollection,
   entryParts,
+  firstWordOf,
   readEntry,
   type TreeRoot,
 } from './collection-format.js'
@@ -28,8 +29,6 @@ export class TreeCursor {
   keyStart = 0
   keyEnd = 0
   end = 0
-  /** Keeps the compiler from dropping the reads that only fill the cache of the processor. */
-  touched = 0
   protected readonly root: TreeRoot
   protected readonly pages: Pages
   /** The pages on the way from the leaf up to the root, and where in each inner one the link ends that leads here. */
@@ -101,19 +100,18 @@ export class TreeCursor {
 
   /** Goes to the first entry with at least this key, or to the end of the leaf before it. True: it has this key. */
   seek(key: Uint8Array, start: number, end: number): boolean {
-    this.#descend(key, start, end)
-    const { bytes, view, stop } = this
     // Most keys differ in their first four bytes.
-    const hasWord = end - start >= 4
-    const word = hasWord ? (key[start]! << 24) | (key[start + 1]! << 16) | (key[start + 2]! << 8) | key[start + 3]! : 0
+    const word = firstWordOf(key, start, end)
+    this.#descend(word, key, start, end)
+    const { bytes, view, stop } = this
     let { at } = this
     let order = -1
     while (at < stop) {
       const next = readEntry(bytes, at)
       const { keyStart, keyEnd } = entryParts
-      const other = hasWord && keyEnd - keyStart >= 4 ? view.getInt32(keyStart) : word
+      const other = keyEnd - keyStart >= 4 ? view.getInt32(keyStart) ^ (1 << 31) : word
       if (other === word) order = compareSlices(bytes, keyStart, keyEnd, key, start, end)
-      else order = other >>> 0 > word >>> 0 ? 1 : -1
+      else order = other > word ? 1 : -1
       if (order >= 0) break
       at = next
     }
@@ -122,7 +120,7 @@ export class TreeCursor {
     return order === 0
   }
 
-  #descend(key: Uint8Array, start: number, end: number): void {
+  #descend(word: number, key: Uint8Array, start: number, end: number): void {
     const { pages } = this
     const { memory } = pages
     let number = this.root.root
@@ -135,23 +133,20 @@ export class TreeCursor {
       // The key of the first link does not count.
       let low = 0
       for (let high = memory.entriesOf(page) - 1; low < high; ) {
-        const middle = (low + high) >> 1
-        readEntry(bytes, page + words[index + middle]!)
-        if (compareSlices(bytes, entryParts.keyStart, entryParts.keyEnd, key, start, end) > 0) high = middle
-        else low = middle + 1
+        const middle = (low + high + 1) >> 1
+        const other = words[index + 2 * middle]!
+        let isAbove = other > word
+        if (other === word) {
+          readEntry(bytes, page + words[index + 2 * middle - 1]!)
+          isAbove = compareSlices(bytes, entryParts.keyStart, entryParts.keyEnd, key, start, end) > 0
+        }
+        if (isAbove) high = middle - 1
+        else low = middle
       }
-      number = this.#follow(level, number, page, page + words[index + low]!, low === 0)
+      number = this.#follow(level, number, page, page + words[index + 2 * low + 1]!, low === 0)
     }
+    memory.prefetch(pages.generation, number)
     this.#arrive(number)
-    this.#touchLeaf()
-  }
-
-  /** The processor then waits for all lines of the leaf at once, not for one after another. */
-  #touchLeaf(): void {
-    const { bytes } = this
-    let sum = 0
-    for (let at = this.start + 32, stop = Math.min(this.stop, at + 1024); at < stop; at += 64) sum |= bytes[at]!
-    this.touched = sum
   }
 
   /** As `seek`, in a leaf in the head whose entries may have any order. Without the key it goes to the end. */
@@ -226,7 +221,6 @@ export class TreeCursor {
   seekRandom(random: () => number): void {
     this.pages.cache.loads.searches++
     for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax; ) tries++
-    this.#touchLeaf()
     this.#skip(Math.floor(random() * membersOf(this.bytes, this.start, this.stop, true)))
     this.read()
   }
@@ -241,7 +235,8 @@ export class TreeCursor {
     for (let level = this.root.height; level > 0; level--) {
       const page = memory.withIndex(pages.at(number))
       const link = Math.floor(random() * memory.entriesOf(page))
-      number = this.#follow(level, number, page, page + memory.words[memory.indexOf(page) + link]!, link === 0)
+      number = this.#follow(level, number, page, page + memory.words[memory.indexOf(page) + 2 * link + 1]!, link === 0)
+      if (level === 1) memory.prefetch(pages.generation, number)
       chance *= Math.min(1, (2 * memory.lengthOf(pages.at(number))) / pages.pageBytes)
     }
     this.#arrive(number)
@@ -346,9 +341,9 @@ export class TreeCursor {
   #enterInScan(number: number): void {
     const { pages } = this
     if (!pages.memory.isCrowded) {
+      pages.memory.prefetch(pages.generation, number)
       if (pages.find(number) !== 0) pages.place.onPage?.()
       this.enter(pages.at(number), 0)
-      this.#touchLeaf()
       return
     }
     const { bytes, valueStart, valueEnd } = pages.peek(number)

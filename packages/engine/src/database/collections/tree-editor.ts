@@ -1,4 +1,4 @@
-import { copyBytes, SliceCopier } from '../../bytes/copy-bytes.js'
+import { copyBytes, copyViewed, SliceCopier } from '../../bytes/copy-bytes.js'
 import {
   childBefore,
   countBefore,
@@ -14,6 +14,7 @@ import {
 } from './collection-format.js'
 import { boundsOf, entryBefore, type Growth, innerCuts, leafCuts, membersOf, separatorBytes } from './page-split.js'
 import type { Pages } from './pages.js'
+import { loopedBytesMax, type Viewed } from './scratch.js'
 import { childrenOf, removeSubtrees } from './subtrees.js'
 import { TreeCursor } from './tree-cursor.js'
 
@@ -60,7 +61,9 @@ export class TreeEditor extends TreeCursor {
     const page = isApart ? pages.splice(number, 0, 0, size) : pages.splice(number, at, end, size)
     const { bytes, view } = memory
     const keyAt = writeLengths(bytes, isApart ? page : page + at, keyEnd - keyStart, valueEnd - valueStart)
-    copyBytes(key, keyStart, keyEnd, bytes, keyAt)
+    // See `Scratch.copy`.
+    if (keyEnd - keyStart > loopedBytesMax) copyBytes(key, keyStart, keyEnd, bytes, keyAt)
+    else for (let i = keyStart; i < keyEnd; i++) bytes[keyAt + i - keyStart] = key[i]!
     copier.copy(value, valueStart, valueEnd, bytes, view, keyAt + keyEnd - keyStart)
     this.knownRank = -1
     if (isApart) this.#addLeaf(number, at === 0)
@@ -70,6 +73,30 @@ export class TreeEditor extends TreeCursor {
       this.enter(page, at + size)
       this.knownRank = knownRank + 1
     }
+  }
+
+  /** Adds an entry behind all others. Its value follows its key. While it fits into the leaf of the one before, it is only copied. */
+  append(source: Viewed, keyStart: number, keyEnd: number, end: number): void {
+    const { root, pages, start, stop } = this
+    const size = entryBytes(keyEnd - keyStart, end - keyEnd)
+    if (this.knownRank !== root.count || !pages.extend(this.numbers[0]!, start, size)) {
+      this.seekRank(root.count)
+      this.put(false, source.bytes, keyStart, keyEnd, source.bytes, keyEnd, end)
+      return
+    }
+    const { bytes, view } = pages.memory
+    copyViewed(
+      source.bytes,
+      source.view,
+      keyStart,
+      end,
+      bytes,
+      view,
+      writeLengths(bytes, stop, keyEnd - keyStart, end - keyEnd),
+    )
+    this.#addToCounts(1, 1)
+    this.at = this.stop = stop + size
+    this.knownRank = root.count
   }
 
   /** Whether a new entry that does not fit gets a leaf of its own: at an end of the tree, and beside a long entry. */

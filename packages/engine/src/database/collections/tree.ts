@@ -1,9 +1,13 @@
+import { settleLayout } from '../../object-layout.js'
 import { childBefore, copyOf, countBefore, damagedCollection, noPage, type TreeRoot } from './collection-format.js'
 import { boundsOf } from './page-split.js'
 import type { Pages } from './pages.js'
+import type { Viewed } from './scratch.js'
 import { childrenOf, removeSubtrees } from './subtrees.js'
 import { TreeCursor } from './tree-cursor.js'
 import { TreeEditor } from './tree-editor.js'
+
+let isLayoutSettled = false
 
 /** Its bytes stay valid, and must not be changed. */
 export interface TreeEntry {
@@ -38,6 +42,11 @@ export class Tree {
     this.#root = root
     this.#pages = pages
     this.cursor = new TreeEditor(root, pages, isCounted)
+    if (!isLayoutSettled) {
+      settleLayout(() => new TreeCursor(root, pages))
+      settleLayout(() => new TreeEditor(root, pages, isCounted))
+      isLayoutSettled = true
+    }
   }
 
   get count(): number {
@@ -172,9 +181,8 @@ export class Tree {
   }
 
   /** Adds an entry behind all others, without a search. So entries that come in order build a tree of full pages from the bottom. */
-  append(key: Uint8Array, keyStart: number, keyEnd: number, value: Uint8Array, start: number, end: number): void {
-    this.cursor.seekRank(this.#root.count)
-    this.cursor.put(false, key, keyStart, keyEnd, value, start, end)
+  append(source: Viewed, keyStart: number, keyEnd: number, end: number): void {
+    this.cursor.append(source, keyStart, keyEnd, end)
   }
 
   replaceAt(rank: number, key: Uint8Array, value: Uint8Array): void {
@@ -192,8 +200,7 @@ export class Tree {
   keepOnly(isKept: (entry: TreeCursor) => boolean): void {
     const old = this.#detach()
     const from = new TreeCursor(old, this.#pages)
-    for (from.seekRank(0); from.next(); )
-      if (isKept(from)) this.append(from.bytes, from.keyStart, from.keyEnd, from.bytes, from.keyEnd, from.end)
+    for (from.seekRank(0); from.next(); ) if (isKept(from)) this.append(from, from.keyStart, from.keyEnd, from.end)
     this.#removePages(old)
   }
 
