@@ -84,11 +84,13 @@ function scannedParts({ capabilities }: ListedStore, { purpose, database, ...opt
   if (purpose === undefined && database === undefined) return [options]
   if (!capabilities.ordered) return [{ ...options, limit: undefined }]
   const { lower, upper } = scanRange(options)
-  const { reverse, keysOnly, snapshot, onDamage } = options
+  const { reverse, keysOnly, snapshot, onDamage, sortsAhead } = options
   const within = (from: Uint8Array | undefined, to: Uint8Array | undefined): (ScanOptions & ReadOptions)[] => {
     const gte = from === undefined || (lower !== undefined && compareBytes(lower, from) > 0) ? lower : from
     const lt = to === undefined || (upper !== undefined && compareBytes(upper, to) < 0) ? upper : to
-    return gte && lt && compareBytes(gte, lt) >= 0 ? [] : [{ gte, lt, reverse, keysOnly, snapshot, onDamage }]
+    return gte && lt && compareBytes(gte, lt) >= 0
+      ? []
+      : [{ gte, lt, reverse, keysOnly, snapshot, onDamage, sortsAhead }]
   }
   if (database) return within(databasePrefixes[database], prefixSuccessor(databasePrefixes[database]!))
   const gap = database === 0 ? databaseKeys : keysWithout(purpose!)

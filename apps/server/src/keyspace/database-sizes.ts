@@ -11,10 +11,8 @@ import {
 import { type ListedStore, type ListRange, paging, type Steps, tagIs, visiting } from '@caskade/engine/internal'
 
 /** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
-const withoutSortingAhead = (store: Store): ListedStore => ({
-  capabilities: store.capabilities,
-  scan: (options) => store.scan({ ...options, sortsAhead: false }),
-})
+const countWithoutSortingAhead = (store: Store, range: ListRange): Steps<number> =>
+  countIn(store, { ...range, sortsAhead: false })
 
 /**
  * About how many keys the store has, by database. Up to `countedMax` are counted exactly: in each database of an ordered
@@ -41,7 +39,7 @@ export function* estimatedKeys(store: Store): Steps<number> {
 /** A look at one space does not sort a memtable that has none of its records. */
 function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
-    return !store.capabilities.ordered || (yield* countIn(withoutSortingAhead(store), { prefix, limit: 1 })) > 0
+    return !store.capabilities.ordered || (yield* countWithoutSortingAhead(store, { prefix, limit: 1 })) > 0
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return false
@@ -63,9 +61,9 @@ export function* countIn(store: ListedStore, range: ListRange): Steps<number> {
 function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps<number[]> {
   const counts: number[] = []
   for (const database of databasePrefixes.keys())
-    counts.push(yield* countIn(withoutSortingAhead(store), { purpose: 'counted', database, limit }))
+    counts.push(yield* countWithoutSortingAhead(store, { purpose: 'counted', database, limit }))
   if (!counts.includes(limit)) return counts
-  counts.push(yield* countIn(withoutSortingAhead(store), { ...pageKeys, limit }))
+  counts.push(yield* countWithoutSortingAhead(store, { ...pageKeys, limit }))
   // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0
