@@ -130,7 +130,7 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
     test('explains a query for a value of the wrong type', async () => {
       await db.createIndex('i', { paths: ['zip', 'n'] })
       const explain = (options?: QueryOptions) => db.query('i', options).explain()
-      expect(await explain()).toMatch(/no record was found under the prefix ""/)
+      expect(await explain()).toMatch(/no entries: check that there are records under the prefix ""/)
       await putAll({ a: { zip: '20095', n: 1 }, b: { zip: '80331', n: 2 } })
       expect(await explain({ eq: [20095] })).toMatch(/ask for the string "20095", with quotes/)
       expect(await explain({ eq: ['20095', '1'] })).toMatch(/at n: ask for the number 1, without quotes/)

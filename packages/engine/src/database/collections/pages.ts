@@ -19,6 +19,8 @@ import { PageCache } from './page-cache.js'
 import { pageNotLoaded } from './page-loads.js'
 import { type PageMemory, usualRoom } from './page-memory.js'
 
+const fewPages = 32
+
 /** The number that stands for the leaf in the head, for the first tree or the second. */
 export const leafInHead = (tree: number): number => ~tree
 
@@ -244,6 +246,15 @@ export class Pages {
     this.#noteChange()
     this.#drop(number)
     if (number > 0 && number < this.#firstNew) this.removed.push(number)
+  }
+
+  /** Of many pages that the store has as they are, the memory is not freed: nothing finds them any more, so they make room later. */
+  removeAll(numbers: readonly number[]): void {
+    const changed = this.#changed
+    if (numbers.length > fewPages && changed.length <= fewPages && !changed.some((each) => numbers.includes(each))) {
+      this.#noteChange()
+      this.removed.push(...numbers)
+    } else for (const number of numbers) this.remove(number)
   }
 
   #drop(number: number): void {

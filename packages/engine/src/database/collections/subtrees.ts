@@ -49,8 +49,6 @@ export function awaitSubtrees(pages: Pages, roots: readonly number[], level: num
 /** It reads only the inner pages. */
 export function removeSubtrees(pages: Pages, roots: readonly number[], level: number): void {
   awaitSubtrees(pages, roots, level, 1)
-  for (const root of roots) {
-    if (level > 0) removeSubtrees(pages, childrenOf(pages, root), level - 1)
-    pages.remove(root)
-  }
+  if (level > 0) for (const root of roots) removeSubtrees(pages, childrenOf(pages, root), level - 1)
+  pages.removeAll(roots)
 }

@@ -1,6 +1,5 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
-import { CaskadeError } from '../../errors.js'
 import type { Entry } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
 import { type Ground, type PageRange, pagesOf } from '../ground.js'
@@ -23,7 +22,7 @@ export async function whyEmpty(ground: Pick<Ground, 'list'>, index: CatalogIndex
   const shape = IndexShape.of(index)
   const records = await sampleIfEmpty(ground, shape).catch((error: unknown) => {
     // The list of indexes must not depend on the records.
-    if (error instanceof CaskadeError) return []
+    if (String((error as { code?: string }).code).startsWith('CASKADE_')) return []
     throw error
   })
   if (records.length === 0) return undefined

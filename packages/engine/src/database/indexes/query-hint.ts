@@ -35,17 +35,17 @@ export async function explainQuery(
   query: IndexQuery,
 ): Promise<string | undefined> {
   const finds: Finds = async (probe) => {
-    let page = await indexes.query(name, { ...probe, limit: 1 })
-    while (page.entries.length === 0 && page.cursor !== undefined)
-      page = await indexes.query(name, { ...probe, limit: 1, cursor: page.cursor })
-    return page.entries.length > 0
+    const { entries, cursor } = await indexes.query(name, { ...probe, limit: 1 })
+    // To follow the cursor could take as long as reading the whole index.
+    return entries.length > 0 || cursor !== undefined
   }
   const hasEntries = (await finds(query)) || (await finds({}))
   const status = (await indexes.list()).find((index) => index.name === name)
   if (status === undefined) return undefined
   if (!hasEntries)
     return (
-      status.hint ?? `the index has no entries: no record was found under the prefix ${JSON.stringify(status.prefix)}`
+      status.hint ??
+      `the index has no entries: check that there are records under the prefix ${JSON.stringify(status.prefix)}`
     )
   const { eq = [], gt, gte, lt, lte, startsWith } = query
   for (const [at, value] of eq.entries()) {
@@ -57,8 +57,10 @@ export async function explainQuery(
       return `no record has ${named(value)} at ${path}: ${advice(twin)}`
     return typeHint(finds, before, path, [value])
   }
-  // `{ gt: null }` is how a query leaves out nulls.
-  const bounds = [gt, gte, lt, lte, startsWith].filter((bound) => bound !== undefined && bound !== null)
+  // `{ gt: null }` is how a query leaves out nulls, and `{ gt: true }` booleans too.
+  const bounds = [gt === true ? null : gt, gte, lt, lte, startsWith].filter(
+    (bound) => bound !== undefined && bound !== null,
+  )
   return bounds.length === 0 ? undefined : typeHint(finds, eq, status.paths[eq.length]!, bounds)
 }
 
