@@ -45,7 +45,7 @@ const combining = (operation: SetOperation, stores: boolean) => (call: Call) => 
     else if (!stores && args.is(i, 'withscores')) hasScores = true
     else throw syntaxError()
   }
-  const result = new ScoredList()
+  const result = new ScoredList(call)
   operation(sources, aggregate, (member, score) => {
     result.add(member, hashBytes, score)
     return false

@@ -119,7 +119,7 @@ function zrangestore(call: Call): void {
   const members = read(call, 2)
   const { rank, count } = range(members)
   const { cursor } = members.byScore
-  const found = new ScoredList()
+  const found = new ScoredList(call)
   if (count > 0) cursor.seekRank(rank)
   for (let i = 0; i < count; i++) {
     cursor.advance(false)

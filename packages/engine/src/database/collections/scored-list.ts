@@ -1,7 +1,7 @@
 import { compareSlices, viewOf } from '../../bytes/bytes.js'
 import { copyViewed, wideBytes } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import type { Collection } from './collection.js'
+import type { Collection, CollectionPlace } from './collection.js'
 import { hashBytes, scoreBytes, writeScore } from './collection-format.js'
 import { Scratch } from './scratch.js'
 import type { TreeCursor } from './tree-cursor.js'
@@ -10,6 +10,9 @@ interface Numbered {
   readonly numbers: Float64Array
   readonly indexes: Int32Array
 }
+
+/** To merge so many members counts as reading a page. */
+const mergedPerPage = 256
 
 const hashed = new Scratch()
 
@@ -20,6 +23,12 @@ export class ScoredList {
   /** Where each key begins, and where the last one ends. */
   readonly bounds: number[] = [0]
   readonly #scores: number[] = []
+  readonly #place: Pick<CollectionPlace, 'onPage'>
+
+  /** The place hears of the work of sorting, and can end it. */
+  constructor(place: Pick<CollectionPlace, 'onPage'>) {
+    this.#place = place
+  }
 
   /** The member is the key that the cursor shows, without so many first bytes. */
   add({ bytes, view, keyStart, keyEnd }: TreeCursor, skipped: number, score: number): void {
@@ -66,6 +75,7 @@ export class ScoredList {
 
   #merge(from: Numbered, to: Numbered, start: number, middle: number, end: number): void {
     for (let at = start, left = start, right = middle; at < end; at++) {
+      if (at % mergedPerPage === 0) this.#place.onPage?.()
       const taken = right === end || (left < middle && this.#isBefore(from, left, right)) ? left++ : right++
       to.numbers[at] = from.numbers[taken]!
       to.indexes[at] = from.indexes[taken]!
