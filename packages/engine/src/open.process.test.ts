@@ -114,7 +114,8 @@ test('without free descriptors an open fails with advice, and it works once ther
     store.putSync(Buffer.from('a'), Buffer.from('1'))
     await store.close()
     console.log(refused > 0 ? 'first refused, then opened' : 'never refused')`
-  const command = `ulimit -n 128; exec "$0" --input-type=module -e "$1" "$2"`
+  // Node opens over a hundred modules at once for the import. The program then takes all descriptors that are left.
+  const command = `ulimit -n 256; exec "$0" --input-type=module -e "$1" "$2"`
   const { stdout } = await promisify(execFile)('sh', ['-c', command, process.execPath, program, join(directory, 'few')])
   expect(stdout.trim()).toBe('first refused, then opened')
 })
