@@ -152,7 +152,7 @@ async function fillDisks(): Promise<void> {
   // The journals of all nodes have the class of this log.
   const log = await openRecordLog(await temporaryDirectory())
   await log.close()
-  refuse(Object.getPrototypeOf(log), 'append', slice)
+  for (const method of ['append', 'extend']) refuse(Object.getPrototypeOf(log), method, slice)
 }
 
 function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'route'>, port: string) {
@@ -257,6 +257,19 @@ describe.each(routes)('a full disk $route', (route) => {
     await fillDisks()
     await write({ value: tooMuch }, 'disk full')
     await expectValue('old')
+  })
+
+  test('refuses the put of a pipeline that does not fit, and keeps the one before it', async () => {
+    const node = await vi.waitUntil(route.node, { timeout: 20_000, interval: 5 })
+    const begin = () => newKeys({ ...route, node: () => node }, 'Redis')
+    const put = ({ keys }: { keys: string[] }, value: string) => `MSET ${keys.join(` ${value} `)} ${value}`
+    const [fitting, refused] = [begin(), begin()]
+    const { all } = await redisClient(node)
+    await refused.setBefore('old')
+    await fillDisks()
+    expect((await all(put(fitting, 'new'), put(refused, tooMuch))).map(outcomeOf)).toEqual(['done', 'disk full'])
+    await fitting.expectValue('new')
+    await refused.expectValue('old')
   })
 })
 
