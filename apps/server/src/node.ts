@@ -11,6 +11,7 @@ import { clusterFields } from './admin/metrics/cluster-gauges.js'
 import { watchLoopDelay } from './admin/metrics/loop-delay.js'
 import type { Metrics } from './admin/metrics/node-metrics.js'
 import { notReadyReasons, type ReadinessFacts } from './admin/metrics/readiness.js'
+import { keepPartitionNotes, readPartitionNotes } from './admin/partition-notes-file.js'
 import { damageFacts } from './admin/scrub/damage-summary.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { taskUnits } from './admin/task-text.js'
@@ -114,6 +115,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     closeLog()
     throw error
   }
+  const savedNotes = { directory, saved: await readPartitionNotes(directory) }
   const startProbes = new StartProbes(config, log, certificate)
   const stranger = new StrangerFile(directory, log)
   const start = { stranger, waits: (reason: string) => startProbes.waits(reason) }
@@ -147,6 +149,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     onWarning: (event, { message }) => log.warn({ event, reason: message }),
   })
   const { ground } = router
+  const partitionNotes = keepPartitionNotes(config, savedNotes, partitions, log)
   const scrub = new Scrub({
     store,
     tasks: ground.tasks,
@@ -178,6 +181,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     await scrub.close()
     ground.tasks.close()
     await closeStore()
+    await partitionNotes?.written()
   }
 
   async function halt(): Promise<void> {
@@ -212,6 +216,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       valueBytesMax: config.valueBytesMax,
       collectionCacheBytes: config.collectionCacheBytes,
       storeClock,
+      partitionNotes: partitionNotes?.notes,
       limits: {
         clientsMax: config.maxClients,
         scriptTimeoutMs: config.scriptTimeoutMs,
@@ -273,6 +278,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           refusal: stranger.reason,
           userRisks: resp.users.risks,
           transit: unsafeInTransit(),
+          partitionNotes: partitionNotes?.report(),
         }),
         status: async () => ({
           version,

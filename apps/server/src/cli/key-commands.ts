@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
-import { readdir, realpath, stat } from 'node:fs/promises'
+import { readdir, realpath, rm, stat } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { encryptionKeyIds, encryptStore, type FileKey, fileKeys, newEncryptionKey } from '@caskade/engine'
+import { partitionNotesOf } from '../admin/partition-notes-file.js'
 import { forgetScrubbedKey, scrubNotesOf } from '../admin/scrub/scrub-schedule.js'
 import { bucketFileKeys, rewriteBucketFile } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
@@ -88,6 +89,7 @@ export const rewrite: Command = async (context) => {
     for (const file of await bucketFileKeys(each))
       if (file.keyId !== id) rewritten.push(await rewriteBucketFile(file, encryption))
     await forgetScrubbedKey(scrubNotesOf(each))
+    await rm(partitionNotesOf(each), { force: true })
   }
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ directory, key: id, files: rewritten.length, bytes: sizeOf(rewritten) })}\n`)

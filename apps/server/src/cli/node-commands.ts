@@ -8,6 +8,7 @@ import { countText } from '../number-text.js'
 import { portsFor } from '../routing/client-ports.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
+import { warnBeforeFirstJoin } from './first-join.js'
 import { httpPortSetting, nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 import { Table } from './table.js'
@@ -56,6 +57,7 @@ async function run(context: CommandContext, wish: Wish) {
     const { change, newcomers } = await resolve(wish, nodes, connect)
     const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
     if (Object.keys(wish).length > 0) say(planText(plan))
+    if (nodes.length === 1 && change.join?.length) await warnBeforeFirstJoin(cluster, context)
     if (dryRun) say('Nothing was changed, because of --dry-run.\n')
     else {
       const { join: _, replaces, ...ofMembers } = change

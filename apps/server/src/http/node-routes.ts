@@ -1,7 +1,10 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { TSchema } from 'typebox'
+import type { Checkup } from '../admin/checkup.js'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
+import { readsAllKeys } from '../redis/users/uses.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
 import { readiness } from './probe-answers.js'
@@ -14,7 +17,7 @@ export interface NodeProbes {
   needsLogin(): boolean
   metrics(): Promise<{ type: string; text: string }>
   status(): Promise<object>
-  checkup(): Promise<object>
+  checkup(): Promise<Checkup>
 }
 
 /** What tells about a node, and makes it join a cluster. */
@@ -68,17 +71,20 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
     )
 
     // Requests at the same time share one.
-    let checkup: Promise<object> | undefined
+    let checkup: Promise<Checkup> | undefined
     app.post(
       '/api/v1/checkup',
       {
         schema: { summary: 'Try the disk and the addresses of the other nodes, and show the limits', response: status },
       },
-      async (_request, reply) => {
+      async ({ caller }, reply) => {
         checkup ??= probes.checkup().finally(() => {
           checkup = undefined
         })
-        return reply.type(jsonType).send(JSON.stringify(await checkup))
+        const found = { ...(await checkup) }
+        if (found.partitionNotes !== undefined && !caller!.may('scan', readsAllKeys()))
+          found.partitionNotes = { ...found.partitionNotes, notes: withoutPrefixes(found.partitionNotes.notes) }
+        return reply.type(jsonType).send(JSON.stringify(found))
       },
     )
   }

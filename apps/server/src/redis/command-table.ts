@@ -22,6 +22,7 @@ import { flushCommands } from './databases/flush-commands.js'
 import { dumpCommands } from './dump-commands.js'
 import { expiryCommands } from './expiry-commands.js'
 import { keyspaceCommands } from './keyspace-commands.js'
+import { notedInMulti } from './noted-in-multi.js'
 import { channelCommands } from './pubsub/channel-commands.js'
 import { publishCommands } from './pubsub/publish-commands.js'
 import { subscribeCommands } from './pubsub/subscribe-commands.js'
@@ -124,9 +125,9 @@ export class CommandTable extends CommandIndex {
       ['set', '@set', setCommands.map(groupedCommand)],
       ['sorted-set', '@sortedset', [...sortedSetCommands.map(groupedCommand), ...sortedSetAlgebra.map(keyCommand)]],
       ['generic', '@keyspace', expiryCommands],
-      ['generic', '@keyspace', keyspaceCommands],
+      ['generic', '@keyspace', keyspaceCommands.map(notedInMulti)],
       ['generic', '@keyspace', dumpCommands(() => this).map(keyCommand)],
-      ['generic', '@keyspace', flushCommands],
+      ['generic', '@keyspace', flushCommands.map(notedInMulti)],
       ['connection', '@connection', connectionCommands],
       ['connection', '@connection', waitCommands],
       ['pubsub', '@pubsub', [...publishCommands, ...subscribeCommands, ...channelCommands]],

@@ -17,6 +17,7 @@ import { CommandTable } from '../redis/command-table.js'
 import { ConfigParameters } from '../redis/config-parameters.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
+import type { PartitionNotes } from '../redis/partition-notes/partition-notes.js'
 import { answerAboutChannels, type ChannelQuestion } from '../redis/pubsub/channel-commands.js'
 import { KeyspaceNotifications, type NotificationSetting } from '../redis/pubsub/keyspace/keyspace-notifications.js'
 import { PubSub } from '../redis/pubsub/pubsub.js'
@@ -56,6 +57,8 @@ export interface RespServerOptions {
   clock?: () => number
   /** If the store reads `clock` through it, no key expires while a script runs. */
   storeClock?: StoreClock
+  /** Gets what many partitions refuse or make far slower. */
+  partitionNotes?: PartitionNotes | undefined
   /** Password of the user `default`. Without one, clients need not authenticate. */
   password?: string
   users?: Omit<UsersOptions, 'password'>
@@ -112,7 +115,11 @@ export class RespServer {
     const forCommands = {
       valueBytesMax,
       counters: new RespCounters(),
-      scripts: new Scripts(() => this.#node, options.storeClock ?? new StoreClock(machineClock)),
+      scripts: new Scripts(
+        () => this.#node,
+        options.storeClock ?? new StoreClock(machineClock),
+        options.partitionNotes,
+      ),
       collections: collectionRules(random, router, options.collectionCacheBytes),
       partitionCount: partitions?.count,
     }

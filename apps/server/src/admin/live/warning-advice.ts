@@ -172,6 +172,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'When an administrator can log in again, start the node without --unlock-default-user.',
   ],
   [
+    /^needs-one-partition$/,
+    'A program does something that a cluster with many partitions refuses, or runs far slower.',
+    '"caskade doctor" names it, and the way out: a hash tag, or --partitions 1.',
+  ],
+  [
     /^background save failed$/,
     'A backup has failed.',
     'Check the free space and the permissions of the backup directory, then try again.',

@@ -4,12 +4,13 @@ import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { nodeNames, stallSentences } from '../../admin/cluster-summary.js'
 import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
+import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
 import { ofEncryption } from './encryption-findings.js'
 import { tlsFindings } from './tls-findings.js'
 import { userFindings } from './user-findings.js'
 import type { Listener, Visit } from './visit.js'
 
-export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits'] as const
+export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits', 'programs'] as const
 
 export interface Finding {
   /** `problem`: something does not work now. `warning`: it may not later. */
@@ -50,6 +51,10 @@ export function findingsOf(
       ...checkups.flatMap((checkup) => [...ofOpenFiles(checkup)]),
       ...machines.flatMap((machine) => [...ofMachine(machine, visits)]),
     ],
+    programs: partitionWarnings({
+      isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
+      notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
+    }).map(({ text, advice }) => warning(text, advice)),
   }
 }
 

@@ -13,6 +13,8 @@ export interface Script {
   readonly flags: readonly string[] | undefined
   /** Absent until a cluster needs it. */
   keyUse?: KeyUse
+  /** For `KeySample`. */
+  readonly runs: { sinceMs: number; count: number }
 }
 
 export const shaLength = 40
@@ -28,7 +30,8 @@ export function scriptOf(source: string): Script {
   if (source.length > sourceBytesMax)
     throw new LimitError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
   const sha = sha1Of(source)
-  if (!source.startsWith('#!')) return { sha, source, body: source, flags: undefined }
+  const runs = { sinceMs: 0, count: 0 }
+  if (!source.startsWith('#!')) return { sha, source, body: source, flags: undefined, runs }
   const end = source.indexOf('\n')
   if (end < 0 || end > 1024) throw new RangeError('Invalid script shebang')
   const [engine, ...options] = source.slice(0, end).trim().split(/\s+/)
@@ -39,7 +42,7 @@ export function scriptOf(source: string): Script {
   })
   const unknown = flags.find((flag) => !knownFlags.includes(flag))
   if (unknown !== undefined) throw new RangeError(`Unexpected flag in script shebang: ${unknown}`)
-  return { sha, source, body: source.slice(end), flags }
+  return { sha, source, body: source.slice(end), flags, runs }
 }
 
 /** The scripts that a node knows. When they are too many, the oldest ones go, those of SCRIPT LOAD last. */

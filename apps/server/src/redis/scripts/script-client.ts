@@ -113,6 +113,7 @@ export class ScriptClient {
       return 'ERR Write commands are not allowed from read-only scripts.'
     const refusal = refused(this.#session, command, args)
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
+    if (refusal === undefined) this.#note(command, args)
     const limit = refusal ?? tooLarge(this.node, args) ?? this.#refusedInCluster(command, args)
     // There is no write to undo yet, and no script can count on a certain key from it.
     const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
@@ -120,10 +121,18 @@ export class ScriptClient {
     return limit
   }
 
+  #note(command: Command, args: CommandArguments): void {
+    const { notes, sample } = this.node.scripts
+    if (command.usesStore === true) notes?.add('script', command.fullName.toUpperCase().replace('|', ' '))
+    else if (sample?.isOn === true) sample.see(command, args)
+  }
+
   #refusedInCluster(command: Command, args: CommandArguments): string | undefined {
     if (this.#context.partition === undefined) return undefined
-    if (command.usesStore === true && !listsAtLeader(this.node, command))
-      return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes`
+    if (command.usesStore === true && !listsAtLeader(this.node, command)) {
+      const orOne = command.isWrite ? '' : ', or use a cluster with --partitions 1'
+      return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes: send it by itself${orOne}`
+    }
     const { count, node } = this.node.partitions!
     if (count === 1) return undefined
     // Nodes of the release before cannot fetch a key for a script.

@@ -1,9 +1,11 @@
 import { createRequire } from 'node:module'
 import { mayGroup } from '../collections/write-group.js'
+import type { PartitionNotes } from '../partition-notes/partition-notes.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespNode } from '../session.js'
 import type { User } from '../users/user.js'
 import type { Interpreter } from './interpreter.js'
+import { KeySample } from './key-sample.js'
 import { type Script, ScriptCache, scriptOf } from './script-cache.js'
 import type { ScriptRequest } from './script-client.js'
 import { ScriptTime } from './script-time.js'
@@ -23,6 +25,9 @@ if (!('require_module' in process.features && process.features.require_module))
 export class Scripts {
   cache = new ScriptCache()
   readonly time: ScriptTime
+  /** Both absent if the node will not have several partitions. */
+  readonly notes: PartitionNotes | undefined
+  readonly sample: KeySample | undefined
   /** Set it before a command that runs a script. */
   caller: User | undefined
   readonly #node: () => RespNode
@@ -30,7 +35,9 @@ export class Scripts {
   /** Made when a script needs it. */
   #interpreter: Interpreter | undefined
 
-  constructor(node: () => RespNode, storeClock: StoreClock) {
+  constructor(node: () => RespNode, storeClock: StoreClock, notes?: PartitionNotes) {
+    this.notes = notes
+    this.sample = notes && new KeySample(notes)
     this.#node = node
     this.#storeClock = storeClock
     this.time = new ScriptTime({
@@ -76,6 +83,7 @@ export class Scripts {
   run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
     const { context, args, mayWrite } = request
     const now = context.clock()
+    this.sample?.begin(script, args, request.keyCount, now)
     this.#storeClock.stoppedAt = now
     try {
       this.#use((interpreter) => {

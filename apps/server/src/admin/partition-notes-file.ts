@@ -1,0 +1,63 @@
+import { readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { NodeConfig } from '../config/node-config.js'
+import type { Logger } from '../log.js'
+import { type NotesOfNode, partitionWarnings } from '../redis/partition-notes/partition-advice.js'
+import { PartitionNotes, withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
+import {
+  decodePartitionNotes,
+  encodePartitionNotes,
+  type PartitionNote,
+} from '../redis/partition-notes/partition-notes-format.js'
+import type { Partitions } from '../routing/partitions.js'
+
+export const partitionNotesOf = (directory: string): string => join(directory, 'partition-notes.json')
+
+export interface PartitionNotesFile {
+  readonly notes: PartitionNotes
+  report(): NotesOfNode
+  /** Resolves when the file has all notes so far. */
+  written(): Promise<void>
+}
+
+export const readPartitionNotes = async (directory: string): Promise<PartitionNote[]> =>
+  decodePartitionNotes(await readFile(partitionNotesOf(directory), 'utf8').catch(() => ''))
+
+/** Logs and saves the partition notes of a node. `undefined`: it will not have several partitions. */
+export function keepPartitionNotes(
+  config: NodeConfig,
+  { directory, saved }: { directory: string; saved: readonly PartitionNote[] },
+  partitions: Partitions | undefined,
+  log: Logger,
+): PartitionNotesFile | undefined {
+  if (config.partitions === 1 || config.store === 'bitcask') return undefined
+  const path = partitionNotesOf(directory)
+  const isFixed = (): boolean => partitions?.areShared === true
+  const say = (about: readonly PartitionNote[]): void => {
+    for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: about }))
+      log.warn({ event: 'needs-one-partition' }, `${text} ${advice}`)
+  }
+  const save = async (): Promise<void> => {
+    const shown = config.encryption === undefined ? notes.all : withoutPrefixes(notes.all)
+    const latest = new Map(shown.map((note) => [`${note.kind} ${note.name}`, note]))
+    await writeFile(`${path}.new`, encodePartitionNotes([...latest.values()]), { mode: 0o600 })
+    await rename(`${path}.new`, path)
+  }
+  let writing = Promise.resolve()
+  const notes: PartitionNotes = new PartitionNotes({
+    partitionCount: config.partitions,
+    saved,
+    clock: config.clock,
+    onChange(note, isNew) {
+      if (isNew) say([note])
+      // They stay in memory, and the store reports a full or broken disk.
+      writing = writing.then(save).catch(() => {})
+    },
+  })
+  let wasFixed = isFixed()
+  partitions?.catalogListeners.push(() => {
+    if (!wasFixed && isFixed()) say(notes.all)
+    wasFixed = isFixed()
+  })
+  return { notes, report: () => ({ isFixed: isFixed(), notes: notes.all }), written: () => writing }
+}
