@@ -17,10 +17,12 @@ import { limitReply } from './own-limits.js'
 import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
+import { nextCursor, placeHere, placeInCluster, tellOnlyLeader } from './scan-places.js'
 import type { RespNode, Session } from './session.js'
 import { keysMatching, readsAllKeys, type Use } from './users/uses.js'
 
 const sameKey = 'ERR source and destination objects are the same'
+const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stopped. Start again from 0'
 /** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
 const scanMs = 5
 /** But it does so much work, however long that takes: a few thousand writes never cause an empty answer. */
@@ -161,12 +163,8 @@ function scannedKeys(args: CommandArguments): Use[] {
 const coveredByPattern =
   'a [user](../operations/users.md#rights-for-many-keys) must be able to read all keys that begin as the pattern does'
 
-/** Where SCAN goes on, and its options. `undefined` after an error reply. */
-function scanStart(
-  { cursors }: RespNode,
-  args: CommandArguments,
-  out: ReplyWriter,
-): (ScanOptions & { after: Uint8Array }) | undefined {
+/** The cursor of SCAN, and its options. `undefined` after an error reply. */
+function scanStart(args: CommandArguments, out: ReplyWriter): (ScanOptions & { cursor: string }) | undefined {
   // As in Redis, an empty cursor is 0.
   const cursorText = args.text(1) || '0'
   if (!/^[+-]?[0-9]+$/.test(cursorText) || BigInt(cursorText) >= 2n ** 64n) {
@@ -174,22 +172,14 @@ function scanStart(
     return undefined
   }
   const options = scanOptions(args, out)
-  if (options === undefined) return undefined
-  const cursor = BigInt(cursorText)
-  const last = cursor === 0n ? '' : cursors.find(cursor.toString())
-  if (last === undefined) {
-    out.error('ERR invalid cursor: it is too old, of another node, or from before a restart. Start again from 0')
-    return undefined
-  }
-  return { ...options, after: Buffer.from(last, 'latin1') }
+  return options && { ...options, cursor: BigInt(cursorText).toString() }
 }
 
-/** `last`: where the next SCAN goes on, if it is not the end. */
 function scanReply(
-  { node: { cursors }, database }: Session,
+  { database }: Session,
   { glob, type }: ScanOptions,
   entries: readonly Entry[],
-  last: Uint8Array | undefined,
+  cursor: string,
   out: ReplyWriter,
 ): void {
   const found = entries
@@ -197,21 +187,24 @@ function scanReply(
     .map(({ key }) => plainKey(database, key))
     .filter((key) => glob?.matches(key) !== false)
   out.array(2)
-  out.bulkText(last === undefined ? '0' : cursors.remember(Buffer.from(last).toString('latin1')))
+  out.bulkText(cursor)
   out.array(found.length)
   for (const key of found) out.bulkBytes(key)
 }
 
 /**
  * Returns the next COUNT keys after the cursor, in the order of the store. A key that exists during the whole iteration
- * is returned exactly once. Keys that are written or deleted meanwhile may be missing.
+ * is returned exactly once, unless the cursor is lost. Keys that are written or deleted meanwhile may be missing.
  */
 function scan(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const { node, database } = session
-  const start = scanStart(node, args, out)
+  const start = scanStart(args, out)
   if (start === undefined) return
+  const place = placeHere(session, start.cursor)
+  if (place === undefined) return void out.error(unknownCursor)
   const { store, monotonic } = node
-  const { count, after } = start
+  const { count } = start
+  const { after } = place
   const entries: Entry[] = []
   let work = 0
   let last: Uint8Array | undefined
@@ -225,24 +218,29 @@ function scan(session: Session, args: CommandArguments, out: ReplyWriter): void 
     else entries.push(step)
     if (last !== undefined) break
   }
-  scanReply(session, start, entries, last, out)
+  scanReply(session, start, entries, nextCursor(session, place, last), out)
 }
 
 /** The same for the cluster. */
 function scanInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const start = scanStart(session.node, args, out)
+  const start = scanStart(args, out)
   return start && scanPartitions(session, start)
 }
 
-async function scanPartitions(session: Session, start: ScanOptions & { after: Uint8Array }) {
+async function scanPartitions(session: Session, start: ScanOptions & { cursor: string }): Promise<Reply> {
+  const { node, database } = session
+  const place = await placeInCluster(session, start.cursor)
+  if (place === undefined) return (out) => out.error(unknownCursor)
   const limit = Math.min(start.count, scannedMax)
-  const { entries, last } = await session.node.router.list({
-    database: session.database,
-    after: start.after,
+  const { entries, last } = await node.router.list({
+    database,
+    after: place.after,
     limit,
-    partitions: session.listedPartitions(),
+    partitions: place.partitions,
   })
-  return (out: ReplyWriter) => scanReply(session, start, entries, last, out)
+  const cursor = nextCursor(session, place, last)
+  await tellOnlyLeader(node, cursor)
+  return (out) => scanReply(session, start, entries, cursor, out)
 }
 
 function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {

@@ -34,3 +34,10 @@ test('a cursor from before a restart is unknown', () => {
   fresh.remember('other')
   expect(fresh.find(old)).toBeUndefined()
 })
+
+test('only the scan of another process may begin again', () => {
+  const [own, other] = [new ScanCursors(1, seededRandom(1)), new ScanCursors(1, seededRandom(2))]
+  const removed = own.remember('first', 5)
+  own.remember('second', 5)
+  expect([own.find(removed), own.restartsLeft(removed), other.restartsLeft(removed)]).toEqual([undefined, 0, 5])
+})

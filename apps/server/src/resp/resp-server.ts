@@ -25,6 +25,7 @@ import { ReplyWriter } from '../redis/reply-writer.js'
 import { RespCounters } from '../redis/resp-counters.js'
 import { defaultLimits, type RespLimits } from '../redis/resp-limits.js'
 import { ScanCursors } from '../redis/scan-cursors.js'
+import { answerAboutCursor, type CursorQuestion } from '../redis/scan-places.js'
 import { answerAboutScripts, type ScriptQuestion } from '../redis/scripts/cluster-scripts.js'
 import { Scripts } from '../redis/scripts/scripts.js'
 import { StoreClock } from '../redis/scripts/store-clock.js'
@@ -193,6 +194,7 @@ export class RespServer {
     partitions.topics
       .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
       .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
+      .set('scan-cursor', (question: CursorQuestion) => answerAboutCursor(this.#node.cursors, question))
       .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
       .set('notifications', (setting: NotificationSetting) => notifications.adopt(setting))
   }
