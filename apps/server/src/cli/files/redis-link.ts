@@ -7,6 +7,8 @@ import { connectionError, hostOf, type NodeAccess } from '../node-address.js'
 import type { NodeClient } from '../node-client.js'
 import { RedisConnection } from './redis-connection.js'
 
+const timerMsMax = 2 ** 31 - 1
+
 /** The Redis port of the node. */
 export class RedisLink extends RedisConnection {
   readonly name = 'the Redis port'
@@ -16,8 +18,8 @@ export class RedisLink extends RedisConnection {
   #port = 0
   #database = 0
 
-  constructor(config: Config, http: NodeClient) {
-    super(config.number('timeout-ms'))
+  constructor(config: Config, http: NodeClient, extraMs = 0) {
+    super(Math.min(config.number('timeout-ms') + extraMs, timerMsMax))
     this.#config = config
     this.#http = http
   }

@@ -5,7 +5,7 @@ import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code
 import type { RedisConnection } from '../files/redis-connection.js'
 import { onStopSignal } from '../stop-signals.js'
 import type { Attempts } from './attempts.js'
-import { Follower, type Master } from './follower.js'
+import { Follower } from './follower.js'
 import { releaseExpiry } from './held-expiry.js'
 import type { ImportReport } from './import-report.js'
 import { KeyLoader, type LoadCounts } from './key-loader.js'
@@ -13,9 +13,12 @@ import { scanKeys } from './key-scan.js'
 import type { RedisSource } from './redis-source.js'
 import { NoReplication, Replica } from './replica.js'
 import { ending, incomplete, placeIn, placeKey, placeText } from './stream-place.js'
+import type { Master } from './write-applier.js'
 
 const lookMs = 200
 const reportEveryMs = 5000
+/** A cluster may need a minute to copy, rename or trim a large collection. */
+const largeCommandMs = 120_000
 const goOn =
   'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
 
@@ -23,7 +26,8 @@ interface FollowParts {
   readonly config: Config
   readonly report: ImportReport
   readonly attempts: Attempts
-  openNode(): RedisConnection
+  /** `extraMs`: an answer may take so much longer than --timeout-ms. */
+  openNode(extraMs?: number): RedisConnection
   /** All masters. */
   openSources(): Promise<RedisSource[]>
 }
@@ -109,7 +113,9 @@ export class FollowRun {
         'ending when all writes so far are applied. A second signal breaks off, and the same command goes on later',
       )
     })
-    const followers = masters.map((master) => new Follower(master, openNode(), report.rules, masters.length === 1))
+    const followers = masters.map(
+      (master) => new Follower(master, openNode(largeCommandMs), report.rules, masters.length === 1),
+    )
     let isDone = false
     const end = () => {
       isDone = true

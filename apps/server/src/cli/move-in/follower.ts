@@ -1,55 +1,48 @@
 import { databaseCount } from '@caskade/engine'
 import { keyProblem } from '../../keyspace/keys.js'
-import type { Word } from '../../rdb/rdb-format.js'
 import { argumentsOf } from '../../redis/blocking/waiter.js'
 import { keyIndexes } from '../../redis/command.js'
 import { CommandTable } from '../../redis/command-table.js'
 import { ConnectionError } from '../exit-code.js'
-import { type RedisConnection, RedisError } from '../files/redis-connection.js'
+import type { RedisConnection } from '../files/redis-connection.js'
 import { withHeldExpiry } from './held-expiry.js'
 import type { LoadRules } from './key-loader.js'
-import { keyLabel } from './key-scan.js'
-import type { Replica } from './replica.js'
-import { incomplete, isPlaceKey, placeKey, placeText, type StreamPlace } from './stream-place.js'
-
-/** One of the masters that an import follows. */
-export interface Master {
-  readonly number: number
-  readonly replica: Replica
-  /** See `RedisSource.slots`. */
-  readonly slots: string
-  /** What the node has under its `placeKey`. */
-  stored: string
-}
+import { type SourceWrite, writeLabel } from './source-writes.js'
+import { isPlaceKey, type StreamPlace } from './stream-place.js'
+import { type Master, WriteApplier } from './write-applier.js'
 
 /** In a cluster a batch is a transaction, which is slow with more keys. */
 const batchCommands = 100
 const batchBytes = 1 << 20
+/** The rest of a transaction of the source is not waited for after so many bytes: it is divided anyway. */
+const heldBytesMax = 16 << 20
 const withoutData = /^(?:ping|replconf|publish|spublish|script|multi|exec|select)$/
 
 /** Applies the writes of one master, each once. */
 export class Follower {
-  /** Commands that were applied. */
-  applied = 0
   readonly #master: Master
-  readonly #node: RedisConnection
+  readonly #applier: WriteApplier
   readonly #rules: LoadRules
   readonly #isOnlyMaster: boolean
   readonly #table = new CommandTable()
   /** After the commands that were read. */
   #place: StreamPlace
-  #batch: (readonly Word[])[] = []
-  #batchDatabase = 0
+  #batch: SourceWrite[] = []
   #bytes = 0
-  /** The source has begun a transaction, which stays whole. */
-  #isInMulti = false
+  /** The source has begun a transaction, which stays whole if the node can take it. */
+  #multi: { readonly from: StreamPlace; hasWrites: boolean } | undefined
 
   constructor(master: Master, node: RedisConnection, rules: LoadRules, isOnlyMaster: boolean) {
     this.#master = master
-    this.#node = node
+    this.#applier = new WriteApplier(master, node, rules)
     this.#rules = rules
     this.#isOnlyMaster = isOnlyMaster
     this.#place = master.replica.place
+  }
+
+  /** Commands that were applied. */
+  get applied(): number {
+    return this.#applier.applied
   }
 
   /** Until `isDone`, which is asked between two batches. */
@@ -59,7 +52,8 @@ export class Follower {
       const command = replica.nextCommand()
       if (command !== undefined) await this.#take(command.words, command.bytes)
       const isFull = this.#batch.length >= batchCommands || this.#bytes >= batchBytes
-      if (!this.#isInMulti && (isFull || command === undefined) && this.#place !== replica.place) await this.#commit()
+      const isDue = this.#multi === undefined ? isFull || command === undefined : this.#bytes >= heldBytesMax
+      if (isDue && this.#place !== replica.place) await this.#commit(this.#place)
       else if (command === undefined) await replica.wait(100)
     }
   }
@@ -68,87 +62,69 @@ export class Follower {
     const name = words[0]?.toString('latin1', 0, 40).toLowerCase() ?? 'ping'
     const isFlush = name === 'flushall' || name === 'flushdb'
     if (name === 'restore-asking' || (isFlush && !this.#isOnlyMaster)) {
-      await this.#commit(incomplete)
+      await this.#commit(undefined)
       throw new ConnectionError(
         `${this.#master.replica.source.name} ${isFlush ? 'was flushed' : 'gets keys from another master'}`,
       )
     }
     if (isFlush) await this.#flush(name)
-    const database = name === 'select' ? Number(`${words[1]}`) : this.#place.database
-    this.#place = { id: this.#place.id, offset: this.#place.offset + bytes, database }
-    if (name === 'multi' || name === 'exec') this.#isInMulti = name === 'multi'
+    const from = this.#place
+    const database = name === 'select' ? Number(`${words[1]}`) : from.database
+    this.#place = { id: from.id, offset: from.offset + bytes, database }
+    if (name === 'multi' || name === 'exec') this.#multi = name === 'multi' ? { from, hasWrites: false } : undefined
     if (isFlush || withoutData.test(name)) return
-    const problem = this.#problemOf(words, database)
-    if (problem !== undefined)
-      return this.#rules.onUnfit(`${name.toUpperCase()} ${keyLabel(database, words[1] ?? words[0]!)}: ${problem}`)
-    if (database !== this.#batchDatabase) this.#batch.push(['SELECT', `${database}`])
-    this.#batchDatabase = database
-    this.#batch.push(withHeldExpiry(withoutLimit(name, words)))
+    const keys = this.#keysOf(name, words)
+    const multi = this.#multi
+    const isJoined = multi?.hasWrites === true
+    const write = {
+      name,
+      database,
+      words,
+      keys: keys ?? [],
+      from: multi === undefined || isJoined ? from : multi.from,
+      isJoined,
+    }
+    const problem = keys === undefined ? 'Caskade lacks this command' : this.#problemOf(words, keys, database)
+    if (problem !== undefined) return this.#rules.onUnfit(`${writeLabel(write)}: ${problem}`)
+    if (multi !== undefined) multi.hasWrites = true
+    // The source has checked the condition of MSETNX, and MSET can be divided.
+    if (name === 'msetnx') this.#batch.push({ ...write, name: 'mset', words: ['MSET', ...words.slice(1)] })
+    else this.#batch.push({ ...write, words: withHeldExpiry(withoutLimit(name, words)) })
     this.#bytes += bytes
   }
 
-  #problemOf(words: Buffer[], database: number): string | undefined {
-    const command = this.#table.findText(words[0]!.toString('latin1', 0, 40))
+  /** `undefined`: there is no such command over keys. */
+  #keysOf(name: string, words: Buffer[]): Buffer[] | undefined {
+    const command = this.#table.findText(name)
     const args = argumentsOf(words)
     const chosen = command?.children?.findText(args.text(1)) ?? command
-    if (chosen?.runOnKeys === undefined) return 'Caskade lacks this command'
+    return chosen?.runOnKeys === undefined ? undefined : keyIndexes(chosen, args).map((at) => words[at]!)
+  }
+
+  #problemOf(words: Buffer[], keys: Buffer[], database: number): string | undefined {
     if (database >= databaseCount) return `there are only ${databaseCount} databases`
     const { valueBytesMax } = this.#rules
     if (words.some(({ length }) => length > valueBytesMax))
       return `a value has at most ${valueBytesMax} bytes (value-bytes-max)`
-    return keyIndexes(chosen, args)
-      .map((at) => words[at]!)
+    return keys
       .map((key) =>
         isPlaceKey(database, key) ? 'the import needs this name' : keyProblem(database, key, 0, key.length),
       )
       .find(Boolean)
   }
 
-  /** It cannot be part of a transaction. So after a break in the middle of it, everything is loaded again. */
   async #flush(name: string): Promise<void> {
     const { database } = this.#place
     if (name === 'flushdb' && database >= databaseCount) return
-    await this.#commit(incomplete)
-    await this.#node.pipeline([['SELECT', `${name === 'flushdb' ? database : 0}`], [name]])
-    await this.#noteIncomplete()
+    await this.#commit(undefined)
+    await this.#applier.flush(name, name === 'flushdb' ? database : 0)
   }
 
-  async #noteIncomplete(): Promise<void> {
-    await this.#node.pipeline([
-      ['SELECT', '0'],
-      ['SET', placeKey(this.#master.number), incomplete],
-    ])
-  }
-
-  /** The place is watched, so a batch of an earlier connection that is still under way cannot be applied beside this one. */
-  async #commit(text = placeText(this.#place, this.#master.slots)): Promise<void> {
-    const [node, master, batch] = [this.#node, this.#master, this.#batch]
-    const key = placeKey(master.number)
-    const [, , found] = await node.pipeline([
-      ['SELECT', '0'],
-      ['WATCH', key],
-      ['GET', key],
-    ])
-    const changed = () => new ConnectionError(`somebody else has changed ${key}`)
-    if (`${found}` !== master.stored) throw changed()
-    const answers = await node.answers([['MULTI'], ['SET', key, text], ...batch, ['EXEC']])
-    const results = answers.pop()
-    if (results === null) throw changed()
-    if (!Array.isArray(results)) throw answers.find((answer) => answer instanceof RedisError) ?? results
-    try {
-      for (const [i, result] of results.slice(1).entries())
-        if (result instanceof RedisError)
-          this.#rules.onUnfit(`${batch[i]![0]} ${keyLabel(0, batch[i]![1]!)}: the node answers ${result.message}`)
-    } catch (error) {
-      // The next run must not go on behind a write that is missing.
-      await this.#noteIncomplete()
-      throw error
-    }
-    this.applied += batch.filter(([name]) => name !== 'SELECT').length
-    master.stored = text
-    master.replica.place = this.#place
+  /** Without `end`, the next run loads everything again. */
+  async #commit(end: StreamPlace | undefined): Promise<void> {
+    await this.#applier.apply(this.#batch, end)
     this.#batch = []
-    this.#batchDatabase = this.#bytes = 0
+    this.#bytes = 0
   }
 }
 

@@ -115,7 +115,7 @@ export async function importFrom(
   const follows = (config.boolean('follow') || config.boolean('finish')) && !config.boolean('dry-run')
   const report = new ImportReport(context, valueBytesMax, follows)
   const attempts = new Attempts((message) => report.say(message))
-  const openNode = () => attempts.keep(new RedisLink(config, client))
+  const openNode = (extraMs = 0) => attempts.keep(new RedisLink(config, client, extraMs))
   const openSources = async () =>
     (await RedisSource.all(config.text('from'), config)).map((source) => attempts.keep(source))
   if (follows) return new FollowRun({ config, report, attempts, openNode, openSources }).run()

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { cells, rounds } from '@caskade/engine/testing'
 import { freePort } from '@caskade/loadgen/testing'
 import { describe, expect, test, vi } from 'vitest'
-import { nodeWithCommands, startCaskade, startServer } from '../../testing/caskade-process.js'
+import { nodeWithCommands, startServer } from '../../testing/caskade-process.js'
+import { follow } from '../../testing/following-import.js'
 import { contentOf, hasRedis, RandomWrites, sourcePrograms, startSource, TestLink } from '../../testing/redis-data.js'
 import { testCertificates } from '../../testing/test-certificates.js'
 import { places, temporaryDirectory } from '../../testing/test-node.js'
@@ -13,26 +14,6 @@ vi.setConfig({ testTimeout: 180_000 })
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 })
 const ofReplicas = { isExact: false }
-
-function follow(source: string, node: string, ...flags: string[]) {
-  const { child, ended } = startCaskade(['import', '--from', source, '--follow', '--url', node, ...flags])
-  let said = ''
-  child.stderr!.on('data', (chunk) => {
-    said += chunk
-  })
-  return {
-    ended,
-    /** Each text counts once. */
-    async says(text: string) {
-      await until(() => expect(said).toContain(text))
-      said = said.slice(said.indexOf(text) + text.length)
-    },
-    stop(signal: NodeJS.Signals = 'SIGINT') {
-      child.kill(signal)
-      return ended
-    },
-  }
-}
 
 /** Writes until it is stopped. */
 function startLoad(port: number) {
