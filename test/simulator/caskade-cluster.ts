@@ -83,13 +83,22 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
   const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
   // The smallest cache has room for seven pages.
   const cacheBytes = [0, 8 << 20, 64 << 10, 8 << 20][plan.seed % 4]!
+  const leaderPages = randomStream(plan.seed, 'leader pages').pick([40, 150, 2 ** 30])
   const numberOf = ({ name }: Bucket) => topology.buckets.find((bucket) => bucket.name === name)!.number
   return {
     factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
       const { collections, indexes, history } = plan.strong ?? {}
       const server =
         collections || indexes || history
-          ? new SimulatedServer({ host, store: strongDisk.store, partitions, pageBytes, cacheBytes, random })
+          ? new SimulatedServer({
+              host,
+              store: strongDisk.store,
+              partitions,
+              pageBytes,
+              cacheBytes,
+              leaderPages,
+              random,
+            })
           : undefined
       const runJson = inPlace(runCommand)
       const node: CoordinatedNode = new Node({

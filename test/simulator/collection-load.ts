@@ -33,7 +33,7 @@ export class CollectionLoad {
   #mayBeLost = 0
   #running = 0
   #isStopped = false
-  readonly #counts = { commits: 0, blockingPops: 0, unknownPops: 0, undone: 0, garbage: 0, checkedAtEnd: 0 }
+  readonly #counts = { commits: 0, blockingPops: 0, unknownPops: 0, undone: 0, garbage: 0, large: 0, checkedAtEnd: 0 }
 
   constructor(world: World, partitions: number, hasOnlyCached = false) {
     this.#world = world
@@ -90,6 +90,8 @@ export class CollectionLoad {
     this.#running++
     server.call(words, (reply) => {
       this.#running--
+      this.#counts.large += server.largeCommands
+      server.largeCommands = 0
       const text = `${words.slice(0, 8).join(' ')} -> ${JSON.stringify(reply?.slice(0, 200))}`
       trace.text(text)
       trace.log(this.#world.nowMs, text)

@@ -5,6 +5,7 @@ export { compareSlices } from './bytes/bytes.js'
 export {
   entryParts,
   hashBytes,
+  pagesPrefix,
   readEntry,
   scoreAt,
   scoreBytes,

@@ -115,7 +115,10 @@ export function overwrites(command: Command, args: CommandArguments, index: numb
 export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<string> = []): Transaction['keys'] {
   const isRead = new Map<string, boolean>()
   for (const key of watched) isRead.set(key, true)
-  for (const { command, args, database } of commands) {
+  let mayReadAny = false
+  for (const queued of commands) {
+    const { command, args, database } = queued
+    mayReadAny ||= mayUseOtherKeys(queued)
     for (const index of keyIndexes(command, args)) {
       const key = storedKey(database, args.view(index)).toString('latin1')
       isRead.set(key, isRead.get(key) === true || !overwrites(command, args, index))
@@ -125,5 +128,8 @@ export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<
   }
   // Scripts without keys must run somewhere too.
   if (isRead.size === 0) isRead.set('script', false)
-  return Array.from(isRead, ([key, isKeyRead]) => ({ key: Buffer.from(key, 'latin1'), isRead: isKeyRead }))
+  return Array.from(isRead, ([key, isKeyRead]) => ({
+    key: Buffer.from(key, 'latin1'),
+    isRead: isKeyRead || mayReadAny,
+  }))
 }

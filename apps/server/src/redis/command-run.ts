@@ -4,6 +4,7 @@ import { pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { inDatabase } from '../keyspace/key-view.js'
 import { blockingMs, isNothing } from './blocking/waiter.js'
+import { HandedOver } from './collections/leader-work.js'
 import {
   type Command,
   type CommandContext,
@@ -237,8 +238,8 @@ export const listsAtLeader = ({ partitionCount }: RespNode, { usesStore, isWrite
   usesStore === true && !isWrite && partitionCount === 1
 
 /** The error of a command over all keys inside MULTI, in a cluster. */
-export const notTogether = ({ name }: Command): string =>
-  `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes`
+export const notTogether = ({ name, isWrite }: Command): string =>
+  `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes: send it by itself${isWrite ? '' : ', or use a cluster with --partitions 1'}`
 
 /** Runs a command over keys. `context` has the whole store. */
 export function runInDatabase(
@@ -340,6 +341,7 @@ export function runOnKeys(
     // The command has met damage, and runs again at another owner.
     if (node.router.strong?.isHealing === true) return
     if (out.canBeUndone && isOwnFailure(error)) throw error
+    if (error instanceof HandedOver) return
     out.error(storeFailure(node, command.fullName, error))
   }
   if (out.errors !== errors) countFailure(node, command, out)

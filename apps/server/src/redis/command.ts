@@ -61,6 +61,7 @@ export class LeaderContext implements CommandContext {
     this.store = store
     this.partition = partition
     this.now = store.nowMs
+    this.collections.work?.begin(store)
     return this
   }
 }

@@ -26,11 +26,15 @@ import type { RespNode } from './session.js'
 /** Of a command that is postponed. */
 const noReply = new Uint8Array()
 
-/** Runs Redis commands and transactions at the leader. */
-export function commandRunner(node: RespNode): { readonly run: RunCommand; readonly runInPlace: RunInPlace } {
+/** Runs Redis commands and transactions at the leader. `fetchesScripts`: it asks other nodes for those that it lacks. */
+export function commandRunner(
+  node: RespNode,
+  fetchesScripts = true,
+): { readonly run: RunCommand; readonly runInPlace: RunInPlace } {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
+  const { work } = node.collections
   const fetches = new ScriptFetches(node)
   const run = (bytes: Uint8Array, at = 0) => {
     out.protocol = bytes[at] === 3 ? 3 : 2
@@ -38,7 +42,7 @@ export function commandRunner(node: RespNode): { readonly run: RunCommand; reado
     const database = flagged & ~hasUserFlag
     const command = findCommand(node, args)
     if (command?.script !== undefined) {
-      if (fetches.mustWait(command, args)) return context.store.postpone()
+      if (fetchesScripts && fetches.mustWait(command, args)) return context.store.postpone()
       scripts.caller = flagged === database ? node.users.unrestricted : node.users.named(args.text(--args.count))
       if (scripts.caller === undefined) return limitReply(out, 'NOPERM the leader of this key does not know this user')
     }
@@ -76,6 +80,7 @@ export function commandRunner(node: RespNode): { readonly run: RunCommand; reado
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
     const runAll = () =>
       commands.map((command) => {
+        if (work?.mayHandOver) work.add(1, commands.length)
         run(command)
         return out.length
       })

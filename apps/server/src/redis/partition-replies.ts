@@ -1,5 +1,6 @@
 import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
 import type { QuorumRun } from '../routing/buckets/quorum-run.js'
+import { tooLongMessage } from '../routing/partition-error.js'
 import type { Merge } from './command.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { countError } from './resp-counters.js'
@@ -19,8 +20,7 @@ const failures: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   unavailable:
     '-TRYAGAIN The command has not run: a partition had no leader, a key was locked for too long, or a node was too busy.\r\n',
   uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
-  'too long':
-    '-ERR In a cluster, a command, its reply and what it writes have at most 12 MiB each, and it can fetch at most 32 pages and undeclared keys from other partitions. Split it, or give its keys one {hash tag}.\r\n',
+  'too long': `-ERR ${tooLongMessage}\r\n`,
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
 /** Errors of commands that have got no answer from their leaders. */

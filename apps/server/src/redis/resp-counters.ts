@@ -13,6 +13,7 @@ export class RespCounters {
   keyspaceHits = 0
   keyspaceMisses = 0
   slowReadersCut = 0
+  largeCommands = 0
   unfinishedFramesCut = 0
   idleClosed = 0
   /** Closed because all clients together used too much memory. */

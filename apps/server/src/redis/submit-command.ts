@@ -122,7 +122,8 @@ function readAtLeader(
   if (store === undefined) return false
   const start = out.length
   runOnKeys(node, request.command, node.leaderContext.enter(store, partition), 0, request.args, out, node.mark)
-  if (strong.isHealing) {
+  // Without a reply, it is too large for this.
+  if (strong.isHealing || out.length === start) {
     out.length = start
     return false
   }

@@ -209,11 +209,12 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
-/** Each EVALSHA gets the source of its script, so the commands may become much longer than they were in the queue. */
+/** The first EVALSHA of each script gets its source, so the commands may become much longer than they were in the queue. */
 function encodeCommands(session: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
+  const sent = new Set<string>()
   let bytes = 0
   return commands.map((queued) => {
-    const encoded = encodeForLeader(session, queued, true)
+    const encoded = encodeForLeader(session, queued, sent)
     bytes += encoded.length
     if (bytes > session.node.limits.transactionBytesMax) throw partitionError('too long')
     return encoded

@@ -15,6 +15,7 @@ import { collectionRules } from '../redis/collections/collection-rules.js'
 import { LeaderContext } from '../redis/command.js'
 import { CommandTable } from '../redis/command-table.js'
 import { ConfigParameters } from '../redis/config-parameters.js'
+import { ThreadRunner } from '../redis/large/thread-runner.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
 import type { PartitionNotes } from '../redis/partition-notes/partition-notes.js'
@@ -86,6 +87,7 @@ export class RespServer {
   readonly #out: ReplyWriter
   readonly #connections = new Map<number, RespConnection>()
   readonly #ownsRouter: boolean
+  readonly #largeRunner: ThreadRunner
   #nextId = 1
   #cancelSweeper: Cancel | undefined
 
@@ -177,7 +179,13 @@ export class RespServer {
       counted: new Map(),
       databaseUses: 1,
     }
-    router.serve({ ...commandRunner(this.#node), observer: notifications, deliver: this.#node.pubsub.deliver })
+    this.#largeRunner = new ThreadRunner(this.#node)
+    router.serve({
+      ...commandRunner(this.#node),
+      largeRunner: this.#largeRunner,
+      observer: notifications,
+      deliver: this.#node.pubsub.deliver,
+    })
     if (partitions !== undefined) this.#serveOtherNodes(partitions)
     notifications.adopt({ classes, setAt: 0 })
     this.#ownsRouter = options.router === undefined
@@ -193,6 +201,7 @@ export class RespServer {
     const { pubsub, notifications, scripts } = this.#node
     partitions.topics
       .set('scripts', (question: ScriptQuestion) => answerAboutScripts(scripts, question))
+      .set('garbage', () => this.#node.router.garbage.wake())
       .set('clients', (question: ClientsQuestion) => answerAboutClients(this.#node, question))
       .set('scan-cursor', (question: CursorQuestion) => answerAboutCursor(this.#node.cursors, question))
       .set('channels', (question: ChannelQuestion) => answerAboutChannels(pubsub.channels, question))
@@ -309,6 +318,7 @@ export class RespServer {
       for (const connection of [...this.#connections.values()]) connection.kill()
     }
     await closed.finally(router.runtime.after(drainMs, killAll, true))
+    this.#largeRunner.close()
   }
 
   /** Commands get an error with this reason, and subscribers must look for another node. `undefined`: they run again. */

@@ -202,6 +202,7 @@ async function openPartitions(
     },
     run: partitions.runHere,
     runInPlace: partitions.runInPlace,
+    largeRunner: partitions.largeRunner,
     prefetch: partitions.prefetchHere,
     tell: partitions.answer,
     stateOptions: {

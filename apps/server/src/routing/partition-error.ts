@@ -1,6 +1,9 @@
 import type { CommandOutcome } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
 
+export const tooLongMessage =
+  'the command is too large for a cluster, and nothing was written: split it. It may write at most 12 MiB of keys and values, and use about 1 GiB of collections'
+
 const answers = {
   unavailable: [
     'CASKADE_UNAVAILABLE',
@@ -10,10 +13,7 @@ const answers = {
     'CASKADE_UNCERTAIN',
     'the leader of a partition did not answer: the write may have been made, or may still be made',
   ],
-  'too long': [
-    'CASKADE_TOO_LARGE',
-    'in a cluster, a command, its answer and what it writes have at most 12 MiB each, and nothing was written: split it. If it must fetch many pages or undeclared keys, give its keys one {hash tag}',
-  ],
+  'too long': ['CASKADE_TOO_LARGE', tooLongMessage],
   refused: ['CASKADE_DISK_FULL', "the disk of the partition's leader is full: nothing was written there"],
 } as const
 

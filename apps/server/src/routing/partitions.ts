@@ -19,6 +19,7 @@ import {
   writeNothing,
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
+import type { LargeRunner } from '@caskade/cluster/internal'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
 import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
@@ -64,6 +65,7 @@ export interface Services {
   readonly run: RunCommand
   /** The same for a single one. */
   readonly runInPlace: RunInPlace
+  readonly largeRunner: LargeRunner
   readonly observer: KeyObserver
   /** Takes a batch of messages that were published at another node, and answers it. */
   readonly deliver: (batch: Uint8Array) => Uint8Array
@@ -383,6 +385,12 @@ export class Partitions {
       this.running = undefined
       this.leave(store)
     }
+  }
+
+  /** For the node. */
+  readonly largeRunner: LargeRunner = {
+    keysOf: (command) => this.#services?.largeRunner.keysOf(command),
+    begin: (job, tell) => this.#services!.largeRunner.begin(job, tell),
   }
 
   /** For the node. It takes the first argument of each Redis command as its key. If it is no key, prefetching does no harm. */

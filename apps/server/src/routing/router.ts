@@ -1,11 +1,11 @@
 import type { Level } from '@caskade/cluster'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type Runtime, realRuntime } from '@caskade/engine/internal'
-import type { BucketTable, MultiMasterBucket } from '../keyspace/bucket-table.js'
+import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { encodeMembersRead, readWithMembers } from '../keyspace/collection-read.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { Effects } from '../keyspace/effects.js'
-import { type KeyList, type KeyRange, keyName, keyProblem } from '../keyspace/keys.js'
+import { type KeyRange, keyName } from '../keyspace/keys.js'
 import { type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
 import { decodeEntries } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -20,6 +20,7 @@ import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
 import { indexesByPartition, type ListedRange, type Partitions, type Services } from './partitions.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
+import { bucketAt, refusalOf } from './request-refusal.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
@@ -94,17 +95,7 @@ export class Router {
 
   /** Why the request must not run. Every request is checked here, also each command of a script. */
   refusal(request: Request): RequestError | undefined {
-    const buckets = this.partitions?.buckets
-    const byBucket = buckets && bucketProblem(buckets, request)
-    if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
-    const { keyCount } = request
-    // A single key that moves to another database may be missing. The view checks its length when it is written.
-    const database = (keyCount > 1 && request.targetDatabase) || request.database
-    for (let i = 0; i < keyCount; i++) {
-      const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
-      if (problem !== undefined && request.isPage?.(i) !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
-    }
-    return undefined
+    return refusalOf(request, this.partitions?.buckets)
   }
 
   /** In a cluster: the partition of the request, `severalPartitions` or `atQuorum`. */
@@ -255,22 +246,6 @@ export class Router {
     this.garbage.wake()
     return this.route.clearRanges(ranges)
   }
-}
-
-const bucketAt = (buckets: BucketTable, keys: KeyList, index: number) =>
-  buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
-
-/** Only database 0 has buckets. */
-function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
-  if (request.database && request.targetDatabase !== 0) return undefined
-  let first: MultiMasterBucket | undefined
-  let hasStrongKeys = false
-  for (let i = 0; i < request.keyCount; i++) {
-    const bucket = bucketAt(buckets, request, i)
-    first ??= bucket
-    hasStrongKeys ||= bucket === undefined
-  }
-  return first && request.bucketProblem(first, hasStrongKeys)
 }
 
 const tooManyBytes = () =>

@@ -35,10 +35,12 @@ export async function runOnce(
   const { runtime } = partitions
   // A transaction runs in the partition of its token.
   const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
-  const token = Buffer.from(tagOf(partitions, home) + runtime.uniqueName())
+  const name = runtime.uniqueName()
+  let token = Buffer.from(tagOf(partitions, home) + name)
+  const tokenAt = (partition: number): Buffer => (token = Buffer.from(tagOf(partitions, partition) + name))
   const deadlineMs = runtime.nowMs() + tokenMs / 2
   try {
-    const { reply } = await partitions.transact({ keys, command, writes: true, token, hasOtherKeys: isScript })
+    const { reply } = await partitions.transact({ keys, command, writes: true, token, tokenAt, hasOtherKeys: isScript })
     return Uint8Array.from(reply)
   } catch (error) {
     if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
@@ -53,6 +55,8 @@ export async function runOnce(
         return runtime.sleep(50)
       })
     if (answer === undefined) continue
+    // It has run, and its reply was too long to keep.
+    if (answer.reply.length === 0) break
     // No reply of Redis is as short as that of a fence.
     if (answer.reply.length > 1) return Uint8Array.from(answer.reply)
     if (isScript && !isGivenUp()) return runOnce(partitions, keys, command, isGivenUp, true)

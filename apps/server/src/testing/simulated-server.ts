@@ -3,19 +3,22 @@
  * simulator (test/simulator). Not published.
  */
 import type { RunningNode, Topology } from '@caskade/cluster'
-import { ClusterHistory, type ModelStrongStore } from '@caskade/cluster/testing'
+import type { LargeRunner } from '@caskade/cluster/internal'
+import { ClusterHistory, type ModelStrongStore, replayingRunner } from '@caskade/cluster/testing'
 import { keyName } from '../keyspace/keys.js'
 import { unobserved } from '../keyspace/operations.js'
 import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/passed-command-format.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { argumentsOf, blockingMs } from '../redis/blocking/waiter.js'
 import { Waiters } from '../redis/blocking/waiters.js'
-import { type CollectionRules, collectionRules } from '../redis/collections/collection-rules.js'
+import { type CollectionRules, collectionRules, collectionsWith } from '../redis/collections/collection-rules.js'
+import { LeaderWork } from '../redis/collections/leader-work.js'
 import { LeaderContext } from '../redis/command.js'
 import { lockedKeys } from '../redis/command-request.js'
 import { findCommand } from '../redis/command-run.js'
 import { CommandTable } from '../redis/command-table.js'
 import { errorReply } from '../redis/error-replies.js'
+import { passedKeys } from '../redis/large/passed-request.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
@@ -39,6 +42,8 @@ export interface SimulatedServerOptions {
   readonly partitions: number
   readonly pageBytes: number
   readonly cacheBytes: number
+  /** A command with more pages is large. */
+  readonly leaderPages: number
   readonly random: () => number
 }
 
@@ -48,6 +53,7 @@ const commands = new CommandTable()
 export class SimulatedServer {
   readonly member: SimulatedMember
   readonly router: Router
+  largeCommands = 0
   readonly #host: ProcessHost
   readonly #partitions: Partitions
   readonly #node: RespNode
@@ -73,6 +79,7 @@ export class SimulatedServer {
       pageBytes,
       newId: () => Buffer.from(Array.from({ length: 8 }, () => 256 * random())),
       admit() {},
+      work: new LeaderWork(router, options.leaderPages),
     }
     // It has no connections, scripts, users or notifications.
     const node = {
@@ -103,16 +110,38 @@ export class SimulatedServer {
     const waiters = new Waiters(() => node, new KeyWaits(partitions))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })
     const observer = { isOn: false, observe: unobserved, flushed() {} }
-    partitions.serve({ ...commandRunner(node), observer, deliver: (batch) => batch })
+    partitions.serve({
+      ...commandRunner(node),
+      observer,
+      largeRunner: this.#largeRunner(options),
+      deliver: (batch) => batch,
+    })
+  }
+
+  /** With tiny pieces. Some runs take longer than a lock may last without an announcement. */
+  #largeRunner({ host, store, random, pageBytes }: SimulatedServerOptions): LargeRunner {
+    const { newId } = this.#node.collections
+    const collections = { ...this.#node.collections, ...collectionsWith(random, 0), pageBytes, newId, work: undefined }
+    const node = { ...this.#node, collections }
+    const { run } = commandRunner({ ...node, leaderContext: new LeaderContext(node) })
+    const sizes = { pieceBytes: 10 * pageBytes, commitBytes: 30 * pageBytes, bytesMax: 1 << 30 }
+    return replayingRunner({
+      rules: { ...sizes, newId, partitionOf: store.partitionOf.bind(store) },
+      keysOf: (command) => passedKeys(node, command),
+      run: (records, { command, partition }) => run(records, command, partition),
+      later: (action) => host.after(random() < 0.02 ? 1500 : 1, action),
+      committed: () => this.largeCommands++,
+    })
   }
 
   /** For the node's strong partitions. */
   get strong() {
     const { history, progress } = this.member
-    const { runHere: run, runInPlace, answer } = this.#partitions
+    const { runHere: run, runInPlace, largeRunner, answer } = this.#partitions
     return {
       run,
       runInPlace,
+      largeRunner,
       told: progress.told,
       tell: (question: Uint8Array) => history!.answer(question) ?? answer(question),
     }

@@ -21,6 +21,8 @@ export const timelineProtocol = 7
 export const longFrameProtocol = 7
 /** From this one on, a leader that hands a script back also refuses the commands that were sent after it. */
 export const handBackProtocol = 7
+/** From this one on, undeclared keys are fetched together, and nodes run large commands. */
+export const largeCommandProtocol = 7
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 
@@ -50,6 +52,7 @@ const mends: readonly ProtocolMend[] = [
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
   { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
+  { protocol: 7, text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.' },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

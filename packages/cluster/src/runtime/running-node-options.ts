@@ -3,6 +3,7 @@ import type { Runtime } from '@caskade/engine/internal'
 import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
 import type { PrefetchCommands, RunCommand, RunInPlace } from '../strong/commands/command.js'
+import type { LargeRunner } from '../strong/commands/large-run.js'
 import type { Address } from './address.js'
 import type { EtcdOptions } from './etcd/etcd-client.js'
 import type { StrongDiskParts } from './open-strong-disk.js'
@@ -62,6 +63,7 @@ export interface RunningNodeOptions {
   readonly run: RunCommand
   readonly prefetch?: PrefetchCommands
   readonly runInPlace?: RunInPlace
+  readonly largeRunner?: LargeRunner
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   readonly sink: RunningNodeSink

@@ -15,6 +15,7 @@ import { catalogProtocol, highestProtocol, lowestProtocol, protocolOf, timelineP
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { ReplicaStore } from '../store/replica-store.js'
+import { waking } from '../strong/commands/large-run.js'
 import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
 import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
@@ -430,6 +431,7 @@ export class RunningNode extends NodeRequests {
         run,
         runInPlace: this.#options.runInPlace,
         prefetch: this.#options.prefetch,
+        largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
         tell: (question) => history.answer(question) ?? tell?.(question) ?? new Uint8Array(),
         told: this.progress.told,
       },

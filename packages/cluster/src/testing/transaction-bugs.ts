@@ -34,7 +34,7 @@ export const transactionBugs: Record<string, StrongBug> = {
     "this.#answer(open, 'uncertain');",
     "{ this.#answer(open, 'uncertain'); this.#end(attempt, []); }",
   ),
-  'the outcome is forgotten before all partitions have it': transactions('if (isDone)', 'if (true)'),
+  'the outcome is forgotten before all partitions have it': inFile('step-sender.js')('if (isDone)', 'if (true)'),
   'keys that were read without locks are not looked at again': transactions("attempt.failure = 'busy'", ''),
   'the outcome is not written down': steps('view.putHidden(hiddenKind.outcome, id, parts)', ''),
   'nobody ends what a dead node has left': transactions('this.#endForOthers(open)', ''),

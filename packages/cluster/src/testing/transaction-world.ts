@@ -15,8 +15,10 @@ import type { Now } from '../port/now.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import type { Propose } from '../rebalance/rebalance.js'
 import { Command, type CommandOutcome } from '../strong/commands/command.js'
+import type { LargeRunner } from '../strong/commands/large-run.js'
 import type { ListedPage } from '../strong/commands/listing.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
+import { handOver, type PartitionStore } from '../strong/journal/command-view.js'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
@@ -24,6 +26,7 @@ import { Violation } from './checked-partition.js'
 import { deliver } from './deliver.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 import { PagedLists } from './paged-lists.js'
+import { replayingRunner } from './replaying-runner.js'
 
 /** The module under test: the real one, or a copy with a deliberate bug. */
 export interface TransactionModules {
@@ -56,6 +59,8 @@ const partitionCount = 4
 const partitionOf = (key: string) => key.charCodeAt(0)
 /** So long after all faults, transactions that nobody ends must have ended. */
 const lockedMaxMs = 5000
+/** A large command waits 10 s for a step that was lost, and others wait for their turn behind it. */
+const largeMaxMs = 30_000
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
 
@@ -88,11 +93,14 @@ export class TransactionWorld implements ListCluster {
   /** So much of the journals is kept. Others get snapshots. */
   readonly #keptBytes: number
 
+  /** Some commands run as large ones. */
+  readonly #hasLarge: boolean
   /** Absent: a list is one record. */
   readonly #paged: PagedLists | undefined
 
   constructor(seed: number, modules: TransactionModules, hasPages = false) {
     this.#paged = hasPages ? new PagedLists(partitionCount) : undefined
+    this.#hasLarge = seed % 3 === 0
     const random = new SeededRandom(seed)
     this.random = random
     this.#modules = modules
@@ -156,7 +164,11 @@ export class TransactionWorld implements ListCluster {
       },
       storage,
       store,
-      run: (records, command) => runListCommand(this.#paged?.over(records) ?? records, command),
+      run: (records, command) => {
+        if (this.#hasLarge && command.reduce((sum, byte) => sum + byte, 0) % 8 === 0) handOver(records)
+        return this.#runCommand(records, command)
+      },
+      largeRunner: this.#largeRunner(member),
       send: (to, type, body) => {
         const bytes = new Uint8Array(body)
         const receiver = this.#memberOf(to)
@@ -169,6 +181,24 @@ export class TransactionWorld implements ListCluster {
       // The checks find out whether anything is lost.
       event: () => {},
       now: this.clock(member),
+    })
+  }
+
+  #runCommand(records: PartitionStore, command: Uint8Array): Uint8Array {
+    return runListCommand(this.#paged?.over(records) ?? records, command)
+  }
+
+  /** It knows only the first key of a command. No collector runs here, so nothing is staged. */
+  #largeRunner({ store }: TransactionMember): LargeRunner {
+    const sizes = { pieceBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
+    return replayingRunner({
+      rules: { ...sizes, newId: () => Buffer.alloc(8), partitionOf: store.partitionOf.bind(store) },
+      keysOf: (command) => {
+        const key = bytesOf((JSON.parse(Buffer.from(command).toString()) as ListCommand).keys[0]!)
+        return [this.#paged?.keyOf(key) ?? key]
+      },
+      run: (records, { command }) => this.#runCommand(records, command),
+      later: (action) => this.after(this.random.below(this.#delayMaxMs), action),
     })
   }
 
@@ -347,7 +377,7 @@ export class TransactionWorld implements ListCluster {
   }
 
   #runUntil(isDone: () => boolean): void {
-    for (const end = this.nowMs + lockedMaxMs; this.nowMs < end && !isDone(); ) this.run(20)
+    for (const end = this.nowMs + (this.#hasLarge ? largeMaxMs : lockedMaxMs); this.nowMs < end && !isDone(); ) this.run(20)
   }
 
   #expectNoFailure(): void {

@@ -23,6 +23,7 @@ const respTotals = [
   ['authFailures', 'auth_failures', 'Wrong passwords on the Redis port.'],
   ['keyspaceHits', 'keyspace_hits', 'Reads that found their key.'],
   ['keyspaceMisses', 'keyspace_misses', 'Reads that did not find their key.'],
+  ['largeCommands', 'large_commands', 'Commands of this node that were too large for a leader, and ran in a thread.'],
   ['slowReadersCut', 'slow_readers_cut', 'Connections closed because the client did not read its replies.'],
   ['unfinishedFramesCut', 'unfinished_frames_cut', 'Connections closed because a command arrived too slowly.'],
   ['clientsEvicted', 'clients_evicted', 'Connections closed because the limit of memory for clients was reached.'],

@@ -6,7 +6,6 @@ import {
   type CollectionType,
   collectionTypeOf,
   DamagedCollection,
-  LimitError,
   type Members,
   withShortLivedPages,
 } from '@caskade/engine'
@@ -21,11 +20,6 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { indexesFrom } from './arguments.js'
 import type { CollectionRules } from './collection-rules.js'
 import type { OpenCollection } from './open-collections.js'
-
-/** In a cluster, the other nodes would take a leader for dead that works for much longer. */
-const clusterMsMax = 200
-/** A command with fewer pages is never stopped: if it is late, the process has waited for a processor. */
-const untimedPages = 4096
 
 const eventClasses: Record<CollectionType, string> = { hash: 'h', list: 'l', set: 's', zset: 'z', stream: 't' }
 
@@ -42,8 +36,6 @@ export class Call implements CollectionPlace {
   readonly rules: CollectionRules
   #hidden: CommandStore | undefined
   #isInGroup = false
-  #pages = 0
-  #startMs = 0
 
   /** `heads`: shows the database of the keys. */
   constructor(context: CommandContext, args: CommandArguments, out: ReplyWriter, heads = context.store) {
@@ -118,13 +110,13 @@ export class Call implements CollectionPlace {
     return this.rules.newId()
   }
 
-  onPage(): void {
-    if (++this.#pages % 64 !== 0 || this.context.partition === undefined) return
-    this.#startMs ||= performance.now()
-    if (this.#pages > untimedPages && performance.now() - this.#startMs > clusterMsMax)
-      throw new LimitError(
-        `The command has changed nothing: it did not end within ${clusterMsMax} ms. Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT`,
-      )
+  onPage(count = 1): void {
+    if (this.context.partition !== undefined) this.rules.work?.add(count, this.args.count)
+  }
+
+  /** Call it before work on so many members that uses no pages. */
+  expect(members: number): void {
+    if (this.context.partition !== undefined) this.rules.work?.expect(members)
   }
 
   /** A command that waits for a page must choose the same members when it runs again. */
@@ -181,6 +173,7 @@ export class Call implements CollectionPlace {
     record: BorrowedRecord | undefined,
   ): Collection {
     const { open, group } = this.rules
+    this.expect(this.args.count >> 1)
     const collection = open.take(this, type)
     try {
       collection.openKey(this, key, start, end, record)

@@ -3,6 +3,7 @@ import { defaultPageBytes } from '@caskade/engine'
 import { PageCache } from '@caskade/engine/internal'
 import { admitCollections } from '../../routing/collection-gate.js'
 import type { Router } from '../../routing/router.js'
+import { LeaderWork } from './leader-work.js'
 import { OpenCollections } from './open-collections.js'
 import { WriteGroup } from './write-group.js'
 
@@ -13,6 +14,8 @@ export interface CollectionRules {
   readonly cache: PageCache
   readonly open: OpenCollections
   readonly group: WriteGroup
+  /** Absent in the thread for large commands. */
+  readonly work: LeaderWork | undefined
   newId(): Buffer
   /** A collection is about to be created. It throws if none may be written. */
   admit(): void
@@ -20,7 +23,18 @@ export interface CollectionRules {
   noteGarbage(): void
 }
 
-export function collectionRules(random: () => number, router: Router, cacheBytes = 64 << 20): CollectionRules {
+export const collectionRules = (random: () => number, router: Router, cacheBytes = 64 << 20): CollectionRules => ({
+  ...collectionsWith(random, cacheBytes),
+  work: new LeaderWork(router),
+  admit: () => admitCollections(router),
+  noteGarbage: () => router.garbage.wake(),
+})
+
+/** The rules that need no node. */
+export function collectionsWith(
+  random: () => number,
+  cacheBytes: number,
+): Omit<CollectionRules, 'work' | 'admit' | 'noteGarbage'> {
   const cache = new PageCache(cacheBytes)
   const open = new OpenCollections(cache)
   return {
@@ -30,7 +44,5 @@ export function collectionRules(random: () => number, router: Router, cacheBytes
     open,
     group: new WriteGroup(open),
     newId: () => randomFillSync(Buffer.allocUnsafe(8)),
-    admit: () => admitCollections(router),
-    noteGarbage: () => router.garbage.wake(),
   }
 }

@@ -60,6 +60,7 @@ export function randomMembers(call: Call, open: () => Members, values?: { word: 
   const writeValue = args.count === 4 ? values!.write : undefined
   if (writeValue !== undefined && Math.abs(count) >= 2 ** 62) throw new RangeError('value is out of range')
   const members = open()
+  call.expect(Math.min(count, members.size))
   const distinct = count >= 0 || members.size === 0 ? distinctMembers(members, Math.max(0, count), random) : undefined
   const length = distinct?.length ?? -count
   out.expect(length * '$0\r\n\r\n'.length)
@@ -89,6 +90,7 @@ export function scanMembers(call: Call, open: () => Members, writeValue?: WriteV
     } else count = i + 1 < args.count && args.is(i, 'count') ? integerAt(args, i + 1) : 0
     if (count < 1) throw syntaxError()
   }
+  call.expect(Math.min(count, members.size))
   const scanned = members.scan(Number(BigInt.asUintN(32, BigInt(cursor))), count)
   const found = scanned.entries.filter(({ key }) => glob?.matches(key) !== false)
   out.array(2)

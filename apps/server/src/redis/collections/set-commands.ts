@@ -59,6 +59,7 @@ function spop(call: Call): void {
   const tree = set.trees[0]!
   const { cursor } = tree
   const count = Math.min(wanted ?? 1, size)
+  call.expect(count)
   if (wanted !== undefined) out.set(count)
   else if (count === 0) out.none()
   if (count === size) {

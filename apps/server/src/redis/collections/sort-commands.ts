@@ -66,6 +66,7 @@ function elementsOf(call: Call): { type: CollectionType; elements: Buffer[] } {
   const type = found === 'set' || found === 'zset' ? found : 'list'
   const collection = call.of(call.args.view(1), type, record)
   const tree = collection.trees[0]!
+  call.expect(tree.count)
   if (type === 'list') return { type, elements: Array.from(tree.fromRank(0), ({ value }) => value) }
   if (type === 'set') return { type, elements: Array.from(new Members(tree).entries(), ({ key }) => key) }
   return { type, elements: Array.from(new SortedMembers(collection).range(0, tree.count), ({ member }) => member) }

@@ -8,7 +8,7 @@ import type { Scripts } from './scripts.js'
 
 /*
  * Nodes tell each other of new scripts, and one that has missed a script asks the others: first the node of the client, then the
- * leader. With protocol 5, and in an EXEC, the leader gets the source with each command instead.
+ * leader. With protocol 5 the leader gets the source with each command instead, and in an EXEC with the first one.
  */
 
 /** What one node asks the others. Sources are in base64. */
@@ -33,7 +33,7 @@ export function answerAboutScripts(scripts: Scripts, question: ScriptQuestion): 
     case 'flush':
       return scripts.flush()
     case 'kill':
-      return scripts.time.kill()
+      return scripts.kill()
   }
 }
 
@@ -107,12 +107,13 @@ function remember(node: RespNode, source: string): void {
 export function encodeForLeader(
   { node, protocol, user }: Session,
   { command, args, database }: QueuedCommand,
-  isInExec = false,
+  sentInExec?: Set<string>,
 ): Buffer {
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   const { topology } = node.partitions!.node
   // In an EXEC, a NOSCRIPT after SCRIPT FLUSH would leave the other commands done.
-  const takesSha = command.script.bySha && !isInExec && topology !== undefined && protocolOf(topology) >= 6
+  const takesSha = command.script.bySha && sentInExec?.has(shaOf(args)) !== false && topology !== undefined && protocolOf(topology) >= 6
+  if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const passed = takesSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, passed)
   const named = passed.own()

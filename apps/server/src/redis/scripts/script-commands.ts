@@ -100,7 +100,7 @@ function flush({ node }: Session, args: CommandArguments): Done {
 }
 
 function kill({ node }: Session): Done {
-  const here = node.scripts.time.kill()
+  const here = node.scripts.kill()
   const replyWith = (answers: boolean[]) => (out: ReplyWriter) =>
     here || answers.includes(true) ? out.ok() : out.error('NOTBUSY No scripts in execution right now.')
   return { reply: replyWith([]), others: askOthers<boolean>(node, { to: 'kill' }).then(replyWith) }

@@ -11,6 +11,8 @@ export interface ScriptTimeOptions {
   readonly afterTurn: (callback: () => void) => void
   readonly firstAttemptMs: () => number
   readonly limitMs: () => number
+  /** A script has reached the limit. Returns what to throw if it can have more time elsewhere. */
+  readonly handOver?: () => Error | undefined
 }
 
 /** A command whose script has not ended in the time that it had. */
@@ -44,6 +46,7 @@ const stallShareMax = 1 / 10
 const execShareMin = 1 / 4
 /** So often an attempt gets back the time in which the process has waited for a processor. */
 const extensionsMax = 2
+export const killedMessage = 'Script killed by user with SCRIPT KILL...'
 const timeIsOver = Symbol('the time of the attempt is over')
 
 /**
@@ -168,7 +171,7 @@ export class ScriptTime {
     unfinished.seenAt = now
     if (!isKilled && !wasLast && now < this.#pauseEndsAt) throw postponed
     this.#unfinished.delete(hash)
-    if (isKilled) throw new RangeError('Script killed by user with SCRIPT KILL...')
+    if (isKilled) throw new RangeError(killedMessage)
     if (wasLast) throw this.#tooLong()
     return hadMs
   }
@@ -217,8 +220,11 @@ export class ScriptTime {
     this.#compilingMs = 0
   }
 
-  #tooLong(): ScriptLimitError {
-    return new ScriptLimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
+  #tooLong(): Error {
+    return (
+      this.#options.handOver?.() ??
+      new ScriptLimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
+    )
   }
 
   /** Ends all scripts that wait for another attempt. False: there are none. */

@@ -30,6 +30,8 @@ export class Scripts {
   readonly sample: KeySample | undefined
   /** Set it before a command that runs a script. */
   caller: User | undefined
+  /** While a script runs as a large command. */
+  killLarge: (() => void) | undefined
   readonly #node: () => RespNode
   readonly #storeClock: StoreClock
   /** Made when a script needs it. */
@@ -49,6 +51,11 @@ export class Scripts {
       afterTurn: (task) => node().router.runtime.soon(task),
       firstAttemptMs: () => node().limits.scriptAttemptMs,
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
+      handOver() {
+        const { limits, router, partitions, collections } = node()
+        const hasMoreTime = partitions?.running !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
+        return hasMoreTime && collections.work!.mayHandOver ? collections.work!.handOver() : undefined
+      },
     })
   }
 
@@ -72,6 +79,13 @@ export class Scripts {
     if (known === undefined) this.#use((interpreter) => this.time.runOnce(() => interpreter.compile(script)))
     this.cache.add(script, isLoaded)
     return script
+  }
+
+  /** SCRIPT KILL. False: no script takes long. */
+  kill(): boolean {
+    const { killLarge } = this
+    killLarge?.()
+    return this.time.kill() || killLarge !== undefined
   }
 
   flush(): void {

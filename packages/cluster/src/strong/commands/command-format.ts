@@ -20,6 +20,8 @@ export const strongType = {
   /** Of a listing: page-format.ts. */
   pageRequest: messageTypeBase.strong + 6,
   pageAnswer: messageTypeBase.strong + 7,
+  /** `writeWorking`. */
+  working: messageTypeBase.strong + 8,
 } as const
 
 /** A longer command or reply fits into no message. */
@@ -53,8 +55,9 @@ export class PassedCommand {
  * - `refused`: it has written nothing, because the disk of the leader is full.
  * - `too long`: it has no effect, because its reply or its writes have more than 12 MiB.
  * - `locked`: it has not run, because a transaction has locked a key for too long.
+ * - `large`: as `elsewhere`, but its node must run it as a large command.
  */
-const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked'] as const
+const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked', 'large'] as const
 export type CommandStatus = (typeof statuses)[number]
 
 /** What became of a command that was passed on. */

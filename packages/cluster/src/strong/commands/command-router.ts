@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { ByteRange } from '../../wire/byte-range.js'
+import { ByteRange, sliceOf } from '../../wire/byte-range.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
@@ -32,6 +32,7 @@ import {
   writeCommand,
 } from './command-format.js'
 import { type GuestHost, Guests } from './guests.js'
+import type { LargeCommand } from './large-attempt.js'
 import { SentCommands } from './sent-commands.js'
 import type { StallWatch } from './stall-watch.js'
 
@@ -48,6 +49,8 @@ class Route {
   isRefused = false
   /** Not before this time. */
   retryAtMs = 0
+  /** One of those that wait may be large. */
+  hasLarge = false
   /** It is among those with commands that wait. */
   isListed = false
 
@@ -76,6 +79,7 @@ const noReply = new ByteRange()
 const nobody: Asker = { answered: () => {} }
 
 const isLong = ({ start, end }: Command) => end - start > passedBytesMax
+const clientInPartition = ({ client, partition }: Command): string => `${client} ${partition}`
 
 /**
  * Brings commands to the leaders of their partitions, and the answers back. Commands for one partition run in the order of
@@ -87,6 +91,9 @@ export class CommandRouter implements GuestHost {
   prefetch: PrefetchCommands | undefined
   runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
+  hasLargeCommands = false
+  /** It must answer in a later turn. */
+  submitLarge: ((command: LargeCommand) => void) | undefined
   /** See `runStep`. */
   unlockBytes: number | undefined
   readonly #self: MemberNumber
@@ -110,8 +117,8 @@ export class CommandRouter implements GuestHost {
   #expiredAtMs = Number.NEGATIVE_INFINITY
   /** See `Command.isSpare`. */
   readonly #spares: Command[] = []
-  /** By client. */
-  readonly #heldBack = new Map<number, HeldBack>()
+  /** By `clientInPartition`. */
+  readonly #heldBack = new Map<string, HeldBack>()
   /** Whose asker is being answered. */
   #answering: Command | undefined
   readonly #commands = new Map<MemberNumber, ByteWriter>()
@@ -198,6 +205,7 @@ export class CommandRouter implements GuestHost {
   ): Command {
     const command = this.#spares.pop() ?? new Command(nobody, 0, 0, nothing, false, Number.POSITIVE_INFINITY)
     command.isSpare = true
+    command.isLarge = false
     command.asker = asker
     command.place = place
     command.partition = partition
@@ -225,7 +233,7 @@ export class CommandRouter implements GuestHost {
   #isNext(partition: number): boolean {
     if (this.#isFree[partition] !== true)
       this.#noteFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
-    return this.#isFree[partition] === true && !this.#guests.holdsIn(partition)
+    return this.#isFree[partition] === true && !this.#guests.holdsIn(partition) && !this.#holdsBackIn(partition)
   }
 
   #noteFree(partition: number, isFree: boolean): void {
@@ -249,12 +257,19 @@ export class CommandRouter implements GuestHost {
   endHere(asker: Asker, place: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     const { view, isHealing } = this.#strong
     const mustWait = view.blocked !== undefined || isHealing
-    if (mustWait || view.isTooLong) {
+    const { isTooLong } = view
+    if (mustWait || isTooLong) {
       this.#strong.abort()
-      return mustWait ? 'submit' : 'too long'
+      if (mustWait || !this.hasLargeCommands) return mustWait ? 'submit' : 'too long'
     }
     const run = this.#commandOf(asker, place, view.partition, command, writes, timeoutMs)
     run.id = ++this.#lastId
+    if (isTooLong) {
+      this.#bytes += run.memory
+      this.#waitAgain(this.#routeOf(run), run)
+      this.#noteLarge(run)
+      return 'ran'
+    }
     run.effect = view.effect
     if (!this.#guests.end(run, 0)) return 'refused'
     this.#bytes += run.memory
@@ -306,18 +321,21 @@ export class CommandRouter implements GuestHost {
     this.#refuse(this.#routeOf(command))
   }
 
+  isRefused(command: Command): boolean {
+    return this.#routeOf(command).isRefused
+  }
+
   /**
    * Call it in `Asker.answered` for a command that was handed back. The later commands of its client for its partition wait until
-   * the result is called, and then get that time back. A client has one such command at a time.
+   * the result is called, and then get that time back.
    */
-  holdBack(): () => void {
-    const after = this.#answering!
+  holdBack(after: Command = this.#answering!): () => void {
     const held: HeldBack = { after, waiting: [] }
     after.isSpare = false
     const sinceMs = this.now.monotonicMs
-    this.#heldBack.set(after.client, held)
+    if (after.client !== 0) this.#heldBack.set(clientInPartition(after), held)
     return () => {
-      this.#heldBack.delete(after.client)
+      this.#heldBack.delete(clientInPartition(after))
       for (const command of held.waiting) {
         command.deadlineMs += this.now.monotonicMs - sinceMs
         this.#waitAgain(this.#routeOf(command), command)
@@ -327,10 +345,57 @@ export class CommandRouter implements GuestHost {
 
   /** Keeps the command if it must wait so. */
   #holdsBack(command: Command): boolean {
-    const held = this.#heldBack.get(command.client)
-    if (held === undefined || held.after.partition !== command.partition || command.id < held.after.id) return false
+    const held = this.#heldBack.get(clientInPartition(command))
+    if (held === undefined || command.id < held.after.id) return false
     held.waiting.push(command)
     return true
+  }
+
+  #holdsBackIn(partition: number): boolean {
+    if (this.#heldBack.size === 0) return false
+    for (const { after } of this.#heldBack.values()) if (after.partition === partition) return true
+    return false
+  }
+
+  // Large commands
+
+  /** For one that waits. */
+  #noteLarge(command: Command): void {
+    const route = this.#routeOf(command)
+    command.isLarge = route.hasLarge = true
+    this.#refuse(route)
+  }
+
+  /** Rule 17, when none of the route is under way. One that is behind another command of its client is sent again with that. */
+  #beginLarge(route: Route): void {
+    const clients = new Set<number>()
+    route.hasLarge = false
+    route.waiting = route.waiting.filter((command) => {
+      const begins = command.isLarge && !clients.has(command.client) && !this.#heldBack.has(clientInPartition(command))
+      if (command.client !== 0) clients.add(command.client)
+      command.isLarge = false
+      if (begins) this.#runLarge(command)
+      return !begins
+    })
+  }
+
+  #runLarge(command: Command): void {
+    const { partition: home, writes } = command
+    const release = this.holdBack(command)
+    const answered: LargeCommand['answered'] = (outcome, bytes, version) => {
+      const reply = new ByteRange()
+      reply.set(bytes)
+      release()
+      this.#reply(command, outcome, reply, version)
+    }
+    this.submitLarge!({ command: sliceOf(command), home, isSpanning: false, writes, keys: [], answered })
+  }
+
+  /** Rule 16: the commands for these partitions get more time. */
+  extend(partitions: ReadonlySet<number>, ms: number): void {
+    this.#guests.extend(partitions, ms)
+    for (const command of [...this.#sent.all(), ...this.#waiting.flatMap(({ waiting }) => waiting)])
+      if (partitions.has(command.partition)) command.deadlineMs += ms
   }
 
   // Answers
@@ -355,12 +420,13 @@ export class CommandRouter implements GuestHost {
       this.#reply(command, 'unavailable')
       return
     }
-    if (status !== 'elsewhere') {
+    if (status !== 'elsewhere' && status !== 'large') {
       this.#reply(command, status, reply, version)
       return
     }
     this.#waitAgain(route, command)
-    this.#refuse(route)
+    if (status === 'large') this.#noteLarge(command)
+    else this.#refuse(route)
   }
 
   #routeOf(command: Command): Route {
@@ -442,6 +508,7 @@ export class CommandRouter implements GuestHost {
     // Sending may add routes.
     for (let i = 0; i < routes.length; i++) {
       const route = routes[i]!
+      if (route.hasLarge && route.sent === 0) this.#beginLarge(route)
       if (this.#heldBack.size > 0) route.waiting = route.waiting.filter((command) => !this.#holdsBack(command))
       if (route.waiting.length > 0 && now.monotonicMs >= route.retryAtMs) this.#send(route)
       route.isListed = route.waiting.length > 0
@@ -496,26 +563,29 @@ export class CommandRouter implements GuestHost {
     route.waiting = [...route.waiting, ...waiting.slice(ran)].sort((a, b) => a.id - b.id)
   }
 
-  /** How many of the waiting commands fit into the message of this turn. Those that fit into none end here. */
+  /** How many of the waiting commands fit into the message of this turn. Those that fit into none are large, or end here. */
   #fitting(leader: MemberNumber, route: Route): number {
     if (this.now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
-    if (route.waiting.some(isLong)) {
+    if ((route.isStep || !this.hasLargeCommands) && route.waiting.some(isLong)) {
       const long = route.waiting.filter(isLong)
       route.waiting = route.waiting.filter((command) => !isLong(command))
       for (const command of long) this.#reply(command, 'too long')
     }
     let bytes = writerOf(this.#commands, leader).length
     let count = 0
-    for (; count < route.waiting.length && bytes < bodyBytes; count++)
+    for (; count < route.waiting.length && bytes < bodyBytes && !isLong(route.waiting[count]!); count++)
       bytes += route.waiting[count]!.end - route.waiting[count]!.start
-    this.#hasMore ||= count < route.waiting.length
+    if (count < route.waiting.length) {
+      this.#hasMore = true
+      if (count === 0 && isLong(route.waiting[0]!)) this.#noteLarge(route.waiting[0]!)
+    }
     return count
   }
 
   /** `StrongNode` answers the commands that run here in time. */
   #expire(): void {
     const isLate = ({ deadlineMs }: Command) => deadlineMs <= this.now.monotonicMs
-    for (const route of [...this.#waiting, ...this.#heldBack.values()]) {
+    for (const route of [...this.#waiting]) {
       if (!route.waiting.some(isLate)) continue
       const late = route.waiting.filter(isLate)
       route.waiting = route.waiting.filter((command) => !isLate(command))

@@ -33,8 +33,8 @@ export type PrefetchCommands = (
  * - `unavailable`: the command has not run, because the partition had no leader until the deadline, or there was no room
  *   for it, here or at the leader, or because a transaction has locked a key for too long.
  * - `uncertain`: it may have run, or may still run.
- * - `too long`: it has no effect, because it would write more than 12 MiB. Or another node leads, and the command or its reply
- *   has more than 12 MiB. Or a transaction reads so much in another partition.
+ * - `too long`: it has no effect, because it is beyond the limits of a large command. Without those: it would write more than 12 MiB,
+ *   or it, its reply or what it reads in other partitions would take a message of more than 12 MiB.
  * - `refused`: it has written nothing, because the disk of the leader is full.
  */
 export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
@@ -89,6 +89,8 @@ export class Command implements EncodedCommand {
   readonly isStep: boolean
   /** The router has made it, and uses it for another command after the answer. */
   isSpare = false
+  /** It waits to be run as a large command. */
+  isLarge = false
   /** See `afterCommit`. Only if it has run where it was parsed. */
   effect: (() => void) | undefined
 

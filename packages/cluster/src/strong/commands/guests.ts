@@ -27,10 +27,13 @@ export interface GuestHost {
   readonly prefetch: PrefetchCommands | undefined
   readonly runInPlace: RunInPlace | undefined
   readonly unlockBytes: number | undefined
-  /** These three are for commands of this node. */
+  /** All nodes can run large commands. */
+  readonly hasLargeCommands: boolean
+  /** These are for commands of this node. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
   answeredHere(run: Command, status: StrongAnswer): void
   refuseAfter(command: Command): void
+  isRefused(command: Command): boolean
 }
 
 /** A command that waits for the disk is tried again after so long. */
@@ -170,7 +173,7 @@ export class Guests {
     // An entry with longer writes would fit into no message to the other owners. Steps look at that themselves.
     if (hasLongReply || (!isStep && store.isTooLong)) {
       this.#strong.abort()
-      this.#tell(guest, 'too long')
+      this.#tooLong(store, guest)
       return
     }
     if (!store.isUnfinished) guest.body.set(nothing)
@@ -181,6 +184,13 @@ export class Guests {
     guest.keepReply()
     guest.effect = store.effect
     if (!this.end(guest, reply.length)) this.#tell(guest, 'refused')
+  }
+
+  #tooLong(store: CommandView, guest: Guest): void {
+    if (guest.isStep || !this.#host.hasLargeCommands) return void this.#tell(guest, 'too long')
+    store.isHandedBack = true
+    this.#refuseLater(guest)
+    this.#finish(guest, 'large')
   }
 
   /** Sets its reply. False: the store could not be read. */
@@ -328,6 +338,22 @@ export class Guests {
     return guests
   }
 
+  /** After a refusal, its node sends nothing for the partition until it has all answers. A lock may last too long for that. */
+  #holdsUpRoute(guest: Guest): boolean {
+    const { command, from } = guest
+    return command === undefined ? this.#refusedOf(from).has(routeNumber(guest)) : this.#host.isRefused(command)
+  }
+
+  /** See `CommandRouter.extend`. */
+  extend(partitions: ReadonlySet<number>, ms: number): void {
+    for (const [partition, guests] of this.#held)
+      for (const guest of partitions.has(partition) ? guests : []) {
+        guest.deadlineMs += ms
+        guest.heldUntilMs += ms
+        if (guest.command !== undefined) guest.command.deadlineMs += ms
+      }
+  }
+
   /** A transaction may have ended. Those that have waited for it run before later commands. */
   #runHeld(partition: number): void {
     let store: CommandView | undefined
@@ -336,6 +362,7 @@ export class Guests {
       store ??= this.begin(partition)
       if (store === undefined || handedBack.some(({ from, client }) => from === guest.from && client === guest.client))
         this.#tell(guest, 'elsewhere')
+      else if (this.#holdsUpRoute(guest)) this.#tell(guest, 'elsewhere')
       else if (guest.heldUntilMs <= this.#host.now.monotonicMs) this.#tell(guest, 'locked')
       else if (guest.lock !== undefined && store.isOpen(guest.lock)) this.#hold(guest)
       else {

@@ -1,8 +1,18 @@
-import { type BorrowedRecord, type Entry, isPageKey, type RecordLoader, type WriteOptions } from '@caskade/engine'
+import {
+  type BorrowedRecord,
+  collectionTypeOf,
+  decodeHead,
+  type Entry,
+  isPageKey,
+  type RecordLoader,
+  type WriteOptions,
+} from '@caskade/engine'
 import { type CommandView, entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
 import type { LentKeys, PartWrites } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
+import { collectionOfHead } from './fetched-records.js'
+import { WantedKeys } from './wanted-keys.js'
 
 interface LentKey {
   readonly key: Uint8Array
@@ -15,23 +25,30 @@ interface LentKey {
 
 const builder = new WriteListBuilder()
 
+const membersOf = (record: BorrowedRecord | undefined): number =>
+  record === undefined || collectionTypeOf(record.tag) === undefined
+    ? 0
+    : (decodeHead(record.bytes, record.valueStart, record.valueEnd).trees[0]?.count ?? 0)
+
 /**
  * What the commands of a transaction see: the records of one partition, and keys that others have lent. Writes to lent
  * keys are collected. The versions that they return are those that the records will have only if history is on.
  */
 export class SpanningStore implements PartitionStore {
   readonly isSpanning = true
-  /** The first key that was missing. */
-  wanted: Uint8Array | undefined
+  readonly wanted: WantedKeys
   readonly #home: CommandView
   /** The home has lent keys too. Then all its keys count as those of another partition. */
   readonly #hasHomeLent: boolean
+  /** The keys of the home that the commands have read, unless it has lent them. */
+  readonly #readAtHome: string[] = []
   readonly #lent = new Map<string, LentKey>()
   /** What each write to a lent key has replaced. */
   readonly #replaced: [name: string, lent: LentKey | undefined][] = []
 
   constructor(home: CommandView, lent: readonly LentKeys[]) {
     this.#home = home
+    this.wanted = new WantedKeys(lent.reduce((sum, { keys }) => sum + keys.length, 0))
     this.#hasHomeLent = lent.some(({ partition }) => partition === home.partition)
     for (const { partition, keys, records } of lent) {
       for (const { key, isRead } of keys)
@@ -73,6 +90,25 @@ export class SpanningStore implements PartitionStore {
     this.#home.postpone()
   }
 
+  handOver(): void {
+    this.#home.handOver()
+  }
+
+  /** Among the home and the partitions of wanted pages, that of the collection with the most members. */
+  get bestHome(): number {
+    const home = this.#home
+    const pages = this.wanted.keys.filter(isPageKey)
+    if (pages.length === 0) return home.partition
+    const candidates = new Set([home.partition, ...pages.map((key) => home.partitionOf(key, 0, key.length))])
+    let best = { partition: home.partition, members: 0 }
+    for (const name of new Set(this.#readAtHome))
+      best.members = Math.max(best.members, membersOf(home.borrow(Buffer.from(name, 'latin1'), 0, name.length)))
+    for (const { partition, record } of this.#lent.values())
+      if (candidates.has(partition) && membersOf(record) > best.members)
+        best = { partition, members: membersOf(record) }
+    return best.partition
+  }
+
   /** What was written to lent keys, by partition. `stamp`: the version of the records; 0: their partitions choose it. */
   parts(stamp: number): PartWrites[] {
     const parts: PartWrites[] = []
@@ -96,14 +132,27 @@ export class SpanningStore implements PartitionStore {
     const partition = this.#home.partitionOf(source, start, end)
     if (partition === this.#home.partition && !this.#hasHomeLent) return undefined
     const key = Buffer.from(name, 'latin1')
-    if (isWrite && isPageKey(key)) return { key, partition, isRead: true, record: undefined, isWritten: false }
-    this.wanted ??= key
-    throw notLent
+    const missed = { key, partition, isRead: true, record: undefined, isWritten: false }
+    if (isPageKey(key)) {
+      if (isWrite) return missed
+      if (partition === this.#home.partition) return undefined
+      this.wanted.add(name)
+      throw notLent
+    }
+    // Rule 14: the run goes on with a guess, to find the other keys.
+    this.wanted.add(name)
+    const record = isWrite ? undefined : this.#home.guess(source, start, end)
+    return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const lent = this.#find(keyText(source, start, end), source, start, end, false)
-    if (lent === undefined) return this.#home.borrow(source, start, end)
+    const name = keyText(source, start, end)
+    const lent = this.#find(name, source, start, end, false)
+    if (lent === undefined) {
+      const own = this.#home.borrow(source, start, end)
+      if (own !== undefined && collectionTypeOf(own.tag) !== undefined) this.#readAtHome.push(name)
+      return own
+    }
     const { record, isRead, isWritten } = lent
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
     // Whether a record that was lent has expired was judged by the clock of its partition.

@@ -6,7 +6,7 @@ import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import type { Now } from '../../port/now.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
-import { protocolOf } from '../../port/protocol.js'
+import { largeCommandProtocol, protocolOf } from '../../port/protocol.js'
 import { isOwnerIn, type Row } from '../../port/row.js'
 import { presentMembers, type Topology } from '../../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../../rebalance/cluster-overview.js'
@@ -32,6 +32,7 @@ import { readStrong, writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
 import type { StrongConfig } from '../journal/strong-parts.js'
+import { readWorking, type WorkingAttempt, writeWorking } from '../journal/transaction-format.js'
 import type {
   Asker,
   Command,
@@ -44,6 +45,7 @@ import type {
 import { readStep, strongType, writeStep } from './command-format.js'
 import { CommandRouter } from './command-router.js'
 import { HistoryReader } from './history-reader.js'
+import type { LargeRunner } from './large-run.js'
 import { type ListedPage, Listing } from './listing.js'
 import {
   type PageAnswer,
@@ -67,6 +69,8 @@ export interface StrongOptions {
   readonly run: RunCommand
   readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
+  /** Absent: large commands are refused. */
+  readonly largeRunner?: LargeRunner | undefined
   /** Answers a question of `ask`. Absent: the answer is empty. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
@@ -241,7 +245,17 @@ export class StrongPartitions implements ColdReceiver {
     this.#router.unlockBytes = config.messageBytes
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
-    this.#transactions = new Transactions(self, boot, this.#router, this.#node, count, partitionOf, now)
+    this.#transactions = new Transactions({
+      self,
+      boot,
+      router: this.#router,
+      strong: this.#node,
+      partitions: count,
+      partitionOf,
+      runner: options.largeRunner,
+      announce: (attempt) => this.#announce(attempt),
+      now,
+    })
     this.#stalls = new StallWatch(count, {
       awaited: () => [...this.#router.awaited, ...this.#transactions.awaited],
       progress: (partition) => this.#node.progress(partition),
@@ -272,6 +286,11 @@ export class StrongPartitions implements ColdReceiver {
     this.adopt(options.topology, now)
   }
 
+  #announce(attempt: WorkingAttempt): void {
+    const body = this.#written((writer) => writeWorking(writer, attempt))
+    for (const [member, id] of this.#ids) if (member !== this.self) this.#options.send(id, strongType.working, body)
+  }
+
   #askPage(from: MemberNumber, request: PageRequest, now: Now): void {
     const reader = request.range.history === undefined ? this.#pages : this.#history
     reader.ask(from, request, now)
@@ -286,7 +305,8 @@ export class StrongPartitions implements ColdReceiver {
     if (protocolOf(topology) >= 6) this.#node.beginBlocks()
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
-    this.#transactions.hasOneTime = topology.catalog?.value.history !== undefined
+    this.#router.hasLargeCommands = protocolOf(topology) >= largeCommandProtocol
+    this.#transactions.steps.hasOneTime = topology.catalog?.value.history !== undefined
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY
@@ -478,6 +498,7 @@ export class StrongPartitions implements ColdReceiver {
     else if (type === strongType.answers) this.#router.onAnswers(member, reader, now)
     else if (type === strongType.pageRequest) this.#askPage(member, readPageRequest(reader), now)
     else if (type === strongType.pageAnswer) this.#listing.answered(readPageAnswer(reader))
+    else if (type === strongType.working) this.#transactions.long.heard(readWorking(reader), now.monotonicMs)
     else if (type === strongType.rows) {
       while (reader.remaining > 0) {
         const step = readStep(reader)

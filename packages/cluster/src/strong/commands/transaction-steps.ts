@@ -5,18 +5,21 @@ import { defaultStrongConfig } from '../journal/strong-parts.js'
 import {
   type LockedKey,
   lockedKeys,
+  type PartWrites,
   readParts,
   readStep,
   type Step,
+  writeFetched,
   writeFound,
   writeLock,
   writeParts,
   writeRan,
   writeResult,
   writeTime,
+  writeWanted,
 } from '../journal/transaction-format.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
-import type { RunCommand } from './command.js'
+import { bodyBytes, nothing, type RunCommand } from './command.js'
 import { passedBytesMax } from './command-format.js'
 import { firstPagesMax, pagesNear, pagesWith } from './lent-pages.js'
 import { SpanningStore } from './spanning-store.js'
@@ -44,9 +47,11 @@ export function runStep(
   const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blocked !== undefined
-  if (isBlocked && ('waits' in step ? step.waits : step.kind === 'read')) return result
+  // Waiting for the disk, or for a later turn, cannot close a circle.
+  const waits = view.blocked?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
+  if (isBlocked && waits) return result
   // The end of a transaction cannot be refused.
-  const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run')
+  const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run' || step.kind === 'commit')
   if (!isBlocked && !isTooLong) return result
   view.clear()
   view.blocked = undefined
@@ -58,7 +63,11 @@ function runAny(view: CommandView, step: Step, partition: number, run: RunComman
   if (step.kind === 'lock') return lock(view, step)
   if (step.kind === 'read') return read(view, step)
   if (step.kind === 'pages') return pages(view, step)
-  if (step.kind === 'run') return runAtHome(view, step, partition, run)
+  if (step.kind === 'run') return earlierEnd(view, step) ?? runAtHome(view, step, partition, run)
+  if (step.kind === 'commit') return earlierEnd(view, step) ?? commit(view, step)
+  if ('locked' in step && view.lockedBy(step.id) < step.locked) return over(view)
+  if (step.kind === 'fetch') return fetchRecords(view, step)
+  if (step.kind === 'stage') for (const write of writesIn(step.writes)) apply(view, write)
   if (step.kind === 'unlock') unlock(view, step, unlockBytes)
   else if (step.kind === 'reset') view.reset()
   else if (step.kind === 'ask') return ask(view, step)
@@ -109,6 +118,23 @@ function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Arra
   return builder.length > passedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
 }
 
+/** Rules 13 and 18. */
+function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array {
+  view.ignoreLocks()
+  builder.clear()
+  const { loader } = view
+  if (loader !== undefined && keys.filter((key) => loader.load(key, 0, key.length)).length > 0) return nothing
+  let count = 0
+  for (; count < keys.length; count++) {
+    const key = keys[count]!
+    const record = view.borrow(key, 0, key.length)
+    if (record === undefined) continue
+    if (count > 0 && builder.length + record.valueEnd - record.valueStart > 2 * bodyBytes) break
+    lend(key, record)
+  }
+  return writeResult('done', writeFetched(count, builder.bytes.subarray(0, builder.length)))
+}
+
 /** Rule 12. */
 function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   const versions: number[] = []
@@ -117,7 +143,7 @@ function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
 }
 
 /** Rule 1. */
-function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): Uint8Array {
+function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
   const records = recordsOf(view, keys)
   if (records === undefined) return writeResult('too long')
   const hasEntries = view.hasIndexes && view.blocked === undefined
@@ -126,27 +152,57 @@ function lock(view: CommandView, { id, home, limitMs, keys }: StepOf<'lock'>): U
   const known = view.getHidden(hiddenKind.lock, id)
   const before =
     known === undefined ? [] : lockedKeys(known, 0, known.length).map((name) => Buffer.from(name, 'latin1'))
-  view.putHidden(hiddenKind.lock, id, writeLock({ home, limitMs, keys: [...before, ...keys.map(({ key }) => key)] }))
+  view.putHidden(
+    hiddenKind.lock,
+    id,
+    writeLock({ home, limitMs, isEarly, keys: [...before, ...keys.map(({ key }) => key)] }),
+  )
   return writeResult('done', records)
 }
 
-function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, run: RunCommand): Uint8Array {
-  const { id, limitMs, token, lent, command, after } = step
+const over = (view: CommandView): Uint8Array => writeResult('over', writeTime(view.nowMs))
+
+/** The result if the attempt must not be committed. */
+function earlierEnd(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
+  const { id, limitMs, token, after } = step
   // Its node does not know of the history yet.
-  if (after === undefined && lent.length > 0 && view.hasHistory) return writeResult('busy')
+  if (after === undefined && (step.kind === 'commit' || step.lent.length > 0) && view.hasHistory)
+    return writeResult('busy')
   if (after !== undefined) view.follow(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
   if (known !== undefined) return writeResult('done', writeRan(writeParts([]), known))
   // Rule 4.
-  if (view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined)
-    return writeResult('over', writeTime(view.nowMs))
-  const store = new SpanningStore(view, lent)
-  const reply = replyIn(store, () => run(store, command, partition))
-  if (reply === undefined) {
-    view.clear()
-    return writeResult('wants', store.wanted)
+  return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? over(view) : undefined
+}
+
+function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, run: RunCommand): Uint8Array {
+  const store = new SpanningStore(view, step.lent)
+  const reply = replyIn(store, () => run(store, step.command, partition))
+  if (reply !== undefined) return decide(view, step, store.parts(step.after === undefined ? 0 : view.version), reply)
+  view.clear()
+  const { keys } = store.wanted
+  return step.takesMany
+    ? writeResult('wants many', writeWanted({ bestHome: store.bestHome, keys }))
+    : writeResult('wants', keys[0])
+}
+
+/** Rule 20. */
+function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
+  const stamped = ({ partition, writes }: PartWrites): PartWrites => {
+    builder.clear()
+    builder.addEntry(writes, view.version)
+    return { partition, writes: builder.copy() }
   }
-  const others = store.parts(after === undefined ? 0 : view.version)
+  return decide(view, step, step.after === undefined ? step.parts : step.parts.map(stamped), step.reply)
+}
+
+/** Rule 2. The node of a `commit` has the reply already. */
+function decide(
+  view: CommandView,
+  { kind, id, token }: StepOf<'run' | 'commit'>,
+  others: readonly PartWrites[],
+  reply: Uint8Array,
+): Uint8Array {
   if (view.hasIndexes && others.some(({ writes }) => hasManyEntries(view, putsIn(writes)))) {
     view.clear()
     return writeResult('too long')
@@ -156,14 +212,14 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   if (token.length > 0 && (view.hasWritten || parts.length > 0))
     view.putHidden(hiddenKind.token, token, reply, view.nowMs + tokenMs)
   if (parts.length > 0) view.putHidden(hiddenKind.outcome, id, parts)
-  return writeResult('done', writeRan(parts, reply))
+  return writeResult('done', writeRan(parts, kind === 'run' ? reply : nothing))
 }
 
 /** `undefined`: the command has needed a record that was not lent. */
 function replyIn(store: SpanningStore, run: () => Uint8Array): Uint8Array | undefined {
   try {
     const reply = run()
-    return store.wanted === undefined ? reply : undefined
+    return store.wanted.size === 0 ? reply : undefined
   } catch (error) {
     if (error === notLent) return undefined
     throw error

@@ -6,23 +6,29 @@ import { keyText } from '../journal/pending-writes.js'
 import type { OpenTransaction, StrongNode } from '../journal/strong-node.js'
 import {
   type AttemptId,
-  attemptId,
   type LentKeys,
   type LockedKey,
   type PartWrites,
+  readFetched,
   readFound,
   readLock,
   readParts,
   readRan,
   readResult,
-  readTime,
+  readWanted,
   type Step,
-  writeStep,
+  type Wanted,
+  type WorkingAttempt,
 } from '../journal/transaction-format.js'
-import { type Asker, Command, type CommandOutcome } from './command.js'
+import { byPartition } from './by-partition.js'
+import { type Asker, Command, type CommandOutcome, nothing } from './command.js'
 import { passedBytesMax } from './command-format.js'
 import { type CommandRouter, waitingBytesMax } from './command-router.js'
+import { LargeCommands } from './large-commands.js'
+import type { LargeRunner } from './large-run.js'
 import { firstPagesMax } from './lent-pages.js'
+import { LongAttempts } from './long-attempts.js'
+import { attemptMs, endingMs, forgetMs, StepSender } from './step-sender.js'
 
 /** A command over keys of several partitions. */
 export interface Transaction {
@@ -37,6 +43,22 @@ export interface Transaction {
   readonly deadlineMs: number
   /** A command with the same token that has written anything is not repeated for 10 minutes: its reply comes again. */
   readonly token?: Uint8Array
+  /** Returns a token of this partition, which takes the place of the one before. Absent: the home of a token stays. */
+  readonly tokenAt?: (home: number) => Uint8Array
+}
+
+export interface TransactionsOptions {
+  readonly self: MemberNumber
+  /** Higher at each start of the node. */
+  readonly boot: number
+  readonly router: CommandRouter
+  readonly strong: StrongNode
+  readonly partitions: number
+  readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
+  readonly runner: LargeRunner | undefined
+  /** Tells all other nodes. */
+  readonly announce: (attempt: WorkingAttempt) => void
+  readonly now: Now
 }
 
 /** The memory that it takes, about. */
@@ -46,7 +68,10 @@ export const transactionMemory = ({ keys, command }: Transaction): number => 200
 interface Open {
   readonly transaction: Transaction
   /** The partition where the command runs. */
-  readonly home: number
+  home: number
+  hasMoved: boolean
+  token: Uint8Array | undefined
+  deadlineMs: number
   /** The others, in ascending order, and what it needs of them. After rule 14 the home is one of them too. */
   others: readonly Part[]
   attempts: number
@@ -73,6 +98,10 @@ interface Attempt {
   /** How often the command has wanted a record that it did not have, and how often that was a page. */
   wants: number
   pageWants: number
+  /** When a step was last answered. */
+  advancedAtMs: number
+  /** Only if it is one of the `LongAttempts`. */
+  endLong: (() => void) | undefined
   /** How many partitions have not answered. */
   missing: number
   /** Why it cannot run. */
@@ -84,16 +113,8 @@ interface Attempt {
 /** `busy`: another transaction has locked a key, or the attempt was given up. */
 type Failure = Exclude<CommandOutcome, 'ok'> | 'busy'
 
-type Ended = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
-
-/** So long after it has begun an attempt may run. */
-const attemptMs = 600_000
-/** Nobody waits for the steps after the answer. If they fail, the leaders repeat them. */
-const endingMs = 2000
 /** If a transaction is open for so long, the leaders of its partitions end it. */
 const patienceMs = 1000
-/** So long the removal of an outcome waits for another step of its partition, so that it needs no entry of its own. */
-const forgetMs = 1500
 /** Each partition is looked at about every `looks` times `lookEveryMs`. */
 const lookEveryMs = 100
 const looks = 5
@@ -102,36 +123,36 @@ const pauseMaxMs = 20
 /** With more other partitions, asking one after another takes long. So `gatedMax` attempts wait at one of them only. */
 const fewPartitions = 8
 const gatedMax = 8
-/** So often one attempt gets a record that its command has missed. */
+/** After so many wants of an attempt, or with so many keys, the command goes on as a large one. */
 const wantsMax = 32
+const pageWantsMax = 8
+const keysMax = 8192
 /** With each page that is wanted, four times as many may come, up to these. */
 const lentPagesMax = 4096
-const nothing = new Uint8Array()
+const noRunner: LargeRunner = {
+  keysOf: () => undefined,
+  begin() {
+    throw new Error('this node runs no large commands')
+  },
+}
 
 /**
  * Runs commands over several partitions, so that nobody sees a part of them: docs/cluster/transactions.md. All that it needs
  * of the partitions are commands: the steps.
  */
-export class Transactions implements Asker {
-  /** History is on, so each transaction has one time: docs/cluster/history.md. */
-  hasOneTime = false
+export class Transactions {
+  readonly steps: StepSender
+  readonly long: LongAttempts
   /** Partitions that have lost writes. Their leaders are asked to put a reset into the history, until that has worked. */
   readonly resets = new Set<number>()
-  readonly #self: MemberNumber
+  readonly #large: LargeCommands
   readonly #router: CommandRouter
   readonly #strong: StrongNode
   readonly #partitions: number
   readonly #partitionOf: (key: Uint8Array, start: number, end: number) => number
-  #number: number
-  /** Of the steps that have no answer. Their places are the indexes. */
-  readonly #ended: (Ended | undefined)[] = []
-  readonly #freePlaces: number[] = []
-  /** Answers of this turn. */
-  #answers: (() => void)[] = []
+  readonly #open = new Set<Open>()
   /** When the next attempt begins. */
   readonly #pauses = new Map<Open, number>()
-  /** Outcomes that are not needed any more, by home. */
-  readonly #forgotten = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
   /** Open transactions that this node is ending for others. */
   readonly #ending = new Set<string>()
   /** Memory of transactions without an answer. The router only counts their steps. */
@@ -140,50 +161,44 @@ export class Transactions implements Asker {
   /** The next partition to look at. */
   #next = 0
   #noise: number
-  /** The latest time that a home has told. */
-  #latestMs = 0
-  #now: Now
 
-  /** `boot`: higher at each start of the node. */
-  constructor(
-    self: MemberNumber,
-    boot: number,
-    router: CommandRouter,
-    strong: StrongNode,
-    partitions: number,
-    partitionOf: (key: Uint8Array, start: number, end: number) => number,
-    now: Now,
-  ) {
-    this.#self = self
-    this.#number = boot * 2 ** 32
+  constructor(options: TransactionsOptions) {
+    const { self, boot, router, partitionOf, runner = noRunner } = options
+    this.steps = new StepSender(self, boot, router, options.now)
+    this.long = new LongAttempts(options.announce)
+    this.#large = new LargeCommands({ steps: this.steps, runner, partitionOf }, this.long)
+    router.submitLarge = (command) => this.#large.submit(command)
     this.#noise = self * 7919 + boot
     this.#router = router
-    this.#strong = strong
-    this.#partitions = partitions
+    this.#strong = options.strong
+    this.#partitions = options.partitions
     this.#partitionOf = partitionOf
-    this.#now = now
+  }
+
+  get #now(): Now {
+    return this.steps.now
+  }
+
+  #partsOf(keys: readonly LockedKey[]): Part[] {
+    return byPartition(keys, ({ key }) => this.#partitionOf(key, 0, key.length))
   }
 
   submit(transaction: Transaction, now: Now): void {
-    this.#now = now
+    this.steps.now = now
     const { keys, token, asker, place, command, writes, deadlineMs } = transaction
-    const byPartition = new Map<number, LockedKey[]>()
-    for (const each of keys) {
-      const partition = this.#partitionOf(each.key, 0, each.key.length)
-      const others = byPartition.get(partition)
-      if (others === undefined) byPartition.set(partition, [each])
-      else others.push(each)
-    }
-    const home = token === undefined ? Math.max(...byPartition.keys()) : this.#partitionOf(token, 0, token.length)
-    if (token === undefined && byPartition.size === 1 && transaction.hasOtherKeys !== true)
+    const parts = this.#partsOf(keys)
+    const home = token === undefined ? parts.at(-1)![0] : this.#partitionOf(token, 0, token.length)
+    if (token === undefined && parts.length === 1 && transaction.hasOtherKeys !== true)
       this.#router.submit(new Command(asker, place, home, command, writes, deadlineMs), now)
     else if (this.#bytes + transactionMemory(transaction) > waitingBytesMax)
       asker.answered(place, 'unavailable', nothing, 0)
     else {
       this.#bytes += transactionMemory(transaction)
-      const others = [...byPartition].filter(([partition]) => partition !== home).sort(([a], [b]) => a - b)
+      const others = parts.filter(([partition]) => partition !== home)
       const isOptimistic = !writes && token === undefined && others.length > 0
-      this.#begin({ transaction, home, others, attempts: 0, isOptimistic })
+      const open = { transaction, home, hasMoved: false, token, deadlineMs, others, attempts: 0, isOptimistic }
+      this.#open.add(open)
+      this.#begin(open)
     }
   }
 
@@ -194,33 +209,10 @@ export class Transactions implements Asker {
       .map(({ home }) => home)
   }
 
-  // Steps
-
-  #step(partition: number, step: Step, deadlineMs: number, ended: Ended): void {
-    const place = this.#freePlaces.pop() ?? this.#ended.length
-    this.#ended[place] = ended
-    const forgotten = step.kind === 'read' ? undefined : this.#forgotten.get(partition)
-    if (forgotten !== undefined) this.#forgotten.delete(partition)
-    const bytes = writeStep(step, forgotten?.ids)
-    this.#router.submit(new Command(this, place, partition, bytes, true, deadlineMs, true), this.#now)
-  }
-
-  /** The next steps are only made in `tick`. */
-  answered(place: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
-    const ended = this.#ended[place]!
-    this.#ended[place] = undefined
-    this.#freePlaces.push(place)
-    this.#answers.push(() => ended(outcome, reply, version))
-  }
-
-  #time(time: number): number | undefined {
-    return this.hasOneTime ? time : undefined
-  }
-
   #reset(partition: number): void {
     this.resets.delete(partition)
-    if (!this.hasOneTime) return
-    this.#step(partition, { kind: 'reset' }, this.#now.monotonicMs + endingMs, (outcome) => {
+    if (!this.steps.hasOneTime) return
+    this.steps.send(partition, { kind: 'reset' }, this.#now.monotonicMs + endingMs, (outcome) => {
       if (outcome !== 'ok') this.resets.add(partition)
     })
   }
@@ -240,33 +232,45 @@ export class Transactions implements Asker {
     const isGated = !isOptimistic && others.length > fewPartitions && open.attempts <= gatedMax
     const attempt: Attempt = {
       open,
-      id: attemptId(this.#self, ++this.#number),
-      limitMs: Math.floor(Math.max(this.#now.wallMs, this.#latestMs)) + attemptMs,
+      id: this.steps.newId(),
+      limitMs: this.steps.limitMs,
       gate: isGated ? (open.refusedAt ?? others[0]) : undefined,
       lent: [],
       lentBytes: 0,
       found: isOptimistic ? new Map() : undefined,
       wants: 0,
       pageWants: 0,
+      advancedAtMs: this.#now.monotonicMs,
+      endLong: undefined,
       missing: 0,
       failure: undefined,
       version: 0,
     }
     open.refusedAt = undefined
+    if (others.length > fewPartitions) this.#mayTakeLong(attempt)
     if (others.length === 0) this.#run(attempt)
     else if (attempt.gate) this.#lock(attempt, attempt.gate)
     else for (const part of open.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, part)
   }
 
+  /** Rule 16. */
+  #mayTakeLong(attempt: Attempt): void {
+    if (attempt.found || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
+    const locked = (): number[] => attempt.lent.map(({ partition }) => partition)
+    const advances = (nowMs: number): boolean => attempt.lent.length > 0 && nowMs - attempt.advancedAtMs < patienceMs
+    attempt.endLong = this.long.add({ id: attempt.id, locked, advances }, this.#now.monotonicMs)
+  }
+
   #lock(attempt: Attempt, part: Part): void {
     const { open, id, limitMs, lent, found, gate } = attempt
-    const { home, others, transaction } = open
+    const { home, others } = open
     const [partition, keys] = part
     attempt.missing++
     const waits = gate ? part === gate : open.attempts > 1 || others.length === 1
     const step: Step = found ? { kind: 'read', keys } : { kind: 'lock', id, home, limitMs, waits, keys }
-    this.#step(partition, step, transaction.deadlineMs, (outcome, reply, version) => {
+    this.steps.send(partition, step, open.deadlineMs, (outcome, reply, version) => {
       attempt.missing--
+      attempt.advancedAtMs = this.#now.monotonicMs
       attempt.version = Math.max(attempt.version, version)
       const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
       if (result === 'done') this.#lend(attempt, part, rest)
@@ -299,12 +303,23 @@ export class Transactions implements Asker {
   /** Rule 2. */
   #run(attempt: Attempt): void {
     const { open, id, limitMs, lent } = attempt
-    const { home, others } = open
-    const { command, token = nothing, deadlineMs, writes } = open.transaction
+    const { home, others, token = nothing, deadlineMs } = open
+    const { command, writes } = open.transaction
+    const takesMany = this.#router.hasLargeCommands
     // It holds only locks in lower partitions.
     const waits = others.every(([partition]) => partition < home)
-    const step = { kind: 'run', id, limitMs, waits, token, lent, command, after: this.#time(attempt.version) } as const
-    this.#step(home, step, deadlineMs, (outcome, reply, version) => {
+    const step = {
+      kind: 'run',
+      id,
+      limitMs,
+      waits,
+      takesMany,
+      token,
+      lent,
+      command,
+      after: this.steps.after(attempt.version),
+    } as const
+    this.steps.send(home, step, deadlineMs, (outcome, reply, version) => {
       const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
       if (result === 'done') {
         const ran = readRan(rest)
@@ -312,60 +327,91 @@ export class Transactions implements Asker {
         if (attempt.found) this.#confirm(attempt, ran.reply)
         else this.#answer(open, 'ok', ran.reply, attempt.version)
         this.#end(attempt, readParts(ran.parts))
-      } else if (result === 'wants') this.#supply(attempt, Uint8Array.from(rest))
+      } else if (result === 'wants') this.#supply(attempt, { bestHome: home, keys: [Uint8Array.from(rest)] })
+      else if (result === 'wants many') this.#supply(attempt, readWanted(Buffer.from(rest)))
       else if (outcome === 'uncertain') {
+        attempt.endLong?.()
         if (writes) this.#answer(open, 'uncertain')
         else this.#giveUp(attempt, 'busy')
-      } else {
-        if (result === 'over') this.#latestMs = Math.max(this.#latestMs, readTime(rest))
-        if (result === 'too long') this.#giveUp(attempt, result)
-        else this.#giveUp(attempt, outcome === 'ok' ? 'busy' : outcome)
-      }
+      } else if (result === 'too long') this.#giveUp(attempt, result)
+      else this.#giveUp(attempt, outcome === 'ok' ? 'busy' : outcome)
     })
   }
 
-  /** Rules 13 and 14: gets the record that the command has missed, and runs it again. The attempt keeps its locks. */
-  #supply(attempt: Attempt, key: Uint8Array): void {
+  /** Rules 13 and 14: gets the records that the command has missed, and runs it again. The attempt keeps its locks. */
+  #supply(attempt: Attempt, { bestHome, keys }: Wanted): void {
     const { open, id, limitMs, found } = attempt
-    const partition = this.#partitionOf(key, 0, key.length)
-    const keys = [{ key, isRead: true }]
-    const parts = isPageKey(key) ? [] : this.#addKeys(open, [partition, keys])
-    if (++attempt.wants > wantsMax) return void this.#giveUp(attempt, 'too long')
+    const wanted = keys.map((key) => ({ key, isRead: true }))
+    const pages = wanted.filter(({ key }) => isPageKey(key))
+    const added =
+      pages.length === wanted.length
+        ? []
+        : this.#addKeys(
+            open,
+            wanted.filter(({ key }) => !isPageKey(key)),
+          )
+    attempt.wants++
+    attempt.advancedAtMs = this.#now.monotonicMs
+    if (pages.length > 0) attempt.pageWants++
+    if ((pages.length > 1 || attempt.pageWants > 1) && this.#move(attempt, bestHome)) return
+    if (this.#wantsTooMuch(attempt)) return void this.#giveUp(attempt, 'too long')
     if (found) return void this.#pause(open)
-    const steps: [Part, Step][] = parts.map((part) => [
-      part,
-      { kind: 'lock', id, home: open.home, limitMs, waits: false, keys: part[1] },
-    ])
-    if (steps.length === 0) {
-      const pagesMax = Math.min(lentPagesMax, firstPagesMax * 4 ** ++attempt.pageWants)
-      steps.push([[partition, keys], { kind: 'pages', key, pagesMax }])
-    }
-    attempt.missing = steps.length
-    for (const [[partition, keys], step] of steps)
-      this.#step(partition, step, open.transaction.deadlineMs, (outcome, reply, version) => {
-        const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
-        attempt.version = Math.max(attempt.version, version)
-        attempt.lentBytes += rest.length
-        if (result === 'too long' || attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
-        else if (result === 'done') attempt.lent.push({ partition, keys, records: rest })
-        else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
-        if (--attempt.missing > 0) return
-        if (attempt.failure === undefined) this.#run(attempt)
-        else this.#giveUp(attempt, attempt.failure)
-      })
+    this.#mayTakeLong(attempt)
+    for (const [partition, keys] of added)
+      this.#borrow(attempt, partition, { kind: 'lock', id, home: open.home, limitMs, waits: false, keys })
+    const pagesMax = Math.min(lentPagesMax, firstPagesMax * 4 ** attempt.pageWants)
+    for (const [partition, part] of this.#partsOf(pages))
+      if (part.length === 1) this.#borrow(attempt, partition, { kind: 'pages', key: part[0]!.key, pagesMax })
+      else this.#borrow(attempt, partition, { kind: 'fetch', id, locked: 1, keys: part.map(({ key }) => key) })
+  }
+
+  #wantsTooMuch({ open, wants, pageWants }: Attempt): boolean {
+    if (wants > wantsMax) return true
+    const keyCount = open.others.reduce((sum, [, keys]) => sum + keys.length, 0)
+    return this.#router.hasLargeCommands && (pageWants > pageWantsMax || keyCount > keysMax)
+  }
+
+  #borrow(attempt: Attempt, partition: number, step: Extract<Step, { kind: 'lock' | 'pages' | 'fetch' }>): void {
+    attempt.missing++
+    this.steps.send(partition, step, attempt.open.deadlineMs, (outcome, reply, version) => {
+      const { result, rest } = outcome === 'ok' ? readResult(reply) : { result: undefined, rest: nothing }
+      attempt.version = Math.max(attempt.version, version)
+      attempt.advancedAtMs = this.#now.monotonicMs
+      attempt.lentBytes += rest.length
+      if (result === 'too long' || attempt.lentBytes > passedBytesMax) attempt.failure = 'too long'
+      else if (result === 'done') attempt.lent.push(lentBy(partition, step, rest))
+      else attempt.failure ??= outcome === 'ok' || outcome === 'uncertain' ? 'busy' : outcome
+      if (--attempt.missing > 0) return
+      if (attempt.failure === undefined) this.#run(attempt)
+      else this.#giveUp(attempt, attempt.failure)
+    })
+  }
+
+  /** Rule 13: the next attempt has this home, and locks all keys. False: it stays where it is. */
+  #move(attempt: Attempt, home: number): boolean {
+    const { open } = attempt
+    const { tokenAt } = open.transaction
+    if (home === open.home || open.hasMoved || (open.token !== undefined && tokenAt === undefined)) return false
+    this.#end(attempt, [])
+    this.#addKeys(open, [])
+    open.home = home
+    open.hasMoved = true
+    open.token = tokenAt?.(home)
+    this.#begin(open)
+    return true
   }
 
   /**
    * From now on, attempts lock these keys too, and those at the home: the command may have chosen the new ones by them.
    * Returns all that are new, by partition.
    */
-  #addKeys(open: Open, part: Part): Part[] {
+  #addKeys(open: Open, keys: readonly LockedKey[]): Part[] {
     const { home, others, transaction } = open
     const isAtHome = ({ key }: LockedKey) => this.#partitionOf(key, 0, key.length) === home
     const atHome = others.some(([partition]) => partition === home) ? [] : transaction.keys.filter(isAtHome)
-    const added: Part[] = atHome.length === 0 ? [part] : [part, [home, atHome]]
+    const added = this.#partsOf([...keys, ...atHome])
     const all = new Map(others)
-    for (const [partition, keys] of added) all.set(partition, [...(all.get(partition) ?? []), ...keys])
+    for (const [partition, part] of added) all.set(partition, [...(all.get(partition) ?? []), ...part])
     open.others = [...all].sort(([a], [b]) => a - b)
     return added
   }
@@ -376,7 +422,7 @@ export class Transactions implements Asker {
     attempt.missing = open.others.length
     for (const [partition, keys] of open.others) {
       const step = { kind: 'read', keys: keys.map(({ key }) => ({ key, isRead: false })) } as const
-      this.#step(partition, step, open.transaction.deadlineMs, (outcome, again) => {
+      this.steps.send(partition, step, open.deadlineMs, (outcome, again) => {
         const versions = outcome === 'ok' ? readFound(readResult(again).rest).versions : nothing
         if (Buffer.compare(versions, found!.get(partition)!) !== 0) attempt.failure = 'busy'
         if (--attempt.missing > 0) return
@@ -390,8 +436,17 @@ export class Transactions implements Asker {
   #giveUp(attempt: Attempt, failure: Failure): void {
     const { open } = attempt
     this.#end(attempt, [])
-    if (failure !== 'busy') this.#answer(open, failure)
-    else this.#pause(open)
+    if (failure === 'busy') this.#pause(open)
+    else if (failure === 'too long' && this.#router.hasLargeCommands) this.#runLarge(open)
+    else this.#answer(open, failure)
+  }
+
+  #runLarge(open: Open): void {
+    const { home, token, others, transaction } = open
+    const { command, writes } = transaction
+    const keys = [...transaction.keys, ...others.flatMap(([, part]) => part)].map(({ key }) => key)
+    const answered = this.#answer.bind(this, open)
+    this.#large.submit({ command, home, token, writes, keys, isSpanning: true, answered })
   }
 
   /** A random time, which is longer after several attempts. */
@@ -401,59 +456,34 @@ export class Transactions implements Asker {
     this.#pauses.set(open, this.#now.monotonicMs + ms)
   }
 
-  #answer({ transaction }: Open, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
+  #answer(open: Open, outcome: CommandOutcome, reply: Uint8Array = nothing, version = 0): void {
+    const { transaction } = open
+    this.#open.delete(open)
     this.#bytes -= transactionMemory(transaction)
     transaction.asker.answered(transaction.place, outcome, reply, version)
   }
 
-  #end({ open, id, found, version }: Attempt, parts: readonly PartWrites[]): void {
-    if (found) return
-    const writes = new Map(parts.map((part) => [part.partition, part.writes]))
-    const all = open.others.map(([partition]) => ({ partition, writes: writes.get(partition) ?? nothing }))
-    this.#unlock(id, all, version, () => {
-      if (parts.length > 0) this.#forget(open.home, id, forgetMs)
-    })
-  }
-
-  /** Rule 5. `done` is called if all have done it. */
-  #unlock(
-    id: AttemptId,
-    parts: readonly PartWrites[],
-    time: number,
-    done: () => void,
-    failed: () => void = () => {},
-  ): void {
-    let missing = parts.length
-    let isDone = true
-    const deadlineMs = this.#now.monotonicMs + endingMs
-    for (const { partition, writes } of parts)
-      this.#step(partition, { kind: 'unlock', id, writes, after: this.#time(time) }, deadlineMs, (outcome) => {
-        isDone &&= outcome === 'ok'
-        if (--missing > 0) return
-        if (isDone) done()
-        else failed()
-      })
-  }
-
-  /** Rule 6. */
-  #forget(home: number, id: AttemptId, afterMs: number): void {
-    const others = this.#forgotten.get(home)
-    if (others === undefined) this.#forgotten.set(home, { ids: [id], atMs: this.#now.monotonicMs + afterMs })
-    else others.ids.push(id)
+  #end({ open, id, found, version, endLong }: Attempt, parts: readonly PartWrites[]): void {
+    endLong?.()
+    if (!found)
+      this.steps.end(
+        id,
+        open.home,
+        open.others.map(([partition]) => partition),
+        parts,
+        version,
+      )
   }
 
   // Turns
 
   /** Call it after the `tick` of the `StrongNode`, and before that of the router. */
   tick(now: Now): void {
-    this.#now = now
-    const answers = this.#answers
-    this.#answers = []
-    for (const ended of answers) ended()
+    this.steps.tick(now)
     for (const [open, untilMs] of this.#pauses) {
       if (untilMs > now.monotonicMs) continue
       this.#pauses.delete(open)
-      if (open.transaction.deadlineMs > now.monotonicMs) this.#begin(open)
+      if (open.deadlineMs > now.monotonicMs) this.#begin(open)
       else this.#answer(open, 'unavailable')
     }
     if (now.monotonicMs >= this.#looksAtMs) this.#look()
@@ -461,11 +491,11 @@ export class Transactions implements Asker {
 
   /** Rule 7: ends transactions that others have left. */
   #look(): void {
-    this.#looksAtMs = this.#now.monotonicMs + lookEveryMs
     const { monotonicMs } = this.#now
+    this.#extend(this.long.look(monotonicMs), monotonicMs - this.#looksAtMs + lookEveryMs)
+    this.#looksAtMs = monotonicMs + lookEveryMs
     for (const partition of [...this.resets]) this.#reset(partition)
-    for (const [home, { atMs }] of this.#forgotten)
-      if (atMs <= monotonicMs) this.#step(home, { kind: 'forget' }, monotonicMs + endingMs, () => {})
+    this.steps.sendForgotten()
     for (let count = Math.ceil(this.#partitions / looks); count > 0; count--) {
       for (const open of this.#strong.openTransactions(this.#next, patienceMs, patienceMs + forgetMs))
         this.#endForOthers(open)
@@ -473,28 +503,37 @@ export class Transactions implements Asker {
     }
   }
 
+  /** Rule 16. */
+  #extend(partitions: ReadonlySet<number>, ms: number): void {
+    if (partitions.size === 0) return
+    this.#router.extend(partitions, ms)
+    for (const open of this.#open)
+      if (partitions.has(open.home) || open.others.some(([partition]) => partitions.has(partition)))
+        open.deadlineMs = Math.min(open.deadlineMs + ms, open.transaction.deadlineMs + attemptMs / 2)
+  }
+
   #endForOthers({ partition, kind, id, value }: OpenTransaction): void {
     const name = `${partition} ${kind} ${keyText(id, 0, id.length)}`
-    if (this.#ending.has(name)) return
+    if (this.#ending.has(name) || this.long.isWorking(id)) return
     this.#ending.add(name)
     const ended = () => {
       this.#ending.delete(name)
     }
     if (kind === hiddenKind.outcome) {
       const done = () => {
-        this.#forget(partition, id, 0)
+        this.steps.forget(partition, id, 0)
         ended()
       }
-      this.#unlock(id, readParts(value), this.#strong.timeOf(partition), done, ended)
+      this.steps.unlock(id, readParts(value), this.#strong.timeOf(partition), done, ended)
       return
     }
     const { home, limitMs } = readLock(value)
-    this.#step(
+    this.steps.send(
       home,
       { kind: 'ask', id, limitMs, partition },
       this.#now.monotonicMs + endingMs,
       (outcome, reply, time) => {
-        if (outcome === 'ok') this.#unlock(id, [{ partition, writes: readResult(reply).rest }], time, ended, ended)
+        if (outcome === 'ok') this.steps.unlock(id, [{ partition, writes: readResult(reply).rest }], time, ended, ended)
         else ended()
       },
     )
@@ -502,9 +541,20 @@ export class Transactions implements Asker {
 
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
-    if (this.#answers.length > 0) return 0
+    if (this.steps.hasActions) return 0
     let atMs = this.#looksAtMs
     for (const untilMs of this.#pauses.values()) atMs = Math.min(atMs, untilMs)
     return atMs
   }
+}
+
+function lentBy(
+  partition: number,
+  step: Extract<Step, { kind: 'lock' | 'pages' | 'fetch' }>,
+  rest: Uint8Array,
+): LentKeys {
+  if (step.kind === 'lock') return { partition, keys: step.keys, records: rest }
+  if (step.kind === 'pages') return { partition, keys: [{ key: step.key, isRead: true }], records: rest }
+  const { count, records } = readFetched(rest)
+  return { partition, keys: step.keys.slice(0, count).map((key) => ({ key, isRead: true })), records }
 }

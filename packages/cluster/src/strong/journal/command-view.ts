@@ -56,7 +56,7 @@ export const notLent = Symbol('the record is in another partition')
 const writtenBytesMax = 12 << 20
 
 /** A postponed command waits as if it had met this lock, which is never open. */
-const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [] }
+const endedLock: OpenRecord = { name: '', kind: 0, sinceMs: 0, isFound: false, keys: [], isEarly: false }
 
 /** The same for a command that waits for the disk. It is tried again more often. */
 export const diskLock: OpenRecord = { ...endedLock }
@@ -90,6 +90,12 @@ export function writeNothing(store: PartitionStore): void {
 export function handBack(store: CommandStore): void {
   const view = store as CommandView
   view.isHandedBack = true
+}
+
+/** The command would hold up its leader for too long. It has no effect, whatever it does, and its node runs it as a large one. */
+export function handOver(store: CommandStore): void {
+  const view = store as CommandView
+  view.handOver()
 }
 
 /** Whether the running command has written anything, or called `afterCommit`. Not for transactions. */
@@ -154,6 +160,7 @@ export class CommandView implements PartitionStore {
   isUnfinished = false
   /** See `handBack`. */
   isHandedBack = false
+  #isHandedOver = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
   /** Only if the cluster has a catalog. */
@@ -245,6 +252,7 @@ export class CommandView implements PartitionStore {
     this.addsValues = false
     this.isUnfinished = false
     this.isHandedBack = false
+    this.#isHandedOver = false
     // The store hides what has expired by its own time. By an earlier one, a new record could be hidden from the start.
     // Records from before the cluster may have the first version of that millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0
@@ -270,7 +278,11 @@ export class CommandView implements PartitionStore {
 
   /** From then on nothing is derived: a few short writes can have gigabytes of entries. */
   get isTooLong(): boolean {
-    return this.#writes.length > writtenBytesMax
+    return this.#writes.length > writtenBytesMax || this.#isHandedOver
+  }
+
+  handOver(): void {
+    this.#isHandedOver = true
   }
 
   /** The next entry of the journal, with the writes. */
@@ -476,10 +488,21 @@ export class CommandView implements PartitionStore {
     this.version = Math.max(this.version, time + 1)
   }
 
+  /** The record that the store of this node has, also for another partition. It may be old, or missing. */
+  guess(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
+    return this.#records.borrow(source, start, end)
+  }
+
+  /** How many keys the attempt has locked here. */
+  lockedBy(id: Uint8Array): number {
+    return this.#locks?.countOf(this.#hiddenKey(hiddenKind.lock, id)) ?? 0
+  }
+
   /** The history has these writes for another partition as a part of this commit. */
   record(writes: Uint8Array): void {
     for (const cursor = this.#cursor.begin(writes); cursor.next(); ) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, isDelete } = cursor
+      if (!isDelete && !tagIs.inHistory(tag)) continue
       this.addsValues ||= !isDelete
       this.#derived?.record(
         bytes,

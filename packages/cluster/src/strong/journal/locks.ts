@@ -3,7 +3,7 @@ import type { Entry } from './entry.js'
 import type { Owner } from './owner.js'
 import { keyText } from './pending-writes.js'
 import type { StrongParts } from './strong-parts.js'
-import { type AttemptId, lockedKeys } from './transaction-format.js'
+import { type AttemptId, lockedKeys, readLock } from './transaction-format.js'
 import { WriteCursor } from './write-list.js'
 
 /**
@@ -41,6 +41,8 @@ export interface OpenRecord {
   readonly isFound: boolean
   /** Those that are locked. An attempt may add more. */
   keys: readonly string[]
+  /** See `Lock`. */
+  isEarly: boolean
 }
 
 /** The transactions in a partition that have not ended, and what they have locked. */
@@ -69,6 +71,11 @@ export class Locks {
 
   isOpen(record: OpenRecord): boolean {
     return this.#open.get(record.name) === record
+  }
+
+  /** How many keys the lock with this key has. */
+  countOf(key: Uint8Array): number {
+    return this.#open.get(keyText(key, 0, key.length))?.keys.length ?? 0
   }
 
   idOf({ name }: OpenRecord): AttemptId {
@@ -111,7 +118,9 @@ export class Locks {
     if (expiresAt !== 0) return
     const kind = name.charCodeAt(this.#prefix.length)
     const keys = kind === hiddenKind.lock ? lockedKeys(bytes, start, end) : []
-    const record = this.#open.get(name) ?? { name, kind, sinceMs, isFound, keys }
+    const isEarly = kind === hiddenKind.lock && readLock(bytes.subarray(start, end)).isEarly === true
+    const record = this.#open.get(name) ?? { name, kind, sinceMs, isFound, keys, isEarly }
+    record.isEarly &&= isEarly
     // An owner may apply an entry that it has noted before, and later ones too.
     if (keys.length > record.keys.length) record.keys = keys
     this.#open.set(name, record)
@@ -133,9 +142,9 @@ export class Locks {
    * `applied`.
    */
   mayLack(beforeMs: number, applied: number): boolean {
-    const isEarlier = ({ sinceMs, isFound }: OpenRecord) => isFound || sinceMs <= beforeMs
+    const isEarlier = ({ sinceMs, isFound, isEarly }: OpenRecord) => !isEarly && (isFound || sinceMs <= beforeMs)
     const isMissing = this.#ended.some(({ record, number }) => number > applied && isEarlier(record))
-    return isMissing || [...this.#byKey.values()].some(isEarlier)
+    return isMissing || (this.isAny && [...this.#open.values()].some((each) => each.keys.length > 0 && isEarlier(each)))
   }
 }
 

@@ -21,6 +21,14 @@ export interface Lock {
   /** See `Attempt.limitMs`. */
   readonly limitMs: number
   readonly keys: readonly Uint8Array[]
+  /** The attempt commits no write for this partition before it has locked it again without this. */
+  readonly isEarly?: boolean | undefined
+}
+
+/** An attempt that takes long, and the partitions where it has locks. */
+export interface WorkingAttempt {
+  readonly id: AttemptId
+  readonly partitions: readonly number[]
 }
 
 /** Keys of another partition, for the commands at the home. */
@@ -46,6 +54,8 @@ export type Step =
       readonly limitMs: number
       /** If a key is locked, the step waits at the leader. Otherwise it is refused. */
       readonly waits: boolean
+      /** See `Lock`. */
+      readonly isEarly?: boolean
       readonly keys: readonly LockedKey[]
     }
   | {
@@ -53,6 +63,8 @@ export type Step =
       readonly id: AttemptId
       readonly limitMs: number
       readonly waits: boolean
+      /** The result may be `wants many`. */
+      readonly takesMany?: boolean
       /** Empty: none. */
       readonly token: Uint8Array
       readonly lent: readonly LentKeys[]
@@ -75,10 +87,25 @@ export type Step =
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
   /** A page of a collection that the attempt has locked, and all its others if it has at most `pagesMax`. */
   | { readonly kind: 'pages'; readonly key: Uint8Array; readonly pagesMax: number }
+  /** These two are `over` if the attempt has fewer than `locked` keys in the partition. */
+  | { readonly kind: 'fetch'; readonly id: AttemptId; readonly locked: number; readonly keys: readonly Uint8Array[] }
+  | { readonly kind: 'stage'; readonly id: AttemptId; readonly locked: number; readonly writes: Uint8Array }
+  /** As `run`, for a command that has run elsewhere. `reply` is for the token. */
+  | {
+      readonly kind: 'commit'
+      readonly id: AttemptId
+      readonly limitMs: number
+      readonly token: Uint8Array
+      readonly parts: readonly PartWrites[]
+      readonly reply: Uint8Array
+      readonly after?: number | undefined
+    }
 
-const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read', 'reset', 'pages'] as const
+const kinds = ['lock', 'run', 'unlock', 'ask', 'forget', 'read', 'reset', 'pages', 'fetch', 'stage', 'commit'] as const
 /** Added to the kind if the time `after` follows it. */
 const withTime = 128
+/** Added to the home in an early lock. */
+const earlyMark = 1 << 16
 
 /**
  * - `done`: the step has done its work.
@@ -86,8 +113,9 @@ const withTime = 128
  * - `over`: the attempt has been given up. Nothing was done, and never will be. The rest is the time of the partition.
  * - `too long`: nothing was done, because what is read or written fits into no message.
  * - `wants`: nothing was done, because the command needs a record of another partition. The rest is its key.
+ * - `wants many`: the same with `writeWanted`.
  */
-const results = ['done', 'busy', 'over', 'too long', 'wants'] as const
+const results = ['done', 'busy', 'over', 'too long', 'wants', 'wants many'] as const
 export type StepResult = (typeof results)[number]
 
 function readerOf(bytes: Uint8Array): ByteReader {
@@ -111,6 +139,12 @@ function readKeys(reader: ByteReader): LockedKey[] {
   return keys
 }
 
+function readOtherKeys(reader: ByteReader): Uint8Array[] {
+  const keys: Uint8Array[] = []
+  while (reader.remaining > 0) keys.push(reader.shortBytes())
+  return keys
+}
+
 export const attemptId = (member: number, number: number): AttemptId =>
   written((writer) => {
     writer.varint(member)
@@ -125,41 +159,40 @@ export const writeStep = (step: Step, forgotten: readonly AttemptId[] = []): Uin
     const after = 'after' in step ? step.after : undefined
     writer.u8(kinds.indexOf(step.kind) + (after === undefined ? 0 : withTime))
     if (after !== undefined) writer.varint(after)
-    if (step.kind === 'forget' || step.kind === 'reset') return
-    if (step.kind === 'read') {
-      writeKeys(writer, step.keys)
-      return
-    }
-    if (step.kind === 'pages') {
-      writer.varint(step.pagesMax)
-      writer.shortBytes(step.key)
-      return
-    }
-    writer.shortBytes(step.id)
-    if (step.kind === 'unlock') {
-      writer.bytes(step.writes)
-      return
-    }
-    writer.varint(step.limitMs)
-    if (step.kind === 'ask') {
-      writer.varint(step.partition)
-      return
-    }
-    writer.u8(Number(step.waits))
-    if (step.kind === 'lock') {
-      writer.varint(step.home)
-      writeKeys(writer, step.keys)
-    } else {
-      writer.shortBytes(step.token)
-      writer.varint(step.lent.length)
-      for (const { partition, keys, records } of step.lent) {
-        writer.varint(partition)
-        writeKeys(writer, keys)
-        writer.longBytes(records)
-      }
-      writer.bytes(step.command)
-    }
+    if ('id' in step) writer.shortBytes(step.id)
+    if ('limitMs' in step) writer.varint(step.limitMs)
+    if ('locked' in step) writer.varint(step.locked)
+    writeFields(writer, step)
   })
+
+function writeFields(writer: ByteWriter, step: Step): void {
+  if (step.kind === 'read') writeKeys(writer, step.keys)
+  else if (step.kind === 'unlock' || step.kind === 'stage') writer.bytes(step.writes)
+  else if (step.kind === 'ask') writer.varint(step.partition)
+  else if (step.kind === 'fetch') for (const key of step.keys) writer.shortBytes(key)
+  else if (step.kind === 'pages') {
+    writer.varint(step.pagesMax)
+    writer.shortBytes(step.key)
+  } else if (step.kind === 'lock') {
+    writer.u8(Number(step.waits) + 2 * Number(step.isEarly === true))
+    writer.varint(step.home)
+    writeKeys(writer, step.keys)
+  } else if (step.kind === 'commit') {
+    writer.shortBytes(step.token)
+    writer.longBytes(step.reply)
+    appendParts(writer, step.parts)
+  } else if (step.kind === 'run') {
+    writer.u8(Number(step.waits) + 2 * Number(step.takesMany === true))
+    writer.shortBytes(step.token)
+    writer.varint(step.lent.length)
+    for (const { partition, keys, records } of step.lent) {
+      writer.varint(partition)
+      writeKeys(writer, keys)
+      writer.longBytes(records)
+    }
+    writer.bytes(step.command)
+  }
+}
 
 /** Its bytes may be parts of `bytes`. */
 export function readStep(bytes: Uint8Array): { readonly step: Step; readonly forgotten: readonly AttemptId[] } {
@@ -179,15 +212,33 @@ function readFields(reader: ByteReader): Step {
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
   if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining), ...time }
+  if (kind === 'fetch') return { kind, id, locked: reader.varint(), keys: readOtherKeys(reader) }
+  if (kind === 'stage') return { kind, id, locked: reader.varint(), writes: reader.bytes(reader.remaining) }
   const limitMs = reader.varint()
   if (kind === 'ask') return { kind, id, limitMs, partition: reader.varint() }
-  const waits = reader.u8() === 1
-  if (kind === 'lock') return { kind, id, limitMs, waits, home: reader.varint(), keys: readKeys(reader) }
+  if (kind === 'commit') {
+    const [token, reply] = [reader.shortBytes(), reader.longBytes()]
+    return { kind, id, limitMs, token, reply, parts: readParts(reader.bytes(reader.remaining)), ...time }
+  }
+  const flags = reader.u8()
+  const waits = (flags & 1) !== 0
+  if (kind === 'lock')
+    return { kind, id, limitMs, waits, isEarly: flags >= 2, home: reader.varint(), keys: readKeys(reader) }
   const token = reader.shortBytes()
   const lent: LentKeys[] = []
   for (let count = reader.varint(); count > 0; count--)
     lent.push({ partition: reader.varint(), keys: readKeys(reader), records: reader.longBytes() })
-  return { kind, id, limitMs, waits, token, lent, command: reader.bytes(reader.remaining), ...time }
+  return {
+    kind,
+    id,
+    limitMs,
+    waits,
+    takesMany: flags >= 2,
+    token,
+    lent,
+    command: reader.bytes(reader.remaining),
+    ...time,
+  }
 }
 
 export const writeResult = (result: StepResult, rest?: Uint8Array): Uint8Array =>
@@ -226,22 +277,64 @@ export function readFound(bytes: Uint8Array): { readonly versions: Uint8Array; r
   return { versions: reader.longBytes(), records: reader.bytes(reader.remaining) }
 }
 
+/** What a command has missed, and the partition of its largest collection. */
+export interface Wanted {
+  readonly bestHome: number
+  readonly keys: readonly Uint8Array[]
+}
+
+export const writeWanted = ({ bestHome, keys }: Wanted): Uint8Array =>
+  written((writer) => {
+    writer.varint(bestHome)
+    for (const key of keys) writer.shortBytes(key)
+  })
+
+export function readWanted(bytes: Uint8Array): Wanted {
+  const reader = readerOf(bytes)
+  return { bestHome: reader.varint(), keys: readOtherKeys(reader) }
+}
+
+/** The result of `fetch`: the records of the first `count` keys. */
+export const writeFetched = (count: number, records: Uint8Array): Uint8Array =>
+  written((writer) => {
+    writer.varint(count)
+    writer.bytes(records)
+  })
+
+export function readFetched(bytes: Uint8Array): { readonly count: number; readonly records: Uint8Array } {
+  const reader = readerOf(bytes)
+  return { count: reader.varint(), records: reader.bytes(reader.remaining) }
+}
+
+export function writeWorking(writer: ByteWriter, { id, partitions }: WorkingAttempt): void {
+  writer.shortBytes(id)
+  for (const partition of partitions) writer.varint(partition)
+}
+
+export function readWorking(reader: ByteReader): WorkingAttempt {
+  const id = reader.shortBytes()
+  const partitions: number[] = []
+  while (reader.remaining > 0) partitions.push(reader.varint())
+  return { id, partitions }
+}
+
 export const writeTime = (timeMs: number): Uint8Array => written((writer) => writer.varint(timeMs))
 export const readTime = (bytes: Uint8Array): number => readerOf(bytes).varint()
 
 // Hidden records
 
-export const writeLock = ({ home, limitMs, keys }: Lock): Uint8Array =>
+export const writeLock = ({ home, limitMs, keys, isEarly }: Lock): Uint8Array =>
   written((writer) => {
-    writer.varint(home)
+    writer.varint(isEarly ? home + earlyMark : home)
     writer.varint(limitMs)
     for (const key of keys) writer.shortBytes(key)
   })
 
 /** Without the keys. */
-export function readLock(bytes: Uint8Array): Pick<Lock, 'home' | 'limitMs'> {
+export function readLock(bytes: Uint8Array): Omit<Lock, 'keys'> {
   const reader = readerOf(bytes)
-  return { home: reader.varint(), limitMs: reader.varint() }
+  const marked = reader.varint()
+  return { home: marked % earlyMark, limitMs: reader.varint(), isEarly: marked >= earlyMark }
 }
 
 /** The keys of a lock, as `keyText` gives them. */
@@ -259,13 +352,14 @@ export function lockedKeys(bytes: Uint8Array, start: number, end: number): strin
   return keys
 }
 
-export const writeParts = (parts: readonly PartWrites[]): Uint8Array =>
-  written((writer) => {
-    for (const { partition, writes } of parts) {
-      writer.varint(partition)
-      writer.longBytes(writes)
-    }
-  })
+function appendParts(writer: ByteWriter, parts: readonly PartWrites[]): void {
+  for (const { partition, writes } of parts) {
+    writer.varint(partition)
+    writer.longBytes(writes)
+  }
+}
+
+export const writeParts = (parts: readonly PartWrites[]): Uint8Array => written((writer) => appendParts(writer, parts))
 
 export function readParts(bytes: Uint8Array): PartWrites[] {
   const reader = readerOf(bytes)

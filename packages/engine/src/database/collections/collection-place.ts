@@ -16,8 +16,8 @@ export interface CollectionPlace {
   /** Returns 8 random bytes. */
   newId(): Buffer
   readonly pageBytes: number
-  /** Is called for each page that is read or written. It may throw, to end a command that takes too long. */
-  onPage?(): void
+  /** Is called for each page that is read, changed or written. A long one counts for several. It may throw, to end a command that takes too long. */
+  onPage?(count?: number): void
   /** Its collections must be closed after use. Absent: each has memory of its own. */
   readonly cache?: PageCache
   /** Those of the store. Absent: pages of earlier commands are not used. */

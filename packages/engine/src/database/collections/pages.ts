@@ -21,6 +21,9 @@ import { type PageMemory, usualRoom } from './page-memory.js'
 
 const fewPages = 32
 
+/** For `onPage`. */
+const pagesFor = (bytes: number): number => 1 + (bytes >> 12)
+
 /** The number that stands for the leaf in the head, for the first tree or the second. */
 export const leafInHead = (tree: number): number => ~tree
 
@@ -131,7 +134,7 @@ export class Pages {
   peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
     const page = number < 0 ? this.at(number) : this.memory.peek(this.generation, number)
     if (page === 0) return this.#borrow(number)
-    this.place.onPage?.()
+    this.place.onPage?.(pagesFor(this.memory.lengthOf(page)))
     this.cache.hits++
     return { bytes: this.memory.bytes, valueStart: page, valueEnd: page + this.memory.lengthOf(page) }
   }
@@ -144,10 +147,10 @@ export class Pages {
   /** From the store. */
   #borrow(number: number): BorrowedRecord {
     if (this.cache.loads.mayWait && this.isOnItsWay(number)) throw pageNotLoaded
-    this.place.onPage?.()
     this.cache.misses++
     const record = this.place.hidden.borrow(this.key, 0, this.#keyEnd(number))
     if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
+    this.place.onPage?.(pagesFor(record.valueEnd - record.valueStart))
     return record
   }
 
@@ -189,6 +192,7 @@ export class Pages {
     memory.setHeld(page, true)
     this.cache.changedBytes += memory.lengthOf(page)
     this.#changed.push(number)
+    this.place.onPage?.()
     return page
   }
 
@@ -294,7 +298,7 @@ export class Pages {
 
   /** Straight to the store. */
   put(number: number, source: Uint8Array, start: number, end: number): void {
-    this.place.onPage?.()
+    this.place.onPage?.(pagesFor(end - start))
     this.cache.writes++
     this.place.hidden.putFrom(this.key, 0, this.#keyEnd(number), source, start, end, 0, valueTag.page, 0)
   }

@@ -1,0 +1,84 @@
+import { type CommandStore, protocolOf } from '@caskade/cluster'
+import { handOver, largeCommandProtocol } from '@caskade/cluster/internal'
+import { LimitError } from '@caskade/engine'
+import { storeBelow } from '../../keyspace/key-view.js'
+import type { Router } from '../../routing/router.js'
+
+/** Other nodes would take a leader for dead that works for much longer. */
+const leaderMsMax = 200
+/** A request with fewer pages is never stopped: if it is late, the process has waited for a processor. */
+const untimedPages = 1024
+/** Requests with more, besides those for their arguments, share the time of a turn. */
+const manyPages = 4096
+const pagesPerArgument = 4
+const pagesPerLook = 64
+/** For work that cannot be stopped, such as sorting. */
+const membersMax = 50_000
+
+/** Ends a request at its leader. No client sees it: the request runs again as a large command. */
+export class HandedOver extends LimitError {}
+
+/** Watches how long a request holds up its leader: docs/cluster/transactions.md#large-commands. Its methods may throw. */
+export class LeaderWork {
+  readonly #router: Router
+  readonly #pagesMax: number
+  #store: CommandStore | undefined
+  #pages = 0
+  #looksAtPages = 0
+  #startMs = 0
+  /** When the first request with many pages began in this turn. */
+  #turnStartMs = 0
+
+  /** `pagesMax`: for tests. A request with more is large, however fast it is. */
+  constructor(router: Router, pagesMax = Number(process.env.CASKADE_TEST_LEADER_PAGES ?? 2 ** 30)) {
+    this.#router = router
+    this.#pagesMax = pagesMax
+  }
+
+  /** A command, a script or an EXEC begins. */
+  begin(store: CommandStore): void {
+    this.#store = store
+    this.#pages = this.#looksAtPages = 0
+  }
+
+  get mayHandOver(): boolean {
+    return protocolOf(this.#router.partitions?.node.topology ?? {}) >= largeCommandProtocol
+  }
+
+  /** Throw the result. */
+  handOver(): HandedOver {
+    handOver(storeBelow(this.#store!))
+    return new HandedOver('the command is too large for its leader')
+  }
+
+  /** It is about to work on so many members. */
+  expect(members: number): void {
+    if (members > membersMax && this.mayHandOver) throw this.handOver()
+  }
+
+  /** It has done the work of so many pages, in a command with so many arguments. */
+  add(pages: number, argumentCount: number): void {
+    this.#pages += pages
+    if (this.#pages > this.#pagesMax) throw this.handOver()
+    if (this.#pages >= this.#looksAtPages + pagesPerLook) this.#look(argumentCount)
+  }
+
+  #look(argumentCount: number): void {
+    const { runtime } = this.#router
+    const nowMs = runtime.nowMs()
+    if (this.#looksAtPages === 0) this.#startMs = nowMs
+    this.#looksAtPages = this.#pages
+    if (this.#pages <= untimedPages) return
+    const hasMany = this.#pages > manyPages + pagesPerArgument * argumentCount
+    if (hasMany && this.#turnStartMs === 0) {
+      this.#turnStartMs = this.#startMs
+      runtime.soon(() => (this.#turnStartMs = 0))
+    }
+    if (nowMs - (hasMany ? this.#turnStartMs : this.#startMs) <= leaderMsMax) return
+    if (this.mayHandOver) throw this.handOver()
+    if (this.#pages > manyPages && nowMs - this.#startMs > leaderMsMax)
+      throw new LimitError(
+        `The command has changed nothing: it did not end within ${leaderMsMax} ms. Work in smaller parts, or run "caskade upgrade finish"`,
+      )
+  }
+}

@@ -1,0 +1,68 @@
+import { MessageChannel, Worker } from 'node:worker_threads'
+import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
+
+/** The thread ends, and so frees its memory, when it has had no work for so long. */
+const idleMs = 10_000
+
+export interface ThreadListener {
+  heard(message: ThreadMessage): void
+  failed(error: Error): void
+}
+
+/** The thread for large commands. It starts when it is needed. */
+export class LargeThread {
+  #running: (ThreadData & { readonly worker: Worker }) | undefined
+  #listener: ThreadListener | undefined
+  #idle: NodeJS.Timeout | undefined
+
+  begin(job: ThreadJob, listener: ThreadListener): void {
+    clearTimeout(this.#idle)
+    this.#listener = listener
+    try {
+      this.#running ??= this.#start()
+      this.#running.worker.postMessage(job)
+    } catch (error) {
+      this.#fail(error as Error)
+    }
+  }
+
+  #start(): ThreadData & { readonly worker: Worker } {
+    const { port1, port2 } = new MessageChannel()
+    const workerData: ThreadData = { port: port2, answered: new Int32Array(new SharedArrayBuffer(4)) }
+    const options = { execArgv: [], workerData, transferList: [port2] }
+    const worker = new Worker(new URL('./large-worker.js', import.meta.url), options)
+    const isCurrent = (): boolean => this.#running?.worker === worker
+    worker.on('message', (message: ThreadMessage) => isCurrent() && this.#listener?.heard(message))
+    worker.on('error', (error: Error) => isCurrent() && this.#fail(error))
+    worker.unref()
+    return { ...workerData, port: port1, worker }
+  }
+
+  #fail(error: Error): void {
+    const listener = this.#listener
+    this.stop()
+    listener?.failed(error)
+  }
+
+  /** To the latest message. */
+  answer(answer: unknown): void {
+    if (this.#running === undefined) return
+    const { port, answered } = this.#running
+    port.postMessage(answer)
+    Atomics.store(answered, 0, 1)
+    Atomics.notify(answered, 0)
+  }
+
+  /** Its job is done. */
+  rest(): void {
+    this.#listener = undefined
+    this.#idle = setTimeout(() => this.stop(), idleMs).unref()
+  }
+
+  stop(): void {
+    clearTimeout(this.#idle)
+    this.#running?.port.close()
+    void this.#running?.worker.terminate()
+    this.#running = this.#listener = undefined
+  }
+}

@@ -1,0 +1,34 @@
+import type { BucketTable, MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { type KeyList, keyProblem } from '../keyspace/keys.js'
+import { RequestError } from '../keyspace/request-error.js'
+import type { Request } from './request.js'
+
+/** Why the keys of a request cannot be used. */
+export function refusalOf(request: Request, buckets: BucketTable | undefined): RequestError | undefined {
+  const byBucket = buckets && bucketProblem(buckets, request)
+  if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
+  const { keyCount } = request
+  // A single key that moves to another database may be missing. The view checks its length when it is written.
+  const database = (keyCount > 1 && request.targetDatabase) || request.database
+  for (let i = 0; i < keyCount; i++) {
+    const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
+    if (problem !== undefined && request.isPage?.(i) !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
+  }
+  return undefined
+}
+
+export const bucketAt = (buckets: BucketTable, keys: KeyList, index: number): MultiMasterBucket | undefined =>
+  buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
+
+/** Only database 0 has buckets. */
+function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
+  if (request.database && request.targetDatabase !== 0) return undefined
+  let first: MultiMasterBucket | undefined
+  let hasStrongKeys = false
+  for (let i = 0; i < request.keyCount; i++) {
+    const bucket = bucketAt(buckets, request, i)
+    first ??= bucket
+    hasStrongKeys ||= bucket === undefined
+  }
+  return first && request.bucketProblem(first, hasStrongKeys)
+}

@@ -1,0 +1,105 @@
+import {
+  type BorrowedRecord,
+  collectionTypeOf,
+  decodeHead,
+  hiddenSpace,
+  inSpace,
+  pageKey,
+  pageNumberOf,
+} from '@caskade/engine'
+import { pagesPrefix } from '@caskade/engine/internal'
+import { keyText } from '../journal/pending-writes.js'
+import { WriteCursor } from '../journal/write-list.js'
+import type { Supply, Wants } from './large-run.js'
+
+/** A page comes with those that have near numbers: at first so many, and twice as many each time. */
+const nearPagesMin = 16
+const nearPagesMax = 1024
+
+export const nameOf = (key: Uint8Array): string => keyText(key, 0, key.length)
+
+/** Names the collection of a page or an owner record. */
+export const collectionOfPage = (key: Uint8Array): string => nameOf(inSpace(key, hiddenSpace.page))
+
+/** The same for its head. `undefined`: the record has no pages. */
+export function collectionOfHead(key: Uint8Array, record: BorrowedRecord): string | undefined {
+  if (collectionTypeOf(record.tag) === undefined) return undefined
+  const { id } = decodeHead(record.bytes, record.valueStart, record.valueEnd)
+  return id && nameOf(pagesPrefix(key, id))
+}
+
+interface Fetched extends BorrowedRecord {
+  isUsed: boolean
+}
+
+/** The stored records that a large command has got. They are locked, so they serve all its runs. */
+export class FetchedRecords {
+  /** Of the records that the command has read. */
+  usedBytes = 0
+  /** Without pages. */
+  keyCount = 0
+  #bytes = 0
+  readonly #fetch: (wants: Wants) => Supply
+  readonly #aheadBytesMax: number
+  readonly #records = new Map<string, Fetched | undefined>()
+  /** By collection: how many pages come with the next one. */
+  readonly #nearPages = new Map<string, number>()
+
+  /** `aheadBytesMax`: of pages that the command may never read. */
+  constructor(fetch: (wants: Wants) => Supply, aheadBytesMax: number) {
+    this.#fetch = fetch
+    this.#aheadBytesMax = aheadBytesMax
+  }
+
+  has(name: string): boolean {
+    return this.#records.has(name)
+  }
+
+  /** False: the command has made this collection. */
+  isStored(collection: string): boolean {
+    return this.#nearPages.has(collection)
+  }
+
+  get(name: string): BorrowedRecord | undefined {
+    const record = this.#records.get(name)
+    if (record?.isUsed === false) {
+      record.isUsed = true
+      this.usedBytes += record.valueEnd - record.valueStart
+    }
+    return record
+  }
+
+  fetchKeys(keys: readonly Uint8Array[]): void {
+    this.#add({ kind: 'keys', keys })
+    this.keyCount += keys.length
+    for (const key of keys) {
+      const record = this.#records.get(nameOf(key))
+      const collection = record && collectionOfHead(key, record)
+      if (collection !== undefined) this.#nearPages.set(collection, nearPagesMin)
+    }
+  }
+
+  fetchPage(key: Uint8Array): void {
+    const collection = collectionOfPage(key)
+    const near = this.#nearPages.get(collection)
+    if (near === undefined) return
+    this.#nearPages.set(collection, Math.min(2 * near, nearPagesMax))
+    const count = this.#bytes - this.usedBytes < this.#aheadBytesMax ? near : 1
+    const [prefix, wanted] = [inSpace(key, hiddenSpace.page), pageNumberOf(key)]
+    const first = wanted - (wanted % count)
+    const keys = Array.from({ length: count }, (_, i) => pageKey(prefix, first + ((wanted + i) % count)))
+    this.#add({ kind: 'pages', keys: keys.filter((each) => !this.has(nameOf(each))) })
+  }
+
+  #add(wants: Wants): void {
+    const { count, lists } = this.#fetch(wants)
+    for (const key of wants.keys.slice(0, count)) this.#records.set(nameOf(key), undefined)
+    for (const list of lists)
+      for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+        const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
+        const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp, isUsed: false }
+        this.#records.set(keyText(bytes, keyStart, keyEnd), record)
+        this.#bytes += valueEnd - valueStart
+      }
+  }
+}

@@ -1,0 +1,61 @@
+import { nothing } from './command.js'
+import { nameOf } from './fetched-records.js'
+import { LargeAttempt, type LargeCommand, type LargeParts } from './large-attempt.js'
+import type { LongAttempts } from './long-attempts.js'
+import { attemptMs } from './step-sender.js'
+import { start, type Work } from './work.js'
+
+/** So many attempts of a command may end because nodes fail. */
+const interruptionsMax = 5
+/** With more keys, the first attempt asks all partitions at once, and does not wait. */
+const fewKeys = 8
+
+/** The large commands of this node's clients. They run one after another, which bounds their memory. */
+export class LargeCommands {
+  readonly #parts: LargeParts
+  readonly #long: LongAttempts
+  /** The first one is running. */
+  readonly #queue: Work[] = []
+
+  constructor(parts: LargeParts, long: LongAttempts) {
+    this.#parts = parts
+    this.#long = long
+  }
+
+  /** It is answered in a later turn. */
+  submit(command: LargeCommand): void {
+    const { steps, runner } = this.#parts
+    const named = runner.keysOf(command.command)
+    if (named === undefined) steps.later(() => command.answered('too long', nothing, 0))
+    else if (this.#queue.push(this.#run(command, named)) === 1) this.#startFirst()
+  }
+
+  #startFirst(): void {
+    const ended = (): void => {
+      this.#queue.shift()
+      if (this.#queue.length > 0) this.#startFirst()
+    }
+    this.#parts.steps.later(() => start(this.#queue[0]!, ended))
+  }
+
+  *#run(command: LargeCommand, named: readonly Uint8Array[]): Work {
+    const { steps } = this.#parts
+    const keys = new Map([...named, ...command.keys].map((key) => [nameOf(key), key]))
+    const untilMs = steps.now.monotonicMs + attemptMs / 2
+    let interruptions = 0
+    for (
+      let waits = keys.size <= fewKeys;
+      interruptions < interruptionsMax && steps.now.monotonicMs < untilMs;
+      waits = true
+    ) {
+      const attempt = new LargeAttempt(this.#parts, command, keys)
+      const ended = this.#long.add(attempt, steps.now.monotonicMs)
+      yield* attempt.run(waits)
+      ended()
+      const { outcome, reply, version } = attempt
+      if (outcome === 'interrupted') interruptions++
+      else if (outcome !== 'busy') return command.answered(outcome, reply, outcome === 'ok' ? version : 0)
+    }
+    command.answered('unavailable', nothing, 0)
+  }
+}

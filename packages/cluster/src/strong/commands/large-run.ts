@@ -1,0 +1,67 @@
+import type { PartWrites } from '../journal/transaction-format.js'
+
+/* What a large transaction and the thread that runs its command tell each other: docs/cluster/transactions.md#large-commands */
+
+export interface LargeJob {
+  readonly command: Uint8Array
+  /** Those that are locked. */
+  readonly keys: readonly Uint8Array[]
+  /** Its home. */
+  readonly partition: number
+  /** See `PartitionStore`. */
+  readonly isSpanning: boolean
+  readonly nowMs: number
+  /** Higher than the versions of the records. */
+  readonly version: number
+}
+
+/** The run waits for these records. Pages are of one collection, and it needs only the first. */
+export interface Wants {
+  readonly kind: 'keys' | 'pages'
+  readonly keys: readonly Uint8Array[]
+}
+
+/** The first `count` of the wanted keys were read. Their records are in these lists of writes. */
+export interface Supply {
+  readonly count: number
+  readonly lists: readonly Uint8Array[]
+}
+
+export interface LargeResult {
+  readonly kind: 'done'
+  readonly reply: Uint8Array
+  /** Pages under new ids, in pieces. Each piece begins with their owner record. */
+  readonly staged: readonly PartWrites[]
+  /** All other writes. */
+  readonly parts: readonly PartWrites[]
+}
+
+export type LargeNews = Wants | LargeResult | { readonly kind: 'too long' }
+
+export interface LargeRun {
+  supply(supply: Supply): void
+  /** Something has changed on which its result depends. */
+  readonly isOutdated: boolean
+  /** Its result is committed. */
+  committed(): void
+  /** Called in any case, also while it runs. */
+  end(): void
+}
+
+/** Runs commands beside the event loop, one at a time. */
+export interface LargeRunner {
+  /** The keys that the command names. `undefined`: it cannot run so. */
+  keysOf(command: Uint8Array): readonly Uint8Array[] | undefined
+  /** `tell` is called once, and once more after each `supply`. */
+  begin(job: LargeJob, tell: (news: LargeNews) => void): LargeRun
+}
+
+/** Calls `wake` after each piece of news. */
+export const waking = (runner: LargeRunner, wake: () => void): LargeRunner => ({
+  keysOf: (command) => runner.keysOf(command),
+  begin: (job, tell) =>
+    runner.begin(job, (news) => {
+      tell(news)
+      wake()
+    }),
+})

@@ -1,0 +1,163 @@
+import { type BorrowedRecord, type Entry, isPageKey, LimitError, type WriteOptions } from '@caskade/engine'
+import { Batches } from '@caskade/engine/internal'
+import { entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
+import { keyText } from '../journal/pending-writes.js'
+import { FetchedRecords } from './fetched-records.js'
+import type { LargeJob, LargeNews, Supply, Wants } from './large-run.js'
+import { divideWrites, type WriteRules, type Written } from './large-writes.js'
+import { WantedKeys } from './wanted-keys.js'
+
+export interface LargeRules extends WriteRules {
+  /** A command may read so many bytes, and write as many. */
+  readonly bytesMax: number
+}
+
+/** Estimated memory of a write besides its bytes. */
+const writeBytes = 100
+
+/**
+ * Runs a large command until it has missed no key. `fetch` blocks the thread. A run that guesses may end at each wrong guess, so
+ * each run first waits for some keys one by one: four times as many as the run before.
+ */
+export function runLarge(
+  job: LargeJob,
+  rules: LargeRules,
+  fetch: (wants: Wants) => Supply,
+  run: (store: PartitionStore) => Uint8Array,
+): Exclude<LargeNews, Wants> {
+  const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
+  for (let keys = job.keys, awaited = 4; ; ) {
+    fetched.fetchKeys(keys)
+    const store = new LargeStore(job, fetched, awaited, rules.bytesMax)
+    try {
+      const reply = run(store)
+      if (store.wanted.size === 0) {
+        const writes = store.isTooLong ? undefined : divideWrites(store, fetched, rules)
+        return writes === undefined ? { kind: 'too long' } : { kind: 'done', reply, ...writes }
+      }
+    } catch (error) {
+      if (store.isTooLong) return { kind: 'too long' }
+      if (error !== notLent) throw error
+    }
+    keys = store.wanted.keys
+    if (!store.wanted.isFull) awaited *= 4
+  }
+}
+
+/** What one run of a large command sees. Its writes stay in memory. */
+class LargeStore implements PartitionStore {
+  readonly isSpanning: boolean
+  readonly nowMs: number
+  readonly batches = new Batches()
+  readonly wanted: WantedKeys
+  readonly written: Written = new Map()
+  /** For `hasEffect`. Whoever runs the command sees to it. */
+  effect: (() => void) | undefined
+  readonly #version: number
+  readonly #fetched: FetchedRecords
+  readonly #bytesMax: number
+  /** What each write has replaced in `written`. */
+  readonly #replaced: [name: string, record: BorrowedRecord | null | undefined][] = []
+  #awaited: number
+  #writtenBytes = 0
+
+  constructor(job: LargeJob, fetched: FetchedRecords, awaited: number, bytesMax: number) {
+    this.isSpanning = job.isSpanning
+    this.nowMs = job.nowMs
+    this.wanted = new WantedKeys(fetched.keyCount)
+    this.#version = job.version
+    this.#fetched = fetched
+    this.#awaited = awaited
+    this.#bytesMax = bytesMax
+  }
+
+  get hasWritten(): boolean {
+    return this.written.size > 0
+  }
+
+  get isTooLong(): boolean {
+    return Math.max(this.#fetched.usedBytes, this.#writtenBytes) > this.#bytesMax
+  }
+
+  #need(name: string, key: Uint8Array, isWrite: boolean): void {
+    const fetched = this.#fetched
+    if (this.isTooLong) throw new LimitError('the command reads or writes too much')
+    if (fetched.has(name)) return
+    if (isPageKey(key)) {
+      if (!isWrite) fetched.fetchPage(key)
+    } else if (this.#awaited-- > 0) fetched.fetchKeys([Buffer.from(key)])
+    else this.wanted.add(name)
+  }
+
+  borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
+    const name = keyText(source, start, end)
+    const written = this.written.get(name)
+    if (written === null) return undefined
+    if (written !== undefined) return written.expiresAt !== 0 && written.expiresAt <= this.nowMs ? undefined : written
+    this.#need(name, source.subarray(start, end), false)
+    return this.#fetched.get(name)
+  }
+
+  getEntry(key: Uint8Array): Entry | undefined {
+    const record = this.borrow(key, 0, key.length)
+    return record && entryOf(key, record)
+  }
+
+  putFrom(
+    keySource: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    valueSource: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    expiresAt: number,
+    tag: number,
+  ): number {
+    const bytes = Buffer.from(valueSource.subarray(valueStart, valueEnd))
+    const record = { bytes, valueStart: 0, valueEnd: bytes.length, sequence: 0, expiresAt, tag, stamp: this.#version }
+    return this.#write(keySource.subarray(keyStart, keyEnd), record)
+  }
+
+  putSync(key: Uint8Array, value: Uint8Array, options?: WriteOptions): number {
+    return this.putFrom(key, 0, key.length, value, 0, value.length, options?.expiresAt ?? 0, options?.tag ?? 0)
+  }
+
+  deleteFrom(source: Uint8Array, start: number, end: number): number {
+    return this.#write(source.subarray(start, end), null)
+  }
+
+  deleteSync(key: Uint8Array): number {
+    return this.#write(key, null)
+  }
+
+  #write(key: Uint8Array, record: BorrowedRecord | null): number {
+    const name = keyText(key, 0, key.length)
+    this.#need(name, key, true)
+    this.#writtenBytes += writeBytes + key.length + (record?.valueEnd ?? 0)
+    this.#replaced.push([name, this.written.get(name)])
+    this.written.set(name, record)
+    return this.#version
+  }
+
+  atomic<T>(apply: () => T): T {
+    const { length } = this.#replaced
+    try {
+      return apply()
+    } catch (error) {
+      if (this.#replaced.length > length) this.batches.takeBack()
+      for (const [name, record] of this.#replaced.splice(length).reverse()) {
+        if (record === undefined) this.written.delete(name)
+        else this.written.set(name, record)
+      }
+      throw error
+    }
+  }
+
+  afterCommit(effect: () => void): void {
+    this.effect = effect
+  }
+
+  postpone(): never {
+    throw new Error('a large command cannot be postponed')
+  }
+}

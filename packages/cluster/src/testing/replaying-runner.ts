@@ -1,0 +1,70 @@
+import { nameOf } from '../strong/commands/fetched-records.js'
+import type { LargeJob, LargeRunner, Supply, Wants } from '../strong/commands/large-run.js'
+import { type LargeRules, runLarge } from '../strong/commands/large-store.js'
+import { notLent, type PartitionStore } from '../strong/journal/command-view.js'
+import { WriteCursor, WriteListBuilder } from '../strong/journal/write-list.js'
+
+export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
+  readonly rules: LargeRules
+  run(store: PartitionStore, job: LargeJob): Uint8Array
+  /** Lets the time of a run pass. */
+  later(action: () => void): void
+  committed?(): void
+}
+
+const stopped = Symbol('the run waits for records')
+
+/** Runs large commands in a simulation, which has one thread. Where a worker would wait, the run ends, and begins again later. */
+export const replayingRunner = ({
+  keysOf,
+  rules,
+  run,
+  later,
+  committed = () => {},
+}: ReplayingOptions): LargeRunner => ({
+  keysOf,
+  begin(job, tell) {
+    /** By key: its record as a list of writes. */
+    const known = new Map<string, Uint8Array>()
+    const builder = new WriteListBuilder()
+    let missed: Wants | undefined
+    let isRunning = false
+    const fetch = (wants: Wants): Supply => {
+      const lists = wants.keys.map((key) => known.get(nameOf(key)))
+      const count = lists.includes(undefined) ? lists.indexOf(undefined) : lists.length
+      if (wants.kind === 'pages' ? count === 0 : count < lists.length) missed ??= wants
+      if (missed !== undefined) throw isRunning ? notLent : stopped
+      return { count, lists: lists.slice(0, count) as Uint8Array[] }
+    }
+    const runCommand = (store: PartitionStore): Uint8Array => {
+      isRunning = true
+      try {
+        return run(store, job)
+      } finally {
+        isRunning = false
+      }
+    }
+    const replay = (): void => {
+      missed = undefined
+      try {
+        const result = runLarge(job, rules, fetch, runCommand)
+        tell(missed ?? result)
+      } catch (error) {
+        if (error !== stopped) throw error
+        tell(missed!)
+      }
+    }
+    const supply = ({ count, lists }: Supply): void => {
+      for (const key of missed!.keys.slice(0, count)) known.set(nameOf(key), new Uint8Array())
+      for (const list of lists)
+        for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+          const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
+          builder.put(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+          known.set(nameOf(bytes.subarray(keyStart, keyEnd)), builder.take())
+        }
+      later(replay)
+    }
+    later(replay)
+    return { supply, isOutdated: false, committed, end() {} }
+  },
+})
