@@ -302,15 +302,13 @@ test.each([
   expect(sortedInTurnMax).toBeLessThan(sorted / 2)
 })
 
-test('in a cluster, a command that works for too long changes nothing and names the way out', async () => {
+test('in a cluster, a command that works for too long for a leader has its result', async () => {
   const { call } = await cluster()
   await call('SADD', '{a}set', ...elements)
   await call('RPUSH', '{a}result', 'before')
-  const sources = Array(20_000).fill('{a}set')
-  expect(await call('ZUNIONSTORE', '{a}result', `${sources.length}`, ...sources)).toMatch(
-    /has changed nothing.*smaller parts/,
-  )
-  expect(await call('LRANGE', '{a}result', '0', '-1')).toEqual(['before'])
+  const sources = Array(2000).fill('{a}set')
+  expect(await call('ZUNIONSTORE', '{a}result', `${sources.length}`, ...sources)).toBe(400)
+  expect(await call('ZCOUNT', '{a}result', '2000', '2000')).toBe(400)
 })
 
 test('a collection that lacks its root page can be deleted', async () => {

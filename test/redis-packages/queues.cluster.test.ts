@@ -69,8 +69,6 @@ describe.each([
     // The worker waits now.
     expect(await (await queue.add('more', 7)).waitUntilFinished(events)).toBe(70)
     expect(await queue.getJobCounts('completed', 'failed', 'active')).toEqual({ completed: 7, failed: 0, active: 0 })
-    // That script uses the keys of all jobs without declaring them, which are too many for other partitions.
-    if (nodes > 1 && prefix !== tagged) return
     await queue.obliterate()
     expect(await queue.getCompletedCount()).toBe(0)
   })

@@ -63,7 +63,7 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
   })
 })
 
-test('a list whose read takes too long for a leader is not deleted', async () => {
+test('a list whose read takes too long for a leader is deleted only with a whole reply', async () => {
   const cluster = await createTestCluster({ nodes: 2, config: { requestTimeoutMs: 60_000 } })
   onTestFinished(() => cluster.close())
   const redis = await redisClient(cluster.node(1).server)
@@ -80,9 +80,10 @@ test('a list whose read takes too long for a leader is not deleted', async () =>
     }
   })
   onTestFinished(() => slow.mockRestore())
-  expect(await redis.last('MULTI', 'LRANGE list 0 -1', 'DEL list', 'EXEC')).toMatch(/^-EXECABORT .*within 200 ms/)
-  expect(await redis.last("EVAL redis.pcall('lrange',KEYS[1],0,-1)redis.call('del',KEYS[1]) 1 list")).toMatch(
-    /^-ERR .*within 200 ms/,
+  await redis.all('COPY list copy')
+  expect(await redis.last('MULTI', 'LPOS list y', 'LLEN list', 'DEL list', 'EXEC')).toBe('*3 $-1 :5000 :1')
+  expect(await redis.last("EVAL return{#redis.pcall('lrange',KEYS[1],0,-1),redis.call('del',KEYS[1])} 1 copy")).toBe(
+    '*2 :5000 :1',
   )
-  expect(await redis.last('LLEN list')).toBe(':5000')
+  expect(await redis.last('EXISTS list copy')).toBe(':0')
 })

@@ -3,12 +3,16 @@ import { rounds } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { createTopology } from '../../coordination/create-topology.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
+import { PagedLists } from '../../testing/paged-lists.js'
+import { replayingRunner } from '../../testing/replaying-runner.js'
 import { runTransactionHistory, TransactionWorld } from '../../testing/transaction-world.js'
-import { handBack, type PartitionStore } from '../journal/command-view.js'
+import { handBack, handOver, type PartitionStore } from '../journal/command-view.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
+import { readLock, writeLock } from '../journal/transaction-format.js'
 import { WriteCursor } from '../journal/write-list.js'
 import { Command, type CommandOutcome } from './command.js'
+import { defaultWriteSizes } from './large-writes.js'
 import { StrongPartitions } from './strong-partitions.js'
 import type { Transaction } from './transactions.js'
 
@@ -45,6 +49,18 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
   const store = new ModelStrongStore(storage)
   const commands = new Map<string, Run>()
   const topology = { ...created, rows, target: rows.map(([row]) => row!.owners) }
+  const homes: number[] = []
+  const run = (records: PartitionStore, name: Uint8Array, home: number) => {
+    homes.push(home)
+    return bytes(commands.get(Buffer.from(name).toString())!(records) ?? '')
+  }
+  const thread = { isPresent: true, isBusy: false, work: [] as (() => void)[] }
+  const largeRunner = replayingRunner({
+    rules: { ...defaultWriteSizes, bytesMax: 1 << 30, newId: () => Buffer.alloc(8), partitionOf: (key) => key[0]! },
+    keysOf: () => (thread.isPresent ? [bytes(a)] : undefined),
+    run: (records, { command, partition }) => run(records, command, partition),
+    later: (action) => thread.work.push(action),
+  })
   const partitions = new StrongPartitions({
     self: 1,
     boot: 1,
@@ -53,7 +69,8 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     config: defaultStrongConfig,
     storage,
     store,
-    run: (records, name) => bytes(commands.get(Buffer.from(name).toString())!(records) ?? ''),
+    run,
+    largeRunner,
     send: () => true,
     propose: () => {},
     event: () => {},
@@ -63,6 +80,7 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     for (let i = 0; i < turns; i++) {
       now.monotonicMs++
       now.wallMs++
+      if (!thread.isBusy) thread.work.shift()?.()
       partitions.tick(now)
     }
   }
@@ -84,6 +102,8 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     store,
     partitions,
     topology,
+    thread,
+    homes,
     begin,
     entries: () => [0, 1, 2, 3].reduce((sum, partition) => sum + partitions.status(partition)!.applied, 0),
     /** Returns the answers, which come later. */
@@ -147,7 +167,8 @@ test('the record of a key that is only overwritten is not sent', () => {
 })
 
 test('a transaction that reads too much in another partition hears that, and leaves no lock', () => {
-  const { submit, transact, turn, store } = node()
+  const { submit, transact, turn, store, thread } = node()
+  thread.isPresent = false
   const keys = [a, '\u0000other']
   for (const key of keys) submit(key, (records) => void write(records, key, 'x'.repeat(7 << 20)))
   const transaction = transact([...keys, b], () => undefined)
@@ -170,7 +191,7 @@ test('a command that writes more than fits into a message has no effect, and hol
     transact([a, `${a}2`, b], writeTwo(a, `${a}2`)),
     transact([a, b, ...Array.from({ length: 200 }, (_, i) => a + long.slice(0, 65_000) + i)], () => undefined),
   ]
-  turn(50)
+  turn(200)
   expect(answers).toEqual(answers.map(() => ['too long']))
   const found = [a, b].map((key) => submit(key, (store) => read(store, key)))
   turn(20)
@@ -281,11 +302,16 @@ test.each(['deleted', 'expired'])('a transaction that only reads notices a recor
 })
 
 test('the limit for what a transaction reads is for all other partitions together', () => {
-  const { submit, transact, turn } = node()
+  const { submit, transact, turn, thread } = node()
+  thread.isPresent = false
   for (const key of [a, b]) submit(key, (store) => void write(store, key, 'x'.repeat(7 << 20)))
   const answers = [true, false].map((writes) => transact([a, b, c], () => undefined, { writes }))
   turn(30)
   expect(answers).toEqual([['too long'], ['too long']])
+  thread.isPresent = true
+  const large = transact([a, b, c], (store) => `${(read(store, a) + read(store, b)).length >> 20}`)
+  turn(100)
+  expect(large).toEqual(['ok 14'])
 })
 
 test('a command that writes or deletes a locked key without reading it waits too', () => {
@@ -426,4 +452,83 @@ test('so is one whose leader cannot commit an entry, long after its client has l
   for (const spy of [full, inBlocks]) spy.mockRestore()
   turn(2000)
   expect(partitions.stalledPartitions).toEqual([])
+})
+
+const spread = (count: number) => Array.from({ length: count }, (_, i) => `${String.fromCharCode(i % 4)}key${i}`)
+
+test('1,000 undeclared keys take two runs, and only the last one has an effect', () => {
+  const { transact, turn } = node()
+  let [runs, effects] = [0, 0]
+  const run = (store: PartitionStore) => {
+    runs++
+    store.afterCommit(() => effects++)
+    for (const key of spread(1000)) write(store, key, `${read(store, key)}x`)
+    return [...new Set(spread(1000).map((key) => read(store, key)))].join()
+  }
+  const answers = transact([a], run, { hasOtherKeys: true })
+  turn(30)
+  expect([answers, effects]).toEqual([['ok -x'], 1])
+  expect(runs).toBe(2)
+})
+
+test("two commands that want each other's keys both finish", () => {
+  const { transact, turn } = node()
+  const append = (store: PartitionStore) => {
+    for (const key of [a, b, ...spread(100)]) write(store, key, `${read(store, key)}x`)
+    return read(store, a) + read(store, b)
+  }
+  const answers = [a, b].map((key) => transact([key], append, { hasOtherKeys: true }))
+  turn(200)
+  expect(answers.flat().sort()).toEqual(['ok -x-x', 'ok -xx-xx'])
+})
+
+test('a command that wants another key in each run finishes as a large one', () => {
+  const { transact, turn, store } = node()
+  let runs = 0
+  const answers = transact([a], (view) => void write(view, b + Math.min(++runs, 40), 'x'), { hasOtherKeys: true })
+  turn(3000)
+  expect([answers, store.openRecords()]).toEqual([['ok'], []])
+})
+
+test('a large command keeps its lock for long. Commands for its key wait beyond their deadlines, and nothing else waits', () => {
+  const { submit, transact, turn, partitions, now, thread } = node()
+  thread.isBusy = true
+  const append = (text: string) => (store: PartitionStore) => {
+    if (text === 'L' && 'handOver' in store) handOver(store)
+    write(store, a, read(store, a) + text)
+    return read(store, a)
+  }
+  const waiting = [submit(a, append('L'), 1), submit(`${a}2`, () => 'behind', 1)]
+  turn(50)
+  waiting.push(submit(a, append('c'), 2), transact([a, b], append('t')))
+  turn(20_000)
+  const others = submit(`${a}2`, () => 'other', 3)
+  const range = { after: bytes(''), prefix: bytes(''), limit: 10, bytesMax: 1000, keysOnly: true }
+  partitions.list(range, now.monotonicMs + 100, (page) => others.push(page ? 'listed' : 'late'), now)
+  turn(50)
+  expect([others.sort(), waiting.flat()]).toEqual([['listed', 'ok other'], []])
+  thread.isBusy = false
+  turn(200)
+  expect(waiting.flat()).toEqual(['ok -L', 'ok behind', 'ok -Lc', 'ok -Lct'])
+})
+
+test('a transaction moves to its largest collection', () => {
+  const { transact, turn, store, homes } = node()
+  store.partitions = 4
+  const lists = new PagedLists(4)
+  const list = bytes('\u0000list')
+  const key = Buffer.from(lists.keyOf(list)).toString('latin1')
+  transact([key], (view) => void lists.over(view).putSync(list, Buffer.alloc(5000)))
+  turn(10)
+  const tokenAt = (home: number) => Uint8Array.of(home, 1)
+  const run = (view: PartitionStore) => `${write(view, c, 'x') > 0} ${lists.read(view, list)!.value.length}`
+  const answers = transact([key, c], run, { token: tokenAt(2), tokenAt })
+  turn(100)
+  expect([answers, homes.slice(1)]).toEqual([['ok true 5000'], [2, 2, 0]])
+})
+
+test('an early lock keeps its bytes', () => {
+  const lock = { home: 5, limitMs: 1, isEarly: true }
+  const stored = Buffer.from('85800401010061', 'hex')
+  expect([Buffer.from(writeLock({ ...lock, keys: [bytes('a')] })), readLock(stored)]).toEqual([stored, lock])
 })
