@@ -17,7 +17,7 @@ const pagesOf = ({ store }: Node) => [...store.scan({ ...pageKeys, keysOnly: tru
 /** A command that uses more than 100 pages is large. */
 async function threeNodes() {
   vi.stubEnv('CASKADE_TEST_LEADER_PAGES', '100')
-  const config = { requestTimeoutMs: 30_000, clusterSecret: 'a secret of only the nodes of this test' }
+  const config = { requestTimeoutMs: 30_000, clusterSecret: { secrets: ['a-secret-of-only-the-nodes-of-this-test'] } }
   const cluster = await createTestCluster({ nodes: 3, partitions: 16, config })
   onTestFinished(async () => {
     vi.unstubAllEnvs()

@@ -84,10 +84,10 @@ const refusals: { what: string; steps: () => Step[]; wayOut: RegExp }[] = [
     wayOut: /by itself/,
   },
   {
-    what: 'a request of more than 12 MiB',
+    what: 'a write of more than 12 MiB in strings or in one member',
     steps: () => [
       [['MSET', ...longValues('{tag}').flat()]],
-      [['RPUSH', 'list', ...longValues('').flat()]],
+      [['XADD', 'stream', '1-1', ...longValues('').flat()]],
       inMulti(longValues('{tag}').map((pair) => ['SET', ...pair])),
     ],
     wayOut: /12 MiB.*split it/i,

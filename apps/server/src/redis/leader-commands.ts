@@ -16,6 +16,7 @@ import {
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { findCommand, listsAtLeader, runLoaded, withPageLoads } from './command-run.js'
+import { passedRequest } from './large/passed-request.js'
 import { listAtLeader } from './leader-listing.js'
 import { limitReply, wholeOrNothing } from './own-limits.js'
 import { ReplyError } from './record-type.js'
@@ -78,9 +79,11 @@ export function commandRunner(
     )
       return noReply
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
+    let needsLeader: boolean | undefined
+    if (work !== undefined) work.needsLeader = () => (needsLeader ??= passedRequest(node, bytes) === undefined)
     const runAll = () =>
       commands.map((command) => {
-        if (work?.mayHandOver) work.add(1, commands.length)
+        work?.nextCommand(commands.length)
         run(command)
         return out.length
       })

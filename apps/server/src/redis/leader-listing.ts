@@ -1,5 +1,5 @@
 import { type PartitionStore, unappliedKeys } from '@caskade/cluster'
-import type { Entry, ScanOptions, Store } from '@caskade/engine'
+import { type Entry, LimitError, type ScanOptions, type Store } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Command } from './command.js'
 import { runCommand } from './command-run.js'
@@ -19,6 +19,10 @@ export function listAtLeader(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
+  const { work } = node.collections
+  if (work === undefined)
+    throw new LimitError('In a cluster, a large script cannot use all keys: send KEYS, SCAN or DBSIZE by itself')
+  work.needsLeader = () => true
   const { capabilities } = node.store
   const store = { capabilities, scan: scanOver(node.store, node.partitions!.running!) } as Store
   const session = new Session(0, { ...node, store, mark: node.monotonic() }, noConnection)

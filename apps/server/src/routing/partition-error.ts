@@ -2,7 +2,7 @@ import type { CommandOutcome } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
 
 export const tooLongMessage =
-  'the command is too large for a cluster, and nothing was written: split it. It may write at most 12 MiB of keys and values, and use about 1 GiB of collections'
+  'the command is too large for a cluster, and nothing was written. It may write at most 12 MiB of keys and values, and use about 1 GiB of collections: split it'
 
 const answers = {
   unavailable: [

@@ -8,10 +8,8 @@ import {
   type Store,
 } from '@caskade/engine'
 import { groundOf, type Round, type Steps, tagIs, visiting } from '@caskade/engine/internal'
-import { passedBytesMax } from '../strong/commands/command-format.js'
+import { clusterRecordBytesMax, passedBytesMax } from '../strong/commands/command-format.js'
 
-/** Of a key with its value. The rest is for what commands, replies and entries put around them. */
-export const clusterRecordBytesMax: number = passedBytesMax - 256
 const shownKeyBytesMax = 200
 /** A store alone leaves the history out of a scan of all keys. */
 const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]

@@ -12,6 +12,7 @@ export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
   committed?(): void
 }
 
+const nameIn = ({ kind }: Wants, key: Uint8Array): string => `${kind} ${nameOf(key)}`
 const stopped = Symbol('the run waits for records')
 
 /** Runs large commands in a simulation, which has one thread. Where a worker would wait, the run ends, and begins again later. */
@@ -30,7 +31,7 @@ export const replayingRunner = ({
     let missed: Wants | undefined
     let isRunning = false
     const fetch = (wants: Wants): Supply => {
-      const lists = wants.keys.map((key) => known.get(nameOf(key)))
+      const lists = wants.keys.map((key) => known.get(nameIn(wants, key)))
       const count = lists.includes(undefined) ? lists.indexOf(undefined) : lists.length
       if (wants.kind === 'pages' ? count === 0 : count < lists.length) missed ??= wants
       if (missed !== undefined) throw isRunning ? notLent : stopped
@@ -55,16 +56,16 @@ export const replayingRunner = ({
       }
     }
     const supply = ({ count, lists }: Supply): void => {
-      for (const key of missed!.keys.slice(0, count)) known.set(nameOf(key), new Uint8Array())
+      for (const key of missed!.keys.slice(0, count)) known.set(nameIn(missed!, key), new Uint8Array())
       for (const list of lists)
         for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
           const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
           builder.put(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-          known.set(nameOf(bytes.subarray(keyStart, keyEnd)), builder.take())
+          known.set(nameIn(missed!, bytes.subarray(keyStart, keyEnd)), builder.take())
         }
       later(replay)
     }
     later(replay)
-    return { supply, isOutdated: false, committed, end() {} }
+    return { supply, committed, end() {} }
   },
 })

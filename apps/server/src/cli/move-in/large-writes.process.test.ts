@@ -28,7 +28,7 @@ describe.skipIf(!hasRedis)('an import that follows into a cluster', () => {
       ['LPUSH', 'list', ...times(13, mebibyte)],
       ['RPOP', 'list', '6'],
       ['MSETNX', ...times(3000, (i) => [`key:${i}`, `${-i}`]).flat()],
-      ['RPUSH', 'numbers', ...times(10, String)],
+      ['RPUSH', 'numbers', ...times(200, String)],
       ['SORT', 'numbers', 'BY', 'key:*', 'GET', 'count:*', 'GET', '#', 'STORE', 'sorted'],
       ['DEL', ...times(2950, (i) => `key:${i}`)],
     ])

@@ -20,10 +20,13 @@ export class HandedOver extends LimitError {}
 
 /** Watches how long a request holds up its leader: docs/cluster/transactions.md#large-commands. Its methods may throw. */
 export class LeaderWork {
+  /** Whether only a leader can run the request. */
+  needsLeader: (() => boolean) | undefined
   readonly #router: Router
   readonly #pagesMax: number
   #store: CommandStore | undefined
   #pages = 0
+  #earlierPages = 0
   #looksAtPages = 0
   #startMs = 0
   /** When the first request with many pages began in this turn. */
@@ -38,11 +41,20 @@ export class LeaderWork {
   /** A command, a script or an EXEC begins. */
   begin(store: CommandStore): void {
     this.#store = store
-    this.#pages = this.#looksAtPages = 0
+    this.needsLeader = undefined
+    this.#pages = this.#earlierPages = this.#looksAtPages = 0
+  }
+
+  /** The next of the `count` commands of an EXEC begins. */
+  nextCommand(count: number): void {
+    this.#earlierPages = this.#pages
+    this.add(1, count)
   }
 
   get mayHandOver(): boolean {
-    return protocolOf(this.#router.partitions?.node.topology ?? {}) >= largeCommandProtocol
+    return (
+      protocolOf(this.#router.partitions?.node.topology ?? {}) >= largeCommandProtocol && this.needsLeader?.() !== true
+    )
   }
 
   /** Throw the result. */
@@ -76,9 +88,9 @@ export class LeaderWork {
     }
     if (nowMs - (hasMany ? this.#turnStartMs : this.#startMs) <= leaderMsMax) return
     if (this.mayHandOver) throw this.handOver()
-    if (this.#pages > manyPages && nowMs - this.#startMs > leaderMsMax)
+    if (this.#pages - this.#earlierPages > manyPages && nowMs - this.#startMs > leaderMsMax)
       throw new LimitError(
-        `The command has changed nothing: it did not end within ${leaderMsMax} ms. Work in smaller parts, or run "caskade upgrade finish"`,
+        `The command has changed nothing: it did not end within ${leaderMsMax} ms. Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT`,
       )
   }
 }

@@ -22,7 +22,7 @@ export class LargeThread {
       this.#running ??= this.#start()
       this.#running.worker.postMessage(job)
     } catch (error) {
-      this.#fail(error as Error)
+      this.fail(error as Error)
     }
   }
 
@@ -33,12 +33,13 @@ export class LargeThread {
     const worker = new Worker(new URL('./large-worker.js', import.meta.url), options)
     const isCurrent = (): boolean => this.#running?.worker === worker
     worker.on('message', (message: ThreadMessage) => isCurrent() && this.#listener?.heard(message))
-    worker.on('error', (error: Error) => isCurrent() && this.#fail(error))
+    worker.on('error', (error: Error) => isCurrent() && this.fail(error))
     worker.unref()
     return { ...workerData, port: port1, worker }
   }
 
-  #fail(error: Error): void {
+  /** Stops it, and tells its job. */
+  fail(error: Error): void {
     const listener = this.#listener
     this.stop()
     listener?.failed(error)

@@ -32,6 +32,7 @@ export interface ThreadJob extends LargeJob {
 export interface NodeCalls {
   user(name: string): CatalogUser | undefined
   refused(user: string, denial: Omit<Denial, 'command'>, command: string): void
+  hasTooManyMessages(): boolean
   receivers(message: Message): number
   /** The reply to an encoded command without keys. */
   run(command: Uint8Array): Uint8Array

@@ -1,5 +1,5 @@
 import { type PartitionStore, partitionOfSlot } from '@caskade/cluster'
-import { LimitError, slotOfKey } from '@caskade/engine'
+import { slotOfKey } from '@caskade/engine'
 import { BucketTable } from '../../keyspace/bucket-table.js'
 import { Effects } from '../../keyspace/effects.js'
 import { inBuckets } from '../../keyspace/key-view.js'
@@ -121,11 +121,6 @@ export class ThreadNode {
       config: {},
       waiters: { countAlone: 0 },
       traffic: { isWatched: false },
-      store: {
-        get capabilities(): never {
-          throw new LimitError('In a cluster, a long script cannot use all keys: send KEYS, SCAN or DBSIZE by itself')
-        },
-      },
       partitions: { count: partitionCount, of: this.partitionOf, node: { topology } },
       router: {
         refusal: (request: Request) => refusalOf(request, this.#buckets),
@@ -133,6 +128,9 @@ export class ThreadNode {
         runtime: { soon() {} },
       },
       pubsub: {
+        get isFull(): boolean {
+          return calls.hasTooManyMessages()
+        },
         channels: { receivers: (message: Message) => calls.receivers(own({ ...message, payload: new Uint8Array() })) },
         publish: (message: Message) => aftermath.messages.push(own(message)),
       },

@@ -30,17 +30,14 @@ export class ThreadRunner implements LargeRunner {
   }
 
   close(): void {
-    this.#thread.stop()
+    this.#thread.fail(new Error('the node stops'))
   }
 }
-
-const bucketsOf = ({ partitions }: RespNode): string => JSON.stringify(partitions!.node.topology!.prefixes ?? [])
 
 class ThreadRun implements LargeRun, ThreadListener {
   readonly #node: RespNode
   readonly #thread: LargeThread
   readonly #tell: (news: LargeNews) => void
-  readonly #buckets: string
   readonly #account: () => void
   /** It has told what it wants, and must not tell more before `supply`. */
   #waits = false
@@ -50,7 +47,6 @@ class ThreadRun implements LargeRun, ThreadListener {
     this.#node = node
     this.#thread = thread
     this.#tell = tell
-    this.#buckets = bucketsOf(node)
     const { limits, valueBytesMax, collections, notifications, scripts, partitions } = node
     const { prefixes, buckets, protocol } = partitions!.node.topology!
     const single =
@@ -85,7 +81,7 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 
   failed({ message, stack }: Error): void {
-    this.#node.onEvent('error', 'a large command failed', { reason: message, stack })
+    this.#node.onEvent('warn', 'a large command failed', { reason: message, stack })
     this.#finish({ kind: 'too long' })
   }
 
@@ -106,23 +102,19 @@ class ThreadRun implements LargeRun, ThreadListener {
     else this.#tell(this.#last)
   }
 
-  get isOutdated(): boolean {
-    return bucketsOf(this.#node) !== this.#buckets
-  }
-
   committed(): void {
-    const { pubsub, router, partitions, counters } = this.#node
-    const last = this.#last!
-    counters.largeCommands++
+    this.#node.counters.largeCommands++
     this.#account()
-    for (const message of last.messages ?? []) pubsub.publish(message)
-    if (!last.leavesGarbage && !(last.kind === 'done' && last.staged.length > 0)) return
-    router.garbage.wake()
-    void partitions!.askOthers({ about: 'garbage' })
+    for (const message of this.#last!.messages ?? []) this.#node.pubsub.publish(message)
   }
 
   end(): void {
-    if (this.#last === undefined) this.#stop({ kind: 'too long' })
+    const last = this.#last
+    if (last === undefined) this.#stop({ kind: 'too long' })
+    else if (last.kind === 'done' && (last.leavesGarbage || last.staged.length > 0)) {
+      this.#node.router.garbage.wake()
+      void this.#node.partitions!.askOthers({ about: 'garbage' })
+    }
   }
 }
 
@@ -132,6 +124,7 @@ const callsOf = (node: RespNode): NodeCalls => ({
     const origin = originOf(new Session(0, node, noConnection))
     node.users.log.refused(user, { ...denial, command: node.commands.named(fullName)! }, origin)
   },
+  hasTooManyMessages: () => node.pubsub.isFull,
   receivers: (message) => node.pubsub.channels.receivers(message),
   run(command) {
     const [session, args] = [new Session(0, node, noConnection), new CommandArguments()]

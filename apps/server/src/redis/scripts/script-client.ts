@@ -11,6 +11,7 @@ import { ReplyWriter } from '../reply-writer.js'
 import { noConnection, type RespNode, Session } from '../session.js'
 import { denialOf } from '../users/session-rights.js'
 import type { User } from '../users/user.js'
+import { undeclaredKey } from './undeclared-keys.js'
 
 /** An EVAL or a similar command. */
 export interface ScriptRequest {
@@ -81,7 +82,8 @@ export class ScriptClient {
     const { node, out } = this
     const command = findCommand(node, args)
     const { group, cache } = node.collections
-    // It has caught the error of a command that waits for the disk.
+    // It has caught the error of a command that needs another partition, or waits for the disk.
+    if (this.needsTransaction) throw undeclaredKey(this.#request.context.store)
     cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
       group.writeFor(command, args)

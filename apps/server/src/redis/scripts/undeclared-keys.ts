@@ -60,8 +60,13 @@ export function submitAsTransaction(
     session.node.router.strong!.submit(request, severalPartitions, bytes, asker, place)
     return
   }
-  const deadlineMs = partitions.runtime.nowMs() + partitions.timeoutMs
-  const isGivenUp = () => session.closed || partitions.runtime.nowMs() >= deadlineMs
+  const { runtime, timeoutMs } = partitions
+  let deadlineMs: number | undefined
+  // A large script may have run for long when its leader dies.
+  const isGivenUp = (): boolean => {
+    deadlineMs ??= runtime.nowMs() + timeoutMs
+    return session.closed || runtime.nowMs() >= deadlineMs
+  }
   runOnce(partitions, request.lockedKeys(), bytes, isGivenUp, true).then(
     (reply) => asker.answered(place, 'ok', reply, 0),
     (error: unknown) => asker.answered(place, outcomeOf(error), new Uint8Array(), 0),

@@ -26,6 +26,8 @@ export const strongType = {
 
 /** A longer command or reply fits into no message. */
 export const passedBytesMax = 12 << 20
+/** Of a key with its value. The rest is for what commands, replies and entries put around them. */
+export const clusterRecordBytesMax: number = passedBytesMax - 256
 
 /** A command on its way to the leader of its partition. */
 export class PassedCommand {

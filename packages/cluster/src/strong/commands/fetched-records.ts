@@ -32,6 +32,17 @@ interface Fetched extends BorrowedRecord {
   isUsed: boolean
 }
 
+const recordAt = ({ bytes, valueStart, valueEnd, expiresAt, tag, stamp }: WriteCursor): Fetched => ({
+  bytes,
+  valueStart,
+  valueEnd,
+  sequence: 0,
+  expiresAt,
+  tag,
+  stamp,
+  isUsed: false,
+})
+
 /** The stored records that a large command has got. They are locked, so they serve all its runs. */
 export class FetchedRecords {
   /** Of the records that the command has read. */
@@ -79,6 +90,12 @@ export class FetchedRecords {
     }
   }
 
+  /** The record that a key has now, without a lock. It is not kept. */
+  guess(key: Uint8Array): BorrowedRecord | undefined {
+    const cursor = new WriteCursor().begin(this.#fetch({ kind: 'guess', keys: [key] }).lists[0]!)
+    return cursor.next() ? recordAt(cursor) : undefined
+  }
+
   fetchPage(key: Uint8Array): void {
     const collection = collectionOfPage(key)
     const near = this.#nearPages.get(collection)
@@ -96,9 +113,8 @@ export class FetchedRecords {
     for (const key of wants.keys.slice(0, count)) this.#records.set(nameOf(key), undefined)
     for (const list of lists)
       for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
-        const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
-        const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp, isUsed: false }
-        this.#records.set(keyText(bytes, keyStart, keyEnd), record)
+        const { bytes, keyStart, keyEnd, valueStart, valueEnd } = cursor
+        this.#records.set(keyText(bytes, keyStart, keyEnd), recordAt(cursor))
         this.#bytes += valueEnd - valueStart
       }
   }

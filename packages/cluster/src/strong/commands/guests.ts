@@ -320,7 +320,9 @@ export class Guests {
 
   #hold(guest: Guest): void {
     const others = this.#held.get(guest.partition) ?? []
-    if (others.length === heldMax || this.#heldBytes > guestBytesMax) {
+    // The others may wait for the transaction of such a step.
+    const waitsForNoLock = guest.isStep && !guest.lock?.keys.length
+    if (!waitsForNoLock && (others.length >= heldMax || this.#heldBytes > guestBytesMax)) {
       this.#tell(guest, 'locked')
       return
     }

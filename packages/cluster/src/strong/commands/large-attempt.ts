@@ -13,7 +13,7 @@ import { bodyBytes, type CommandOutcome, nothing } from './command.js'
 import { nameOf } from './fetched-records.js'
 import type { LargeNews, LargeResult, LargeRun, LargeRunner, Supply, Wants } from './large-run.js'
 import type { LongAttempt } from './long-attempts.js'
-import type { StepSender } from './step-sender.js'
+import { attemptMs, type StepSender } from './step-sender.js'
 import { forEach, type Work, waitFor } from './work.js'
 
 /** A command that is too large for a leader. */
@@ -57,6 +57,8 @@ export class LargeAttempt implements LongAttempt {
   readonly #command: LargeCommand
   readonly #keys: Map<string, Uint8Array>
   readonly #limitMs: number
+  readonly #untilMs: number
+  readonly #buckets: number
   /** By partition: how many keys it has locked. 0: it was asked to. */
   readonly #locked = new Map<number, number>()
   #homeVersion = 0
@@ -72,6 +74,8 @@ export class LargeAttempt implements LongAttempt {
     this.#command = command
     this.#keys = keys
     this.#limitMs = parts.steps.limitMs
+    this.#untilMs = parts.steps.now.monotonicMs + attemptMs
+    this.#buckets = parts.steps.buckets
     this.#advancedAtMs = parts.steps.now.monotonicMs
   }
 
@@ -100,8 +104,9 @@ export class LargeAttempt implements LongAttempt {
 
   /** Returns the rest of its result. `undefined`: the attempt has failed. */
   *#step(partition: number, step: Step): Work<Uint8Array | undefined> {
-    if (this.outcome !== 'ok') return undefined
     const { steps } = this.#parts
+    if (steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
+    if (this.outcome !== 'ok') return undefined
     const [outcome, reply, version] = yield* waitFor<[CommandOutcome, Uint8Array, number]>((ended) =>
       steps.send(partition, step, steps.now.monotonicMs + stepMs, (...answer) => ended(answer)),
     )
@@ -163,7 +168,7 @@ export class LargeAttempt implements LongAttempt {
 
   *#supply({ kind, keys }: Wants): Work<Supply> {
     const lists: Uint8Array[] = []
-    if (kind === 'pages')
+    if (kind !== 'keys')
       return { count: yield* this.#fetch(this.#parts.partitionOf(keys[0]!, 0, keys[0]!.length), keys, lists), lists }
     const added = keys.filter((key) => !this.#keys.has(nameOf(key)))
     for (const key of added) this.#keys.set(nameOf(key), key)
@@ -190,7 +195,7 @@ export class LargeAttempt implements LongAttempt {
   }
 
   #lockOf(partition: number): { id: AttemptId; locked: number } {
-    return { id: this.id, locked: this.#locked.get(partition)! }
+    return { id: this.id, locked: this.#locked.get(partition) ?? 0 }
   }
 
   *#stage({ partition, writes }: PartWrites): Work {
@@ -202,10 +207,18 @@ export class LargeAttempt implements LongAttempt {
     const { home, token = nothing } = this.#command
     yield* forEach(staged, piecesAtOnce, (piece) => this.#stage(piece))
     yield* forEach(parts, stepsAtOnce, ({ partition }) => this.#lockIn(partition, [], false, false))
-    if (this.#run!.isOutdated) this.#fail('interrupted')
     const kept = token.length === 0 || reply.length > bodyBytes ? nothing : reply
     const after = this.#parts.steps.after(this.version)
-    const step = { kind: 'commit', id: this.id, limitMs: this.#limitMs, token, parts, reply: kept, after } as const
+    const step = {
+      kind: 'commit',
+      id: this.id,
+      limitMs: this.#limitMs,
+      buckets: this.#buckets,
+      token,
+      parts,
+      reply: kept,
+      after,
+    } as const
     const rest = yield* this.#step(home, step)
     if (rest === undefined) return []
     const ran = readRan(rest)

@@ -1,4 +1,5 @@
 import { nothing } from './command.js'
+import { waitingBytesMax } from './command-router.js'
 import { nameOf } from './fetched-records.js'
 import { LargeAttempt, type LargeCommand, type LargeParts } from './large-attempt.js'
 import type { LongAttempts } from './long-attempts.js'
@@ -9,13 +10,15 @@ import { start, type Work } from './work.js'
 const interruptionsMax = 5
 /** With more keys, the first attempt asks all partitions at once, and does not wait. */
 const fewKeys = 8
+/** Of the commands that wait for their turn. Others must still have room. */
+const queuedBytesMax = waitingBytesMax / 2
 
 /** The large commands of this node's clients. They run one after another, which bounds their memory. */
 export class LargeCommands {
   readonly #parts: LargeParts
   readonly #long: LongAttempts
   /** The first one is running. */
-  readonly #queue: Work[] = []
+  readonly #queue: { readonly work: Work; readonly bytes: number }[] = []
 
   constructor(parts: LargeParts, long: LongAttempts) {
     this.#parts = parts
@@ -26,8 +29,12 @@ export class LargeCommands {
   submit(command: LargeCommand): void {
     const { steps, runner } = this.#parts
     const named = runner.keysOf(command.command)
-    if (named === undefined) steps.later(() => command.answered('too long', nothing, 0))
-    else if (this.#queue.push(this.#run(command, named)) === 1) this.#startFirst()
+    if (named === undefined || this.#queue.reduce((sum, { bytes }) => sum + bytes, 0) > queuedBytesMax) {
+      steps.later(() => command.answered(named === undefined ? 'too long' : 'unavailable', nothing, 0))
+      return
+    }
+    const work = this.#run(command, named, steps.now.monotonicMs + attemptMs / 2)
+    if (this.#queue.push({ work, bytes: command.command.length }) === 1) this.#startFirst()
   }
 
   #startFirst(): void {
@@ -35,13 +42,13 @@ export class LargeCommands {
       this.#queue.shift()
       if (this.#queue.length > 0) this.#startFirst()
     }
-    this.#parts.steps.later(() => start(this.#queue[0]!, ended))
+    this.#parts.steps.later(() => start(this.#queue[0]!.work, ended))
   }
 
-  *#run(command: LargeCommand, named: readonly Uint8Array[]): Work {
+  /** No attempt begins after `untilMs`. */
+  *#run(command: LargeCommand, named: readonly Uint8Array[], untilMs: number): Work {
     const { steps } = this.#parts
     const keys = new Map([...named, ...command.keys].map((key) => [nameOf(key), key]))
-    const untilMs = steps.now.monotonicMs + attemptMs / 2
     let interruptions = 0
     for (
       let waits = keys.size <= fewKeys;

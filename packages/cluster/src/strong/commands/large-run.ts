@@ -15,9 +15,9 @@ export interface LargeJob {
   readonly version: number
 }
 
-/** The run waits for these records. Pages are of one collection, and it needs only the first. */
+/** The run waits for these records. Pages are of one collection, and it needs only the first. A guess is one key, which is not locked. */
 export interface Wants {
-  readonly kind: 'keys' | 'pages'
+  readonly kind: 'keys' | 'pages' | 'guess'
   readonly keys: readonly Uint8Array[]
 }
 
@@ -40,8 +40,6 @@ export type LargeNews = Wants | LargeResult | { readonly kind: 'too long' }
 
 export interface LargeRun {
   supply(supply: Supply): void
-  /** Something has changed on which its result depends. */
-  readonly isOutdated: boolean
   /** Its result is committed. */
   committed(): void
   /** Called in any case, also while it runs. */

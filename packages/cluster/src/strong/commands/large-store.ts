@@ -2,7 +2,7 @@ import { type BorrowedRecord, type Entry, isPageKey, LimitError, type WriteOptio
 import { Batches } from '@caskade/engine/internal'
 import { entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
-import { FetchedRecords } from './fetched-records.js'
+import { collectionOfHead, FetchedRecords } from './fetched-records.js'
 import type { LargeJob, LargeNews, Supply, Wants } from './large-run.js'
 import { divideWrites, type WriteRules, type Written } from './large-writes.js'
 import { WantedKeys } from './wanted-keys.js'
@@ -15,10 +15,18 @@ export interface LargeRules extends WriteRules {
 /** Estimated memory of a write besides its bytes. */
 const writeBytes = 100
 
-/**
- * Runs a large command until it has missed no key. `fetch` blocks the thread. A run that guesses may end at each wrong guess, so
- * each run first waits for some keys one by one: four times as many as the run before.
- */
+/** A run that has wanted fewer keys has probably ended at a wrong guess. */
+const fewKeys = 64
+
+/** What a run does with undeclared keys. */
+interface KeyPlan {
+  /** It waits for the locks of the first so many. Without that, a script that draws their names would never end. */
+  readonly awaited: number
+  /** It reads the others without locks. Otherwise it guesses that they are absent, which takes no time. */
+  readonly readsGuesses: boolean
+}
+
+/** Runs a large command until it has missed no key. `fetch` blocks the thread. */
 export function runLarge(
   job: LargeJob,
   rules: LargeRules,
@@ -26,9 +34,9 @@ export function runLarge(
   run: (store: PartitionStore) => Uint8Array,
 ): Exclude<LargeNews, Wants> {
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
-  for (let keys = job.keys, awaited = 4; ; ) {
+  for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    const store = new LargeStore(job, fetched, awaited, rules.bytesMax)
+    const store = new LargeStore(job, fetched, plan, rules.bytesMax)
     try {
       const reply = run(store)
       if (store.wanted.size === 0) {
@@ -40,7 +48,7 @@ export function runLarge(
       if (error !== notLent) throw error
     }
     keys = store.wanted.keys
-    if (!store.wanted.isFull) awaited *= 4
+    plan = { awaited: 2 * plan.awaited, readsGuesses: plan.readsGuesses || keys.length < fewKeys }
   }
 }
 
@@ -58,16 +66,19 @@ class LargeStore implements PartitionStore {
   readonly #bytesMax: number
   /** What each write has replaced in `written`. */
   readonly #replaced: [name: string, record: BorrowedRecord | null | undefined][] = []
+  readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
   #awaited: number
+  /** With those of guesses. */
   #writtenBytes = 0
 
-  constructor(job: LargeJob, fetched: FetchedRecords, awaited: number, bytesMax: number) {
+  constructor(job: LargeJob, fetched: FetchedRecords, plan: KeyPlan, bytesMax: number) {
     this.isSpanning = job.isSpanning
     this.nowMs = job.nowMs
     this.wanted = new WantedKeys(fetched.keyCount)
     this.#version = job.version
     this.#fetched = fetched
-    this.#awaited = awaited
+    this.#awaited = plan.awaited
+    this.#guesses = plan.readsGuesses ? new Map() : undefined
     this.#bytesMax = bytesMax
   }
 
@@ -86,7 +97,17 @@ class LargeStore implements PartitionStore {
     if (isPageKey(key)) {
       if (!isWrite) fetched.fetchPage(key)
     } else if (this.#awaited-- > 0) fetched.fetchKeys([Buffer.from(key)])
-    else this.wanted.add(name)
+    else if (this.#guesses === undefined || isWrite || this.#guesses.has(name)) this.wanted.add(name)
+    else this.#guess(name, Buffer.from(key))
+  }
+
+  #guess(name: string, key: Uint8Array): void {
+    const record = this.#fetched.guess(key)
+    // Only a lock keeps pages as their head knows them.
+    if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
+    this.wanted.add(name)
+    this.#guesses!.set(name, record)
+    this.#writtenBytes += record === undefined ? 0 : record.valueEnd - record.valueStart
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
@@ -95,7 +116,7 @@ class LargeStore implements PartitionStore {
     if (written === null) return undefined
     if (written !== undefined) return written.expiresAt !== 0 && written.expiresAt <= this.nowMs ? undefined : written
     this.#need(name, source.subarray(start, end), false)
-    return this.#fetched.get(name)
+    return this.#fetched.get(name) ?? this.#guesses?.get(name)
   }
 
   getEntry(key: Uint8Array): Entry | undefined {

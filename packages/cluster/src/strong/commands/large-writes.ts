@@ -10,7 +10,7 @@ import type { CommandStore } from '../journal/command-view.js'
 import type { PartWrites } from '../journal/transaction-format.js'
 import { WriteListBuilder } from '../journal/write-list.js'
 import { byPartition } from './by-partition.js'
-import { passedBytesMax } from './command-format.js'
+import { clusterRecordBytesMax, passedBytesMax } from './command-format.js'
 import { collectionOfHead, collectionOfPage, type FetchedRecords, nameOf } from './fetched-records.js'
 import type { LargeResult } from './large-run.js'
 
@@ -45,7 +45,7 @@ const keyOf = (name: string): Buffer => Buffer.from(name, 'latin1')
 
 /**
  * Rule 19 of docs/cluster/transactions.md: takes the pages of collections out of the commit, the largest first, until that is short
- * enough. `undefined`: the other writes alone are too long.
+ * enough. `undefined`: the other writes, or one page, are too long.
  */
 export function divideWrites(
   store: CommandStore & { readonly written: Written },
@@ -55,6 +55,8 @@ export function divideWrites(
   const { written } = store
   const { others, collections, heads } = groupsOf(written)
   if (others.bytes > passedBytesMax) return undefined
+  for (const [name, record] of written)
+    if (name.length + (record?.valueEnd ?? 0) > clusterRecordBytesMax) return undefined
   let left = [...collections.values()].reduce((sum, { bytes }) => sum + bytes, others.bytes)
   const committed = [others.names]
   const staged: PartWrites[] = []

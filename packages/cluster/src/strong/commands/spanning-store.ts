@@ -40,8 +40,8 @@ export class SpanningStore implements PartitionStore {
   readonly #home: CommandView
   /** The home has lent keys too. Then all its keys count as those of another partition. */
   readonly #hasHomeLent: boolean
-  /** The keys of the home that the commands have read, unless it has lent them. */
-  readonly #readAtHome: string[] = []
+  /** The keys of the home that the commands have used, unless it has lent them. */
+  readonly #usedAtHome: string[] = []
   readonly #lent = new Map<string, LentKey>()
   /** What each write to a lent key has replaced. */
   readonly #replaced: [name: string, lent: LentKey | undefined][] = []
@@ -94,6 +94,16 @@ export class SpanningStore implements PartitionStore {
     this.#home.handOver()
   }
 
+  get #keysAtHome(): Uint8Array[] {
+    return Array.from(new Set(this.#usedAtHome), (name) => Buffer.from(name, 'latin1')).filter((key) => !isPageKey(key))
+  }
+
+  /** What it has missed. With any key, also those that it has used at the home, which will have to lend them. */
+  get neededKeys(): Uint8Array[] {
+    const { keys } = this.wanted
+    return keys.every(isPageKey) ? keys : [...keys, ...this.#keysAtHome]
+  }
+
   /** Among the home and the partitions of wanted pages, that of the collection with the most members. */
   get bestHome(): number {
     const home = this.#home
@@ -101,8 +111,8 @@ export class SpanningStore implements PartitionStore {
     if (pages.length === 0) return home.partition
     const candidates = new Set([home.partition, ...pages.map((key) => home.partitionOf(key, 0, key.length))])
     let best = { partition: home.partition, members: 0 }
-    for (const name of new Set(this.#readAtHome))
-      best.members = Math.max(best.members, membersOf(home.borrow(Buffer.from(name, 'latin1'), 0, name.length)))
+    for (const key of this.#keysAtHome)
+      best.members = Math.max(best.members, membersOf(home.borrow(key, 0, key.length)))
     for (const { partition, record } of this.#lent.values())
       if (candidates.has(partition) && membersOf(record) > best.members)
         best = { partition, members: membersOf(record) }
@@ -130,7 +140,7 @@ export class SpanningStore implements PartitionStore {
     const lent = this.#lent.get(name)
     if (lent !== undefined) return lent
     const partition = this.#home.partitionOf(source, start, end)
-    if (partition === this.#home.partition && !this.#hasHomeLent) return undefined
+    if (partition === this.#home.partition && !this.#hasHomeLent) return void this.#usedAtHome.push(name)
     const key = Buffer.from(name, 'latin1')
     const missed = { key, partition, isRead: true, record: undefined, isWritten: false }
     if (isPageKey(key)) {
@@ -146,13 +156,8 @@ export class SpanningStore implements PartitionStore {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const name = keyText(source, start, end)
-    const lent = this.#find(name, source, start, end, false)
-    if (lent === undefined) {
-      const own = this.#home.borrow(source, start, end)
-      if (own !== undefined && collectionTypeOf(own.tag) !== undefined) this.#readAtHome.push(name)
-      return own
-    }
+    const lent = this.#find(keyText(source, start, end), source, start, end, false)
+    if (lent === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = lent
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
     // Whether a record that was lent has expired was judged by the clock of its partition.

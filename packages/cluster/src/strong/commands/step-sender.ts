@@ -25,6 +25,8 @@ export const forgetMs = 1500
 export class StepSender implements Asker {
   /** History is on, so each transaction has one time: docs/cluster/history.md. */
   hasOneTime = false
+  /** See `CommandView.buckets`. */
+  buckets = 0
   now: Now
   readonly #self: MemberNumber
   readonly #router: CommandRouter

@@ -1,4 +1,4 @@
-import { OwnedMemory, ownedCopy } from '@caskade/engine'
+import { markedHash, OwnedMemory, ownedCopy } from '@caskade/engine'
 import type { RowStep } from '../../coordination/row-changes.js'
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
@@ -307,6 +307,12 @@ export class StrongPartitions implements ColdReceiver {
     this.#history.catalog = topology.catalog
     this.#router.hasLargeCommands = protocolOf(topology) >= largeCommandProtocol
     this.#transactions.steps.hasOneTime = topology.catalog?.value.history !== undefined
+    const buckets = Buffer.from(
+      JSON.stringify(
+        (topology.prefixes ?? []).map(({ prefix, multiMaster, ttlMs }) => [prefix, multiMaster || 0, ttlMs || 0]),
+      ),
+    )
+    this.#node.view.buckets = this.#transactions.steps.buckets = markedHash(buckets, 0, buckets.length)
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
     this.#wishesSinceMs = Number.POSITIVE_INFINITY

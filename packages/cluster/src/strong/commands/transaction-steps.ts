@@ -180,14 +180,13 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   const reply = replyIn(store, () => run(store, step.command, partition))
   if (reply !== undefined) return decide(view, step, store.parts(step.after === undefined ? 0 : view.version), reply)
   view.clear()
-  const { keys } = store.wanted
-  return step.takesMany
-    ? writeResult('wants many', writeWanted({ bestHome: store.bestHome, keys }))
-    : writeResult('wants', keys[0])
+  if (!step.takesMany) return writeResult('wants', store.wanted.keys[0])
+  return writeResult('wants many', writeWanted({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 
 /** Rule 20. */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
+  if (step.buckets !== view.buckets) return writeResult('busy')
   const stamped = ({ partition, writes }: PartWrites): PartWrites => {
     builder.clear()
     builder.addEntry(writes, view.version)

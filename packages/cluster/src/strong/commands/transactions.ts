@@ -2,7 +2,6 @@ import { isPageKey } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { hiddenKind } from '../journal/locks.js'
-import { keyText } from '../journal/pending-writes.js'
 import type { OpenTransaction, StrongNode } from '../journal/strong-node.js'
 import {
   type AttemptId,
@@ -24,6 +23,7 @@ import { byPartition } from './by-partition.js'
 import { type Asker, Command, type CommandOutcome, nothing } from './command.js'
 import { passedBytesMax } from './command-format.js'
 import { type CommandRouter, waitingBytesMax } from './command-router.js'
+import { nameOf } from './fetched-records.js'
 import { LargeCommands } from './large-commands.js'
 import type { LargeRunner } from './large-run.js'
 import { firstPagesMax } from './lent-pages.js'
@@ -179,7 +179,7 @@ export class Transactions {
     return this.steps.now
   }
 
-  #partsOf(keys: readonly LockedKey[]): Part[] {
+  #partsOf(keys: Iterable<LockedKey>): Part[] {
     return byPartition(keys, ({ key }) => this.#partitionOf(key, 0, key.length))
   }
 
@@ -409,7 +409,7 @@ export class Transactions {
     const { home, others, transaction } = open
     const isAtHome = ({ key }: LockedKey) => this.#partitionOf(key, 0, key.length) === home
     const atHome = others.some(([partition]) => partition === home) ? [] : transaction.keys.filter(isAtHome)
-    const added = this.#partsOf([...keys, ...atHome])
+    const added = this.#partsOf(new Map([...atHome, ...keys].map((each) => [nameOf(each.key), each])).values())
     const all = new Map(others)
     for (const [partition, part] of added) all.set(partition, [...(all.get(partition) ?? []), ...part])
     open.others = [...all].sort(([a], [b]) => a - b)
@@ -513,7 +513,7 @@ export class Transactions {
   }
 
   #endForOthers({ partition, kind, id, value }: OpenTransaction): void {
-    const name = `${partition} ${kind} ${keyText(id, 0, id.length)}`
+    const name = `${partition} ${kind} ${nameOf(id)}`
     if (this.#ending.has(name) || this.long.isWorking(id)) return
     this.#ending.add(name)
     const ended = () => {

@@ -22,10 +22,6 @@ export class WantedKeys {
     return this.#names.size
   }
 
-  get isFull(): boolean {
-    return this.size >= this.#countMax || this.#bytes > bytesMax
-  }
-
   /** In the order of their first use. */
   get keys(): Uint8Array[] {
     return Array.from(this.#names, (name) => Buffer.from(name, 'latin1'))
@@ -35,7 +31,7 @@ export class WantedKeys {
   add(name: string): void {
     if (++this.#uses > usesPerKey * this.#countMax) throw notLent
     if (this.#names.has(name)) return
-    if (this.isFull) throw notLent
+    if (this.size >= this.#countMax || this.#bytes > bytesMax) throw notLent
     this.#names.add(name)
     this.#bytes += name.length
   }

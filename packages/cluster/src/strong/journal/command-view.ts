@@ -163,6 +163,8 @@ export class CommandView implements PartitionStore {
   #isHandedOver = false
   /** See `afterCommit`. */
   effect: (() => void) | undefined
+  /** A checksum of the buckets that this node knows. */
+  buckets = 0
   /** Only if the cluster has a catalog. */
   #derived: DerivedWrites | undefined
   #slotsPerPartition = 0

@@ -96,6 +96,8 @@ export type Step =
       readonly id: AttemptId
       readonly limitMs: number
       readonly token: Uint8Array
+      /** See `CommandView.buckets`. With others at the home, the result is `busy`. */
+      readonly buckets: number
       readonly parts: readonly PartWrites[]
       readonly reply: Uint8Array
       readonly after?: number | undefined
@@ -180,6 +182,7 @@ function writeFields(writer: ByteWriter, step: Step): void {
   } else if (step.kind === 'commit') {
     writer.shortBytes(step.token)
     writer.longBytes(step.reply)
+    writer.u32(step.buckets)
     appendParts(writer, step.parts)
   } else if (step.kind === 'run') {
     writer.u8(Number(step.waits) + 2 * Number(step.takesMany === true))
@@ -217,8 +220,8 @@ function readFields(reader: ByteReader): Step {
   const limitMs = reader.varint()
   if (kind === 'ask') return { kind, id, limitMs, partition: reader.varint() }
   if (kind === 'commit') {
-    const [token, reply] = [reader.shortBytes(), reader.longBytes()]
-    return { kind, id, limitMs, token, reply, parts: readParts(reader.bytes(reader.remaining)), ...time }
+    const [token, reply, buckets] = [reader.shortBytes(), reader.longBytes(), reader.u32()]
+    return { kind, id, limitMs, token, reply, buckets, parts: readParts(reader.bytes(reader.remaining)), ...time }
   }
   const flags = reader.u8()
   const waits = (flags & 1) !== 0
