@@ -1,8 +1,8 @@
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
-/** The thread ends, and so frees its memory, when it has had no work for so long. */
-const idleMs = 10_000
+/** The thread ends, and so frees its memory, when it has had no work for so long. A start takes up to a second. */
+const idleMs = 60_000
 
 export interface ThreadListener {
   heard(message: ThreadMessage): void
