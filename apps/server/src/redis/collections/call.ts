@@ -235,6 +235,8 @@ export class Call implements CollectionPlace {
     this.cache.changes++
     if (!exists && stays) this.rules.admit()
     if (collection.leaveRemovedPages()) this.rules.noteGarbage()
+    // Each owner applies the deletions in one turn.
+    this.expect(3 * collection.removedPages)
     if (this.#isInGroup) {
       const member = collection as OpenCollection
       member.isChanged ||= exists || stays

@@ -1,5 +1,6 @@
 import {
   type BorrowedRecord,
+  decodeHead,
   defaultPageBytes,
   hiddenSpace,
   inSpace,
@@ -41,6 +42,13 @@ interface Group {
 /** Of a write in a list, with its version. */
 const headerBytes = 16
 
+/** So many writes of pages hold up their owners, however short they are. A copy does not, and is preferred up to `copiedPagesMax`. */
+const manyWrites = 16_384
+const copiedPagesMax = 400_000
+
+const isCopiedSoon = (head: BorrowedRecord | null | undefined): boolean =>
+  !head || decodeHead(head.bytes, head.valueStart, head.valueEnd).nextPage <= copiedPagesMax
+
 const keyOf = (name: string): Buffer => Buffer.from(name, 'latin1')
 
 /**
@@ -63,7 +71,10 @@ export function divideWrites(
   for (const [collection, { names, bytes }] of [...collections].sort(([, a], [, b]) => b.bytes - a.bytes)) {
     const isStored = fetched.isStored(collection)
     const head = heads.get(collection)
-    if (left <= rules.commitBytes && (isStored || (head !== undefined && bytes <= rules.pieceBytes))) {
+    const isShort = isStored
+      ? names.length <= manyWrites || !isCopiedSoon(written.get(head ?? ''))
+      : head !== undefined && bytes <= rules.pieceBytes
+    if (isShort && left <= rules.commitBytes) {
       committed.push(names)
       continue
     }

@@ -183,6 +183,11 @@ export class Collection {
 
   // Storing
 
+  /** How many pages `save` would delete. */
+  get removedPages(): number {
+    return this.#pages.removed.length
+  }
+
   /** Writes the head, and each changed page once. A collection without members is deleted, unless it is a stream. */
   save(): void {
     const pages = this.#pages
