@@ -86,14 +86,17 @@ test('a large script or EXEC has messages, notifications, databases, rights and 
   expect(await largeCount(cluster.node(1))).toBeGreaterThanOrEqual(4)
 })
 
-test('SCRIPT KILL ends a large script, which has written nothing', { timeout }, async () => {
+test('SCRIPT KILL and the time limit end a large script, which has written nothing', { timeout }, async () => {
   const { cluster, connect } = await threeNodes()
   const [redis, other] = [connect(cluster.node(1)), connect(cluster.node(2))]
   await redis.rpush('list', ...elementsOf(200, 600))
   await redis.config('SET', 'script-timeout-ms', '60000')
-  const running = redis.eval("redis.call('lpop', KEYS[1], 150) while true do end", 1, 'list').catch(String)
+  const endless = "redis.call('lpop', KEYS[1], 150) while true do end"
+  const running = redis.eval(endless, 1, 'list').catch(String)
   await vi.waitFor(() => other.script('KILL'), patience)
   expect(await running).toContain('Script killed by user')
+  await redis.config('SET', 'script-timeout-ms', '400')
+  await expect(redis.eval(endless, 1, 'list')).rejects.toThrow('did not end within 400 ms')
   expect(await redis.lrange('list', 0, -1)).toHaveLength(200)
 })
 

@@ -16,7 +16,7 @@ test('collections stay whole through kills and moves, and the same seed gives th
   const faults = ['crash', 'partition-full', 'join']
   const { violations, counts, traceHash } = await run(2, faults)
   expect(violations).toEqual([])
-  for (const name of ['commits', 'blockingPops', 'undone', 'garbage', 'checkedAtEnd'])
+  for (const name of ['commits', 'blockingPops', 'undone', 'garbage', 'large', 'checkedAtEnd'])
     expect(counts[`collections.${name}`], name).toBeGreaterThan(0)
   expect((await run(2, faults)).traceHash).toBe(traceHash)
 })
@@ -59,6 +59,13 @@ const bugs = [
     faults: ['partition-one-way'],
   },
   {
+    name: 'a large command leaves out its last piece',
+    bug: { file: 'large-attempt.js', text: 'forEach(staged,', instead: 'forEach(staged.slice(0, -1),' },
+    violation: 'page \\d+ is missing',
+    seed: 1,
+    faults: [],
+  },
+  {
     name: 'the collector leaves a head that has expired',
     bug: { file: 'collections/collector.js', text: 'if (version === 0 && head === undefined)', instead: 'if (false)' },
     violation: 'page \\d+ is missing',
@@ -73,7 +80,7 @@ const bugs = [
     faults: [],
   },
 ]
-  .slice(0, rounds(7, 5))
+  .slice(0, rounds(8, 6))
   .map((each) => ({ ...each, plan: 'collectionPlan' as const }))
 
 const stalePages = 'after the commit of|popped|is damaged'

@@ -47,5 +47,8 @@ export const transactionBugs: Record<string, StrongBug> = {
     'if (false && this.mayLack',
   ),
   'a listing does not wait for transactions': pages('if (this.#mustWait(monotonicMs))', 'if (false)'),
+  'a large command commits under early locks': inFile('large-attempt.js')('[], false, false)', '[], false)'),
+  'a large command commits although it was given up': steps('earlierEnd(view, step) ?? commit', 'commit'),
+  'a run that has guessed counts': steps('store.wanted.size === 0', 'true'),
   'a listing has hidden records': pages("kindOf(tag) !== 'note'", 'true'),
 }

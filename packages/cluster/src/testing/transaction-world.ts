@@ -377,7 +377,8 @@ export class TransactionWorld implements ListCluster {
   }
 
   #runUntil(isDone: () => boolean): void {
-    for (const end = this.nowMs + (this.#hasLarge ? largeMaxMs : lockedMaxMs); this.nowMs < end && !isDone(); ) this.run(20)
+    for (const end = this.nowMs + (this.#hasLarge ? largeMaxMs : lockedMaxMs); this.nowMs < end && !isDone(); )
+      this.run(20)
   }
 
   #expectNoFailure(): void {

@@ -1,20 +1,29 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { defaultWriteSizes, runLarge, type Supply } from '@caskade/cluster/internal'
+import { defaultWriteSizes, runLarge, type Supply, type Wants } from '@caskade/cluster/internal'
 import type { NodeCalls, ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 import { ThreadNode } from './thread-node.js'
+import { WorkClock } from './work-clock.js'
 
 /** Longer memory is not shared with anything that this thread still needs, so it moves without a copy. */
 const movedBytesMin = 256 << 10
+/** A record costs up to so much more here than on a node alone. */
+const extraMsPerRecord = 0.05
 
 const { port, answered } = workerData as ThreadData
-let waitedMs = 0
+let clock = new WorkClock()
 
 function ask(message: ThreadMessage): unknown {
   const startMs = performance.now()
   parentPort!.postMessage(message)
   while (Atomics.exchange(answered, 0, 0) === 0) Atomics.wait(answered, 0, 0)
-  waitedMs += performance.now() - startMs
+  clock.waited(performance.now() - startMs)
   return receiveMessageOnPort(port)!.message
+}
+
+function fetchRecords(wants: Wants): Supply {
+  const supply = ask(wants) as Supply
+  clock.allow(extraMsPerRecord * supply.count)
+  return supply
 }
 
 const calls = new Proxy({} as NodeCalls, {
@@ -25,16 +34,11 @@ const calls = new Proxy({} as NodeCalls, {
 })
 
 parentPort!.on('message', (job: ThreadJob) => {
-  // Waiting does not count for the time of a script.
-  const node = new ThreadNode(job, calls, () => performance.now() - waitedMs)
+  clock = new WorkClock()
+  const node = new ThreadNode(job, calls, clock.now)
   const { partitionOf, newId } = node
   const rules = { ...defaultWriteSizes, partitionOf, newId, bytesMax: 4 * job.limits.outputBytesMax }
-  const result = runLarge(
-    job,
-    rules,
-    (wants) => ask(wants) as Supply,
-    (store) => node.run(store),
-  )
+  const result = runLarge(job, rules, fetchRecords, (store) => node.run(store))
   const all = result.kind === 'done' ? [result.reply, ...result.staged.map(({ writes }) => writes)] : []
   const moved = all.filter(({ length }) => length >= movedBytesMin).map(({ buffer }) => buffer as ArrayBuffer)
   parentPort!.postMessage({ ...result, ...node.aftermath } satisfies ThreadMessage, moved)

@@ -88,7 +88,9 @@ export class ThreadNode {
     const commands = table
     const aftermath = { messages: [] as Message[], leavesGarbage: false }
     this.aftermath = aftermath
-    const noteGarbage = (): void => void (aftermath.leavesGarbage = true)
+    const noteGarbage = (): void => {
+      aftermath.leavesGarbage = true
+    }
     const collections: CollectionRules = { ...this.#collections, pageBytes, work: undefined, admit() {}, noteGarbage }
     const scripts = new Scripts(() => node, new StoreClock(Date.now))
     for (const source of sources) scripts.cache.add(scriptOf(source), true)

@@ -112,7 +112,11 @@ export function encodeForLeader(
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   const { topology } = node.partitions!.node
   // In an EXEC, a NOSCRIPT after SCRIPT FLUSH would leave the other commands done.
-  const takesSha = command.script.bySha && sentInExec?.has(shaOf(args)) !== false && topology !== undefined && protocolOf(topology) >= 6
+  const takesSha =
+    command.script.bySha &&
+    sentInExec?.has(shaOf(args)) !== false &&
+    topology !== undefined &&
+    protocolOf(topology) >= 6
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const passed = takesSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, passed)

@@ -221,14 +221,14 @@ describe('in a cluster', () => {
     expect(await client.call('PUBLISH', 'c', 'm')).toMatch(/^-TRYAGAIN Too many messages/)
   })
 
-  test('the sources of the scripts of an EXEC count for the size of the transaction', async () => {
+  test('an EXEC has the source of each script once', async () => {
     const [client] = await clients()
     const source = `return 1 --${'x'.repeat(30_000)}`
     await client.call('SCRIPT', 'LOAD', source)
     const transact = vi.spyOn(cluster.nodes[0]!.partitions!, 'transact')
     const replies = await pipeline(client, ['MULTI'], ...Array(2300).fill(['EVALSHA', sha1Of(source), '0']), ['EXEC'])
-    expect(transact.mock.calls.length).toBe(0)
-    expect(replies.at(-1)).toMatch(/^-ERR in a cluster, a command/)
+    expect(transact.mock.calls[0]![0].command.length).toBeLessThan(10 * source.length)
+    expect(replies.at(-1)).toBe(`*2300\r\n${':1\r\n'.repeat(2300)}`)
   })
 
   test('keys that are not declared may be in any partition', async () => {
@@ -248,8 +248,8 @@ describe('in a cluster', () => {
     expect(await client.call('EXISTS', ...keys)).toBe(':30\r\n')
     expect((await pipeline(client, ['MULTI'], ['EVAL', add, '1', 'id', 'id'], ['EXEC']))[2]).toContain('job:31')
     const many = "for i = 1, 200 do redis.call('del', 'job:' .. i) end"
-    expect(await client.call('EVAL', many, '1', 'id')).toContain('{hash tag}')
-    expect(await client.call('EXISTS', ...keys)).toBe(':30\r\n')
+    expect(await client.call('EVAL', many, '1', 'id')).toBe(none)
+    expect(await client.call('EXISTS', ...keys)).toBe(':0\r\n')
     expect(await client.call('EVAL', "redis.call('flushall')", '0')).toContain('FLUSHALL uses all keys')
   })
 

@@ -1,0 +1,42 @@
+import { readFileSync } from 'node:fs'
+
+const readEveryMs = 20
+const msPerTick = 10
+
+/** `undefined`: the system does not tell it. */
+function threadProcessorMs(): number | undefined {
+  try {
+    const [user, system] = readFileSync('/proc/thread-self/stat', 'latin1').split(') ').at(-1)!.split(' ').slice(11)
+    return msPerTick * (Number(user) + Number(system)) || undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** The clock for the time limit of a large script. It stands still while the thread waits for the node, and on Linux also for a processor. */
+export class WorkClock {
+  #waitedMs = 0
+  #freeMs = 0
+  #readAtMs = Number.NEGATIVE_INFINITY
+  #workedMs = 0
+  #latestMs = 0
+
+  readonly now = (): number => {
+    const awakeMs = performance.now() - this.#waitedMs
+    if (awakeMs - this.#readAtMs > readEveryMs) {
+      this.#readAtMs = awakeMs
+      this.#workedMs = threadProcessorMs() ?? awakeMs
+    }
+    this.#latestMs = Math.max(this.#latestMs, this.#workedMs + awakeMs - this.#readAtMs - this.#freeMs)
+    return this.#latestMs
+  }
+
+  waited(ms: number): void {
+    this.#waitedMs += ms
+  }
+
+  /** So much work does not count. */
+  allow(ms: number): void {
+    this.#freeMs += ms
+  }
+}
