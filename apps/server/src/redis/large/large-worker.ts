@@ -6,8 +6,8 @@ import { WorkClock } from './work-clock.js'
 
 /** Longer memory is not shared with anything that this thread still needs, so it moves without a copy. */
 const movedBytesMin = 256 << 10
-/** A record costs up to so much more here than on a node alone. */
-const extraMsPerRecord = 0.05
+/** A record costs up to so much more here than on a node alone, with code that is not compiled yet. */
+const extraMsPerRecord = 0.2
 
 const { port, answered } = workerData as ThreadData
 let clock = new WorkClock()
