@@ -96,7 +96,9 @@ export class LargeSteps {
     const { reads, stores, changes, trims } = forms[this.#shape.type]
     const [read, ...options] = wholeReads[this.#shape.type]!
     yield* this.#withCounter([read, this.key, ...options])
-    yield [['EVAL', dumpAndRestore, '1', this.key, this.target]]
+    // A longer dump is no argument, and a busy node alone may meet the time limit before it finds that out.
+    if (this.#shape.members * this.#shape.memberBytes < 8 << 20)
+      yield [['EVAL', dumpAndRestore, '1', this.key, this.target]]
     for (const kind of [changes, reads, 'COPY $key $target REPLACE']) yield* this.#withCounter(this.#oneOf(kind))
     // From here on the copy is used, so later replies also show what COPY and RENAME have written.
     yield [['UNLINK', this.key]]

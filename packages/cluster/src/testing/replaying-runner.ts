@@ -33,7 +33,8 @@ export const replayingRunner = ({
     const fetch = (wants: Wants): Supply => {
       const lists = wants.keys.map((key) => known.get(nameIn(wants, key)))
       const count = lists.includes(undefined) ? lists.indexOf(undefined) : lists.length
-      if (wants.kind === 'pages' ? count === 0 : count < lists.length) missed ??= wants
+      if (wants.kind === 'pages' ? count === 0 : count < lists.length)
+        missed ??= { ...wants, keys: wants.keys.map((key) => Buffer.from(key)) }
       if (missed !== undefined) throw isRunning ? notLent : stopped
       return { count, lists: lists.slice(0, count) as Uint8Array[] }
     }

@@ -26,7 +26,7 @@ interface KeyPlan {
   readonly readsGuesses: boolean
 }
 
-/** Runs a large command until it has missed no key. `fetch` blocks the thread. */
+/** Runs a large command until it has missed no key. `fetch` blocks the thread, and its keys are valid until it returns. */
 export function runLarge(
   job: LargeJob,
   rules: LargeRules,
