@@ -75,7 +75,7 @@ export const tables: Record<string, Table[]> = {
   ],
   holds: [
     { subject: '', ...versus('heldMs', 'longest wait', /./) },
-    { subject: '', bench: 'refused', heldMs: 'longest wait', error: 'reply' },
+    { only: /^(?:HGETALL|.UNIONSTORE|RENAME) /, subject: '', bench: '', replyMs: 'until the reply' },
   ],
   jobs: [{ subject: '', jobsPerSecond: 'jobs a second', cpuUs: 'processor time of the server', ratio: 'ratio' }],
   collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'processor time', bytes: 'bytes written' }],
