@@ -1,4 +1,5 @@
 import { MessageChannel, Worker } from 'node:worker_threads'
+import { type Cancel, realRuntime } from '@caskade/engine/internal'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
 /** The thread ends, and so frees its memory, when it has had no work for so long. A start takes up to a second. */
@@ -13,10 +14,10 @@ export interface ThreadListener {
 export class LargeThread {
   #running: (ThreadData & { readonly worker: Worker }) | undefined
   #listener: ThreadListener | undefined
-  #idle: NodeJS.Timeout | undefined
+  #cancelIdle: Cancel | undefined
 
   begin(job: ThreadJob, listener: ThreadListener): void {
-    clearTimeout(this.#idle)
+    this.#cancelIdle?.()
     this.#listener = listener
     try {
       this.#running ??= this.#start()
@@ -57,11 +58,11 @@ export class LargeThread {
   /** Its job is done. */
   rest(): void {
     this.#listener = undefined
-    this.#idle = setTimeout(() => this.stop(), idleMs).unref()
+    this.#cancelIdle = realRuntime.after(idleMs, () => this.stop())
   }
 
   stop(): void {
-    clearTimeout(this.#idle)
+    this.#cancelIdle?.()
     this.#running?.port.close()
     void this.#running?.worker.terminate()
     this.#running = this.#listener = undefined

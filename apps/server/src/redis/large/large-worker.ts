@@ -1,5 +1,6 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { defaultWriteSizes, runLarge, type Supply, type Wants } from '@caskade/cluster/internal'
+import { realRuntime } from '@caskade/engine/internal'
 import type { NodeCalls, ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 import { ThreadNode } from './thread-node.js'
 import { WorkClock } from './work-clock.js'
@@ -13,10 +14,10 @@ const { port, answered } = workerData as ThreadData
 let clock = new WorkClock()
 
 function ask(message: ThreadMessage): unknown {
-  const startMs = performance.now()
+  const startMs = realRuntime.nowMs()
   parentPort!.postMessage(message)
   while (Atomics.exchange(answered, 0, 0) === 0) Atomics.wait(answered, 0, 0)
-  clock.waited(performance.now() - startMs)
+  clock.waited(realRuntime.nowMs() - startMs)
   return receiveMessageOnPort(port)!.message
 }
 

@@ -1,5 +1,6 @@
 import { type PartitionStore, partitionOfSlot } from '@caskade/cluster'
 import { slotOfKey } from '@caskade/engine'
+import { realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'
 import { Effects } from '../../keyspace/effects.js'
 import { inBuckets } from '../../keyspace/key-view.js'
@@ -56,7 +57,7 @@ export class ThreadNode {
     this.#calls = calls
     this.#monotonic = monotonic
     this.#buckets = job.topology.prefixes && new BucketTable(job.topology)
-    this.#collections = collectionsWith(Math.random, cacheBytes)
+    this.#collections = collectionsWith(realRuntime.random, cacheBytes)
     this.newId = this.#collections.newId
   }
 
@@ -92,7 +93,7 @@ export class ThreadNode {
       aftermath.leavesGarbage = true
     }
     const collections: CollectionRules = { ...this.#collections, pageBytes, work: undefined, admit() {}, noteGarbage }
-    const scripts = new Scripts(() => node, new StoreClock(Date.now))
+    const scripts = new Scripts(() => node, new StoreClock(() => nowMs))
     for (const source of sources) scripts.cache.add(scriptOf(source), true)
     const notifications = new KeyspaceNotifications(() => node)
     Object.assign(notifications, { setting: { classes: eventClasses, setAt: 0 }, isOn: eventClasses !== '' })
@@ -112,7 +113,7 @@ export class ThreadNode {
       clock: () => nowMs,
       monotonic: this.#monotonic,
       mark: this.#monotonic(),
-      random: Math.random,
+      random: realRuntime.random,
       onEvent: calls.log,
       effects: new Effects(),
       statistics: new CommandStatistics(commands.numbered.length),

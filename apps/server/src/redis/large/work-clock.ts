@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { realRuntime } from '@caskade/engine/internal'
 
 const readEveryMs = 20
 const msPerTick = 10
@@ -22,7 +23,7 @@ export class WorkClock {
   #latestMs = 0
 
   readonly now = (): number => {
-    const awakeMs = performance.now() - this.#waitedMs
+    const awakeMs = realRuntime.nowMs() - this.#waitedMs
     if (awakeMs - this.#readAtMs > readEveryMs) {
       this.#readAtMs = awakeMs
       this.#workedMs = threadProcessorMs() ?? awakeMs
