@@ -245,7 +245,7 @@ describe('in a cluster', () => {
       ['a', 'b'],
     ]) {
       const exec = (await replies(client!, 'MULTI', ...keys.map(grow), 'EXEC')).at(-1)
-      expect(exec).toMatch(/^-ERR .* nothing was written.* 12 MiB/)
+      expect(exec).toMatch(/^-ERR in a cluster, a command .* 12 MiB .* nothing was written/)
     }
     expect(await replies(other!, 'EXISTS a b d', 'MSET a 1 b 2 d 3')).toEqual([':0\r\n', '+OK\r\n'])
   })

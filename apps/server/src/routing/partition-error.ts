@@ -1,8 +1,9 @@
 import type { CommandOutcome } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
 
+/** Released clients know this error by its first five words. */
 export const tooLongMessage =
-  'the command is too large for a cluster, and nothing was written. It may write at most 12 MiB of keys and values, and use about 1 GiB of collections: split it'
+  'in a cluster, a command may write at most 12 MiB of keys and values, and use about 1 GiB of collections, so nothing was written: split it'
 
 const answers = {
   unavailable: [
