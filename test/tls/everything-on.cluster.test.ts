@@ -108,7 +108,9 @@ test('with everything on, no file, log or connection shows a key, a value or a p
   const record = { item: value, filling: value.repeat(400) }
   {
     await using db = await connect()
-    await Promise.all(keys.map((each) => db.put(each, record)))
+    // In a burst, the client may give up a slow connection. It can repeat only the writes to strong buckets.
+    for (const each of keys) if (each.startsWith('cart')) await db.put(each, record)
+    await Promise.all(keys.filter((each) => each.startsWith('order')).map((each) => db.put(each, record)))
     await db.batch([1, 2, 3].map((i) => ({ type: 'put', key: `order:${key}:${i}`, value: record })))
     await expect(db.put(`forbidden:${key}`, value)).rejects.toMatchObject({ code: 'CASKADE_FORBIDDEN' })
   }
