@@ -3,7 +3,8 @@ import { open, type RemoteDatabase } from 'caskade'
 import { expect, test, vi } from 'vitest'
 import { advertised, eventually, patient, urlOf, withCode } from './test-servers.js'
 
-const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
+/** Each of the 16 partitions has some, so each leader has some. `key0` to `key39` lie in only 8. */
+const keys = Array.from({ length: 40 }, (_, i) => `${i}key`)
 
 /** Fails if a node gets a read that it must pass on. */
 async function expectReadsAtLeaders(db: RemoteDatabase, cluster: TestCluster): Promise<void> {

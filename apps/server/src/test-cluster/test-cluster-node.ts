@@ -73,12 +73,15 @@ export class NodeRunner implements TestClusterNode {
         httpPort: ports[first + 1]!,
         clusterClientPort: ports[first + 2]!,
       })
+      // Placement follows the ids, and must not change from one run of a test to the next.
+      const isNewFounder = this.#config.testCluster?.isFounder === true && this.port === 0
+      const newId = isNewFounder ? this.number.toString(16).padStart(2, '0').repeat(8) : undefined
       const server = await startNode({
         ...this.#config,
         tls: this.#config.tls && { ...this.#config.tls, ...clientPorts(3) },
         ...clientPorts(0),
         peerPort: ports[6]!,
-        testCluster: { ...this.#config.testCluster, connect: (address) => this.#network.connect(this, address) },
+        testCluster: { ...this.#config.testCluster, newId, connect: (address) => this.#network.connect(this, address) },
       })
       this.#server = server
       void server.removed.then(() => this.stop())

@@ -30,6 +30,13 @@ test.each([1, 2, 3, 5])('%i nodes are ready at once, and all have the same recor
   await expect(cluster.restart()).rejects.toThrow('is closed')
 })
 
+test.each([3, 5])('%i nodes begin with the same owners and leaders each time', async (nodes) => {
+  const [one, other] = [await clusterOf({ nodes }), await clusterOf({ nodes })]
+  const claimOf = ({ server }: TestClusterNode) => server.partitions!.node.topology!.claim
+  expect(claimOf(one.node(1))).toEqual(claimOf(other.node(1)))
+  expect(keys.map((key) => one.leaderOf(key).number)).toEqual(keys.map((key) => other.leaderOf(key).number))
+})
+
 test('a killed node leaves its records in the log, a stopped one in a table', async () => {
   const cluster = await clusterOf({})
   const { port, url, server } = cluster.node(1)

@@ -1,5 +1,6 @@
 import type { Catalog, OpenOptions } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
+import type { NodeId } from '../port/identity.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
 import type { PrefetchCommands, RunCommand, RunInPlace } from '../strong/commands/command.js'
@@ -38,6 +39,8 @@ export interface RunningNodeOptions {
   readonly stranger?: StrangerMark | undefined
   /** A node without data waits until `foundTogether` is called with it and others. */
   readonly isFounder?: boolean
+  /** For a node that has no id yet. It decides which partitions the node gets. Absent: a random one. */
+  readonly newId?: NodeId | undefined
   /** Keeps the topology. Absent: the nodes do that themselves. */
   readonly etcd?: EtcdOptions | undefined
   readonly connect?: PeerTransportOptions['connect']

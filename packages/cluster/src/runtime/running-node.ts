@@ -216,7 +216,7 @@ export class RunningNode extends NodeRequests {
     const identity = this.#stores.state && storedIdentity(this.#stores.state)
     const promise = this.#stores.state && storedPromise(this.#stores.state)
     if (this.#stores.state !== undefined && hasForgottenLife(this.#stores.state)) throw new RangeError(ends.supplanted)
-    this.#id = identity?.id ?? promise?.id ?? this.#id
+    this.#id = identity?.id ?? promise?.id ?? this.#options.newId ?? this.#id
     this.#finder.promise = promise?.founding
     this.#hasRestarted = identity !== undefined && identity.member !== 0
     this.#isEntering = !this.#hasRestarted && (members.length > 0 || (identity ?? promise) !== undefined)
