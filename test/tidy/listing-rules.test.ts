@@ -18,7 +18,6 @@ const scanning: Record<string, readonly string[]> = {
     'server/redis/databases/flush-commands',
     'server/redis/key-search',
     'server/redis/keyspace-commands',
-    'server/redis/leader-listing',
   ],
   'the deletion of a range is one atomic write; `check` runs without a node': [
     'engine/database/collections/stored-collections',

@@ -1,4 +1,4 @@
-import type { Entry } from '@caskade/engine'
+import { databasePrefixes, type Entry } from '@caskade/engine'
 import { atOnce, inTurns, type Steps, visiting } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { keysOf, plainKey } from '../keyspace/keys.js'
@@ -49,14 +49,20 @@ export async function findKeys(session: Session, search: KeySearch, limit = Numb
   }
 }
 
-/** Inside MULTI or a script, where no other command may run in between. */
-export function findKeysNow({ node, database }: Session, matches: KeySearch['matches']): Uint8Array[] {
+/** Inside MULTI or a script, where no other command may run in between. All keys that match begin with `start`. */
+export function findKeysNow(
+  { node, database }: Session,
+  matches: KeySearch['matches'],
+  start?: Uint8Array,
+): Uint8Array[] {
   const keys: Uint8Array[] = []
   const visit = (entry: Entry) => {
     const key = plainKey(database, entry.key)
     if (matches(key)) keys.push(key)
   }
-  atOnce(visiting(node.store, keysOf(database), visit))
+  const prefix =
+    start && node.store.capabilities.ordered ? Buffer.concat([databasePrefixes[database]!, start]) : undefined
+  atOnce(visiting(node.store, { ...keysOf(database), prefix }, visit))
   return keys
 }
 

@@ -10,7 +10,7 @@ import { Call } from './collections/call.js'
 import type { CommandContext, CommandSpec, KeyCommandSpec, Reply } from './command.js'
 import { helpReply, integerArgument, lookup, syntaxError } from './command-replies.js'
 import { databaseArgument, namedDatabase } from './databases/database-argument.js'
-import { Glob } from './glob.js'
+import { Glob, literalStart } from './glob.js'
 import { readInteger } from './integer-text.js'
 import { countKeys, findKeys, findKeysNow, inSteps } from './key-search.js'
 import { limitReply } from './own-limits.js'
@@ -109,7 +109,7 @@ function globArgument(args: CommandArguments, index: number, out: ReplyWriter): 
 function keysNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return
-  const keys = findKeysNow(session, (key) => glob.matches(key))
+  const keys = findKeysNow(session, (key) => glob.matches(key), literalStart(args.view(1)).start)
   out.array(keys.length)
   for (const key of keys) out.bulkBytes(key)
 }

@@ -1,5 +1,7 @@
 import { type PartitionStore, unappliedKeys } from '@caskade/cluster'
-import { type Entry, LimitError, type ScanOptions, type Store } from '@caskade/engine'
+import { firstIndex } from '@caskade/cluster/internal'
+import { compareBytes, type Entry, type ScanOptions, type Store, scanRange } from '@caskade/engine'
+import { listing, Pause } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Command } from './command.js'
 import { runCommand } from './command-run.js'
@@ -8,8 +10,11 @@ import { noConnection, type RespNode, Session } from './session.js'
 
 /*
  * In a cluster with one partition, the leader has all keys. So KEYS, SCAN, DBSIZE and RANDOMKEY can run there in the middle of a
- * script or an EXEC.
+ * script or an EXEC. If that is a large command, the store of its thread asks the leader for the keys.
  */
+
+/** To pass so many keys takes as long as the work on a page. */
+const keysPerPage = 32
 
 /** Runs a command of `listsAtLeader` as a part of the command that the leader is running. */
 export function listAtLeader(
@@ -19,47 +24,54 @@ export function listAtLeader(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
-  const { work } = node.collections
-  if (work === undefined)
-    throw new LimitError('In a cluster, a large script cannot use all keys: send KEYS, SCAN or DBSIZE by itself')
-  work.needsLeader = () => true
   const { capabilities } = node.store
-  const store = { capabilities, scan: scanOver(node.store, node.partitions!.running!) } as Store
+  const store = { capabilities, scan: scanOver(node, node.partitions!.running!) } as Store
   const session = new Session(0, { ...node, store, mark: node.monotonic() }, noConnection)
   session.database = database
   runCommand(session, command, args, out)
 }
 
-const isWithin = (key: Uint8Array, { gt, gte, lt, lte, prefix, after, reverse }: ScanOptions) =>
-  (gt === undefined || Buffer.compare(key, gt) > 0) &&
-  (gte === undefined || Buffer.compare(key, gte) >= 0) &&
-  (lt === undefined || Buffer.compare(key, lt) < 0) &&
-  (lte === undefined || Buffer.compare(key, lte) <= 0) &&
-  (prefix === undefined || Buffer.compare(key.subarray(0, prefix.length), prefix) === 0) &&
-  (after === undefined || Buffer.compare(key, after) === (reverse === true ? -1 : 1))
+/** Those within the range, in its order. */
+function* within(sorted: readonly Uint8Array[], range: ScanOptions): Generator<Uint8Array, undefined> {
+  const { lower, upper } = scanRange(range)
+  const start = firstIndex(sorted, (key) => lower !== undefined && compareBytes(key, lower) < 0)
+  const end = firstIndex(sorted, (key) => upper === undefined || compareBytes(key, upper) < 0)
+  for (let i = 0; i < end - start; i++) yield sorted[range.reverse === true ? end - 1 - i : start + i]!
+}
 
 /** Scans the store with the writes that it does not have yet: those of the running command, and those before it. */
-function scanOver(store: Store, view: PartitionStore) {
-  // Reading them also makes the reply wait until they are committed.
-  const written = unappliedKeys(view).map((key) => ({ key, entry: view.getEntry(key) }))
+function scanOver({ store, collections }: RespNode, view: PartitionStore) {
+  const written = unappliedKeys(view)
+  const work = collections.work?.mayHandOver ? collections.work : undefined
+  const count = (keys: number): void => work?.add(Math.ceil(keys / keysPerPage), 0)
+  count(written.length)
   const isLive = ({ expiresAt }: Entry) => expiresAt === 0 || expiresAt > view.nowMs
 
+  /** Reading a written key also makes the reply wait until it is committed. */
   function* merged(range: ScanOptions): Generator<Entry | undefined> {
-    const order = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) * (range.reverse === true ? -1 : 1)
-    const newer = written.filter(({ key }) => isWithin(key, range)).sort((a, b) => order(a.key, b.key))
-    let at = 0
-    for (const stored of store.scan(range)) {
-      while (at < newer.length && order(newer[at]!.key, stored.key) < 0) yield newer[at++]!.entry
-      yield at < newer.length && order(newer[at]!.key, stored.key) === 0 ? newer[at++]!.entry : stored
+    const direction = range.reverse === true ? -1 : 1
+    const newer = within(written, range)
+    let key = newer.next().value
+    for (const stored of listing(store, range)) {
+      if (stored instanceof Pause) {
+        count(stored.work)
+        continue
+      }
+      let isReplaced = false
+      for (; key !== undefined && direction * compareBytes(key, stored.key) <= 0; key = newer.next().value) {
+        isReplaced = compareBytes(key, stored.key) === 0
+        yield view.getEntry(key)
+      }
+      if (!isReplaced) yield stored
     }
-    while (at < newer.length) yield newer[at++]!.entry
+    for (; key !== undefined; key = newer.next().value) yield view.getEntry(key)
   }
 
   return function* ({ limit = Number.POSITIVE_INFINITY, ...range }: ScanOptions = {}): Iterable<Entry> {
-    let count = 0
+    let found = 0
     for (const entry of merged(range)) {
       if (entry === undefined || !isLive(entry)) continue
-      if (count++ === limit) return
+      if (found++ === limit) return
       yield entry
     }
   }

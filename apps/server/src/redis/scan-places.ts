@@ -74,8 +74,12 @@ export const placeHere = (session: Session, cursor: string): ScanPlace | undefin
 export async function placeInCluster(session: Session, cursor: string): Promise<ScanPlace | undefined> {
   const { node } = session
   if (cursor === '0') return { ...placeHere(session, cursor)!, partitions: session.listedPartitions() }
-  return placeOf(session, cursor, node.cursors.find(cursor) ?? (await askForPlace(node, cursor)))
+  return placeOf(session, cursor, await findCursor(node, cursor))
 }
+
+/** Its place as JSON, if any node knows it. */
+export const findCursor = async (node: RespNode, cursor: string): Promise<string | undefined> =>
+  node.cursors.find(cursor) ?? askForPlace(node, cursor)
 
 /** The first node that knows the cursor ends the wait, so a silent one delays only its own scans. */
 function askForPlace(node: RespNode, cursor: string): Promise<string | undefined> {

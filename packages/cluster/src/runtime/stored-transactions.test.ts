@@ -10,7 +10,10 @@ const bytes = (text: string) => Buffer.from(text)
 /** In the year 2200. */
 const expiresAt = 7_258_118_400_000
 
-test('a node alone ends the transactions of a cluster from whose node it has the records', () => {
+test.each([
+  ['the written keys', ['a', 'b']],
+  ['all keys', ['other', '']],
+])('a node alone ends the transactions of a cluster from whose node it has the records: a lock on %s', (_, locked) => {
   const store = new MemoryStore()
   const strong = new EngineStrongStore(store, { partitions: 4, onDurable: () => {}, onSyncFailed: () => {} })
   const hide = (partition: number, kind: number, name: Uint8Array, value: Uint8Array) =>
@@ -26,7 +29,8 @@ test('a node alone ends the transactions of a cluster from whose node it has the
     list.put(bytes(`page of ${key}`), 0, 9, bytes('new'), 0, 3, 0, valueTag.page)
     return list.copy()
   }
-  const lock = (...keys: string[]) => writeLock({ home: 3, limitMs: 1, keys: keys.map(bytes) })
+  const home = locked.includes('') ? 0 : 3
+  const lock = (...keys: string[]) => writeLock({ home, limitMs: 1, keys: keys.map(bytes) })
   for (const key of ['a', 'b', 'c', 'd', 'e']) store.putSync(bytes(key), bytes('old'))
   const [happened, unknown] = [attemptId(1, 1), attemptId(1, 2)]
   // Partition 0 lacks the writes, and partition 1 has them. Since then, others have written there.
@@ -34,8 +38,8 @@ test('a node alone ends the transactions of a cluster from whose node it has the
     { partition: 0, writes: writes('a', 'b') },
     { partition: 1, writes: writes('c', 'd') },
   ]
-  hide(3, hiddenKind.outcome, happened, writeParts(parts))
-  hide(0, hiddenKind.lock, happened, lock('a', 'b'))
+  hide(home, hiddenKind.outcome, happened, writeParts(parts))
+  hide(0, hiddenKind.lock, happened, lock(...locked))
   hide(1, hiddenKind.lock, unknown, lock('e'))
   hide(2, hiddenKind.token, bytes('token'), bytes('reply'))
   const like = Buffer.concat([strong.hiddenPrefix(0), bytes('of a client')])

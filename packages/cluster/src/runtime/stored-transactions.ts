@@ -2,7 +2,7 @@ import type { Store } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { keyText } from '../strong/journal/pending-writes.js'
-import { lockedKeys, readParts } from '../strong/journal/transaction-format.js'
+import { lockedKeys, readLock, readParts } from '../strong/journal/transaction-format.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { hiddenKeys } from './engine-strong-store.js'
 
@@ -14,6 +14,8 @@ export function endStoredTransactions(store: Store): void {
   const hidden: Uint8Array[] = []
   /** By attempt. */
   const locked = new Map<string, string[]>()
+  /** By attempt: the partition where it has locked `everyKey`. */
+  const lockedWhole = new Map<string, number>()
   const outcomes: { readonly id: string; readonly parts: Uint8Array; readonly version: number }[] = []
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
     // After the hash tag.
@@ -21,14 +23,18 @@ export function endStoredTransactions(store: Store): void {
     if (kindOf(tag) !== 'note' || key[at] === hiddenKind.token) continue
     hidden.push(key)
     const id = keyText(key, at + 1, key.length)
-    if (key[at] === hiddenKind.lock) locked.set(id, [...(locked.get(id) ?? []), ...lockedKeys(value, 0, value.length)])
-    else if (key[at] === hiddenKind.outcome) outcomes.push({ id, parts: value, version })
+    if (key[at] === hiddenKind.lock) {
+      const keys = lockedKeys(value, 0, value.length)
+      locked.set(id, [...(locked.get(id) ?? []), ...keys])
+      if (keys.includes('')) lockedWhole.set(id, readLock(value).home)
+    } else if (key[at] === hiddenKind.outcome) outcomes.push({ id, parts: value, version })
   }
   if (hidden.length === 0) return
   store.atomic(() => {
     for (const { id, parts, version } of outcomes) {
       const missing = new Set(locked.get(id))
-      for (const { writes } of readParts(parts)) if (isMissing(writes, missing)) writeAll(store, writes, version)
+      for (const { partition, writes } of readParts(parts))
+        if (lockedWhole.get(id) === partition || isMissing(writes, missing)) writeAll(store, writes, version)
     }
     for (const key of hidden) store.deleteSync(key)
   })

@@ -1,3 +1,4 @@
+import { firstIndex } from '../port/first-index.js'
 import type { KeyedRecord, NamedBytes, ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
@@ -250,17 +251,5 @@ function readable(stored: StoredRecord, partition: number): Uint8Array {
   return stored.record
 }
 
-/** The index of the first name for which `goesBefore` is false. The names are sorted. */
-function partitionPoint(names: readonly string[], goesBefore: (name: string) => boolean): number {
-  let low = 0
-  let high = names.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (goesBefore(names[middle]!)) low = middle + 1
-    else high = middle
-  }
-  return low
-}
-
-const firstAfter = (names: readonly string[], name: string) => partitionPoint(names, (each) => each <= name)
-const firstNotBefore = (names: readonly string[], name: string) => partitionPoint(names, (each) => each < name)
+const firstAfter = (names: readonly string[], name: string) => firstIndex(names, (each) => each <= name)
+const firstNotBefore = (names: readonly string[], name: string) => firstIndex(names, (each) => each < name)

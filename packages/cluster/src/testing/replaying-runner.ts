@@ -27,16 +27,20 @@ export const replayingRunner = ({
   begin(job, tell) {
     /** By key: its record as a list of writes. */
     const known = new Map<string, Uint8Array>()
+    /** By range. */
+    const pages = new Map<string, Supply>()
     const builder = new WriteListBuilder()
     let missed: Wants | undefined
     let isRunning = false
     const fetch = (wants: Wants): Supply => {
       const lists = wants.keys.map((key) => known.get(nameIn(wants, key)))
       const count = lists.includes(undefined) ? lists.indexOf(undefined) : lists.length
+      const page = pages.get(JSON.stringify(wants.range))
+      if (wants.kind === 'listing' && page === undefined) missed ??= wants
       if (wants.kind === 'pages' ? count === 0 : count < lists.length)
         missed ??= { ...wants, keys: wants.keys.map((key) => Buffer.from(key)) }
       if (missed !== undefined) throw isRunning ? notLent : stopped
-      return { count, lists: lists.slice(0, count) as Uint8Array[] }
+      return page ?? { count, lists: lists.slice(0, count) as Uint8Array[] }
     }
     const runCommand = (store: PartitionStore): Uint8Array => {
       isRunning = true
@@ -56,7 +60,8 @@ export const replayingRunner = ({
         tell(missed!)
       }
     }
-    const supply = ({ count, lists }: Supply): void => {
+    const supply = ({ count, lists, last }: Supply): void => {
+      if (missed!.kind === 'listing') pages.set(JSON.stringify(missed!.range), { count, lists, last })
       for (const key of missed!.keys.slice(0, count)) known.set(nameIn(missed!, key), new Uint8Array())
       for (const list of lists)
         for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {

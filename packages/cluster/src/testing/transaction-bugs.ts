@@ -49,6 +49,9 @@ export const transactionBugs: Record<string, StrongBug> = {
   'a listing does not wait for transactions': pages('if (this.#mustWait(monotonicMs))', 'if (false)'),
   'a large command commits under early locks': inFile('large-attempt.js')('[], false, false)', '[], false)'),
   'a large command commits although it was given up': steps('earlierEnd(view, step) ?? commit', 'commit'),
+  'a lock on all keys lets others write': locks('(isWrite || !ofEveryKey.isEarly)', '!ofEveryKey.isEarly'),
+  'a lock on all keys lets others read after its commit': locks('(isWrite || !ofEveryKey.isEarly)', 'isWrite'),
+  'a lock on all keys lies beside other locks': steps('view.meetOthers(id, named.length < keys.length)', ''),
   'a run that has guessed counts': steps('store.wanted.size === 0', 'true'),
   'a listing has hidden records': pages("kindOf(tag) !== 'note'", 'true'),
 }

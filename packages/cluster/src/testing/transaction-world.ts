@@ -16,6 +16,7 @@ import { defaultSettings, type Topology } from '../port/topology.js'
 import type { Propose } from '../rebalance/rebalance.js'
 import { Command, type CommandOutcome } from '../strong/commands/command.js'
 import type { LargeRunner } from '../strong/commands/large-run.js'
+import { storedKeys } from '../strong/commands/large-store.js'
 import type { ListedPage } from '../strong/commands/listing.js'
 import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
 import { handOver, type PartitionStore } from '../strong/journal/command-view.js'
@@ -63,6 +64,14 @@ const lockedMaxMs = 5000
 const largeMaxMs = 30_000
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
+
+/** Locks all keys of the home. If the listing and the records disagree, it spoils a record: only a committed run must be right. */
+function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
+  const listed = Array.from(storedKeys(records, {}), ({ key }) => Buffer.from(key).toString('latin1'))
+  for (const key of (JSON.parse(Buffer.from(command).toString()) as ListCommand).keys)
+    if (partitionOf(key) === home && listed.includes(key) !== (records.getEntry(bytesOf(key)) !== undefined))
+      records.putSync(bytesOf(key), bytesOf('-1,'))
+}
 
 /**
  * A random history with transactions and other commands: processes end and start, nodes are paused, messages are delayed,
@@ -197,7 +206,10 @@ export class TransactionWorld implements ListCluster {
         const key = bytesOf((JSON.parse(Buffer.from(command).toString()) as ListCommand).keys[0]!)
         return [this.#paged?.keyOf(key) ?? key]
       },
-      run: (records, { command }) => this.#runCommand(records, command),
+      run: (records, { command, partition }) => {
+        if (this.#paged === undefined && command.length % 2 === 0) checkListing(records, command, partition)
+        return this.#runCommand(records, command)
+      },
       later: (action) => this.after(this.random.below(this.#delayMaxMs), action),
     })
   }

@@ -32,7 +32,7 @@ const searchSliced: RunSliced = (session, args, out) => {
   return search.limit === 0 ? void out.array(0) : findKeys(session, search, search.limit)
 }
 
-/** Inside MULTI or a script, at a node that is alone. */
+/** Inside MULTI or a script. */
 function searchNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const search = searchOf(session, args, out)
   if (search === undefined) return

@@ -40,6 +40,7 @@ parentPort!.on('message', (job: ThreadJob) => {
   const { partitionOf, newId } = node
   const rules = { ...defaultWriteSizes, partitionOf, newId, bytesMax: 4 * job.limits.outputBytesMax }
   const result = runLarge(job, rules, fetchRecords, (store) => node.run(store))
+  node.cursors.share()
   const all = result.kind === 'done' ? [result.reply, ...result.staged.map(({ writes }) => writes)] : []
   const moved = all.filter(({ length }) => length >= movedBytesMin).map(({ buffer }) => buffer as ArrayBuffer)
   parentPort!.postMessage({ ...result, ...node.aftermath } satisfies ThreadMessage, moved)

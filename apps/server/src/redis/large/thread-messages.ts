@@ -36,7 +36,17 @@ export interface NodeCalls {
   receivers(message: Message): number
   /** The reply to an encoded command without keys. */
   run(command: Uint8Array): Uint8Array
+  /** The place of a cursor of SCAN. */
+  findCursor(cursor: string): string | undefined
+  keepCursors(places: readonly (readonly [cursor: string, place: string])[]): void
   log: RespNode['onEvent']
+}
+
+/** The same on the event loop. The thread waits for a promise. */
+export type NodeAnswers = {
+  [Name in keyof NodeCalls]: (
+    ...args: Parameters<NodeCalls[Name]>
+  ) => ReturnType<NodeCalls[Name]> | Promise<ReturnType<NodeCalls[Name]>>
 }
 
 /** What the node does when the command is committed. */

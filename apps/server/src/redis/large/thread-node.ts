@@ -1,5 +1,6 @@
 import { type PartitionStore, partitionOfSlot } from '@caskade/cluster'
-import { slotOfKey } from '@caskade/engine'
+import { storedKeys } from '@caskade/cluster/internal'
+import { type ScanOptions, slotOfKey } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'
 import { Effects } from '../../keyspace/effects.js'
@@ -24,6 +25,7 @@ import type { RespNode } from '../session.js'
 import { SlowLog } from '../slow-log.js'
 import { defaultUser } from '../users/rules.js'
 import { type Denial, User } from '../users/user.js'
+import { ThreadCursors } from './thread-cursors.js'
 import { type Aftermath, compact, type NodeCalls, type ThreadJob } from './thread-messages.js'
 
 const cacheBytes = 32 << 20
@@ -36,7 +38,12 @@ function commandsWith(calls: NodeCalls): CommandTable {
   const run: Command['run'] = ({ database }, args, out) =>
     out.raw(calls.run(encodeRedisCommand(out.protocol, database, args)))
   for (const command of commands.numbered)
-    if (command.run !== undefined && command.publishes !== true && command.name !== 'select')
+    if (
+      command.run !== undefined &&
+      command.publishes !== true &&
+      command.usesStore !== true &&
+      command.name !== 'select'
+    )
       Object.assign(command, { run })
   return commands
 }
@@ -46,6 +53,7 @@ export class ThreadNode {
   /** Of the latest run. */
   aftermath: Aftermath = { messages: [], leavesGarbage: false }
   readonly newId: () => Buffer
+  readonly cursors: ThreadCursors
   readonly #job: ThreadJob
   readonly #calls: NodeCalls
   readonly #monotonic: () => number
@@ -55,6 +63,7 @@ export class ThreadNode {
   constructor(job: ThreadJob, calls: NodeCalls, monotonic: () => number) {
     this.#job = job
     this.#calls = calls
+    this.cursors = new ThreadCursors(job.limits.cursorBytesMax, calls)
     this.#monotonic = monotonic
     this.#buckets = job.topology.prefixes && new BucketTable(job.topology)
     this.#collections = collectionsWith(realRuntime.random, cacheBytes)
@@ -66,7 +75,7 @@ export class ThreadNode {
 
   run(store: PartitionStore): Uint8Array {
     const { command, partition, partitionCount } = this.#job
-    const node = this.#newNode()
+    const node = this.#newNode(store)
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)
       // As in an EXEC, a script has all its time in one attempt.
@@ -82,7 +91,7 @@ export class ThreadNode {
       : run(command)
   }
 
-  #newNode(): RespNode {
+  #newNode(running: PartitionStore): RespNode {
     const { limits, valueBytesMax, pageBytes, partitionCount, topology, nowMs, eventClasses, sources } = this.#job
     const calls = this.#calls
     table ??= commandsWith(calls)
@@ -124,7 +133,9 @@ export class ThreadNode {
       config: {},
       waiters: { countAlone: 0 },
       traffic: { isWatched: false },
-      partitions: { count: partitionCount, of: this.partitionOf, node: { topology } },
+      partitions: { count: partitionCount, of: this.partitionOf, node: { topology }, running },
+      store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(running, range) },
+      cursors: this.cursors,
       router: {
         refusal: (request: Request) => refusalOf(request, this.#buckets),
         route: { runMsMax: Number.POSITIVE_INFINITY, messageBytesMax: relayedBytesMax },

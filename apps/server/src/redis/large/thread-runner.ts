@@ -3,12 +3,13 @@ import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { commandKind, readRedisCommand } from '../../keyspace/passed-command-format.js'
 import { account, findCommand, runCommand } from '../command-run.js'
 import { ReplyWriter } from '../reply-writer.js'
+import { findCursor, tellOnlyLeader } from '../scan-places.js'
 import { killedMessage } from '../scripts/script-time.js'
 import { noConnection, type RespNode, Session } from '../session.js'
 import { originOf } from '../users/session-rights.js'
 import { LargeThread, type ThreadListener } from './large-thread.js'
 import { passedKeys, passedRequest } from './passed-request.js'
-import { type Aftermath, compact, type NodeCalls, type ThreadMessage } from './thread-messages.js'
+import { type Aftermath, compact, type NodeAnswers, type ThreadMessage } from './thread-messages.js'
 
 const killed: LargeNews = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
 
@@ -69,14 +70,23 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 
   heard(message: ThreadMessage): void {
-    if (message.kind === 'call')
-      this.#thread.answer(Reflect.apply(callsOf(this.#node)[message.name], undefined, message.args))
+    if (message.kind === 'call') void this.#answer(message.name, message.args)
     else if ('keys' in message) {
       this.#waits = true
       this.#tell(message)
     } else {
       this.#thread.rest()
       this.#finish(message)
+    }
+  }
+
+  /** If this run ends meanwhile, the thread belongs to the next one. */
+  async #answer(name: keyof NodeAnswers, args: unknown[]): Promise<void> {
+    try {
+      const answer: unknown = await Reflect.apply(callsOf(this.#node)[name], undefined, args)
+      if (this.#last === undefined) this.#thread.answer(answer)
+    } catch (error) {
+      if (this.#last === undefined) this.#thread.fail(error as Error)
     }
   }
 
@@ -96,9 +106,9 @@ class ThreadRun implements LargeRun, ThreadListener {
     if (!this.#waits) this.#tell(last)
   }
 
-  supply({ count, lists }: Supply): void {
+  supply({ count, lists, last }: Supply): void {
     this.#waits = false
-    if (this.#last === undefined) this.#thread.answer({ count, lists: lists.map(compact) })
+    if (this.#last === undefined) this.#thread.answer({ count, lists: lists.map(compact), last: last && compact(last) })
     else this.#tell(this.#last)
   }
 
@@ -118,7 +128,7 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 }
 
-const callsOf = (node: RespNode): NodeCalls => ({
+const callsOf = (node: RespNode): NodeAnswers => ({
   user: (name) => node.users.named(name)?.stored,
   refused(user, denial, fullName) {
     const origin = originOf(new Session(0, node, noConnection))
@@ -135,6 +145,11 @@ const callsOf = (node: RespNode): NodeCalls => ({
     node.mark = node.monotonic()
     runCommand(session, findCommand(node, args)!, args, out)
     return compact(out.cut(0))
+  },
+  findCursor: (cursor) => findCursor(node, cursor),
+  async keepCursors(places) {
+    for (const [cursor, place] of places) node.cursors.keep(cursor, place)
+    await Promise.all(places.map(([cursor]) => tellOnlyLeader(node, cursor)))
   },
   log: (...event) => void node.onEvent(...event),
 })

@@ -19,6 +19,7 @@ import {
 } from './command.js'
 import { CommandAnswer, type CommandStatus, PassedCommand, passedBytesMax, readCommand } from './command-format.js'
 import { Guest } from './guest.js'
+import { HeldGuests } from './held-guests.js'
 import { runStep } from './transaction-steps.js'
 
 /** What the commands that run here need of their router. */
@@ -43,8 +44,8 @@ const diskRetryMs = 1
  * transactions may take as much.
  */
 const guestBytesMax = 64 << 20
-/** So many commands wait for the transactions of a partition. Others are refused: they would have to wait for too long. */
-const heldMax = 1000
+/** So many commands that have waited run at a time, so that the leader keeps its leases. */
+const resumedMax = 2000
 /** So many commands of a message are prefetched together. */
 const prefetchedMax = 32
 
@@ -66,8 +67,8 @@ export class Guests {
   /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #guestBytes = 0
-  /** By partition: commands that wait for transactions, oldest first. */
-  readonly #held = new Map<number, Guest[]>()
+  /** By partition: commands that wait for transactions. */
+  readonly #held = new Map<number, HeldGuests>()
   #heldBytes = 0
   /** Partitions in which some of them wait for the disk, and when they are tried again. */
   readonly #loading = new Set<number>()
@@ -145,8 +146,7 @@ export class Guests {
     const lacksMajority = isStep && !this.#strong.holds(partition)
     const isFull = this.#guestBytes + this.#answers.unsentBytes > guestBytesMax
     const store = isFull || lacksMajority ? undefined : this.#strong.begin(partition, this.#host.now)
-    if (store === undefined && this.#held.size > 0)
-      for (const guest of this.#takeHeld(partition)) this.#tell(guest, 'elsewhere')
+    if (store === undefined && this.#held.size > 0) this.#takeHeld(partition, (guest) => this.#tell(guest, 'elsewhere'))
     return store
   }
 
@@ -282,11 +282,11 @@ export class Guests {
   }
 
   holdsIn(partition: number): boolean {
-    return this.#held.size > 0 && this.#held.has(partition)
+    return this.#held.size > 0 && (this.#held.get(partition)?.all.length ?? 0) > 0
   }
 
   get ownHeld(): Command[] {
-    return [...this.#held.values()].flat().flatMap(({ command }) => command ?? [])
+    return [...this.#held.values()].flatMap(({ all }) => all).flatMap(({ command }) => command ?? [])
   }
 
   /** When `runLoaded` has work. */
@@ -309,35 +309,38 @@ export class Guests {
 
   dropHeld(from: MemberNumber): void {
     for (const partition of [...this.#held.keys()])
-      for (const guest of this.#takeHeld(partition)) if (guest.from !== from) this.#hold(guest)
+      this.#takeHeld(partition, (guest) => {
+        if (guest.from !== from) this.#hold(guest)
+      })
   }
 
   /** Whether an earlier command of its client waits. */
-  #mustFollow({ from, client, partition }: Guest): boolean {
-    if (this.#held.size === 0 || client === 0) return false
-    return this.#held.get(partition)?.some((held) => held.from === from && held.client === client) === true
+  #mustFollow(guest: Guest): boolean {
+    if (this.#held.size === 0 || guest.client === 0) return false
+    return this.#held.get(guest.partition)?.hasClientOf(guest) === true
   }
 
   #hold(guest: Guest): void {
-    const others = this.#held.get(guest.partition) ?? []
+    const others = this.#held.get(guest.partition) ?? new HeldGuests()
     // The others may wait for the transaction of such a step.
     const waitsForNoLock = guest.isStep && !guest.lock?.keys.length
-    if (!waitsForNoLock && (others.length >= heldMax || this.#heldBytes > guestBytesMax)) {
+    if (!waitsForNoLock && (others.isFull || this.#heldBytes > guestBytesMax)) {
       this.#tell(guest, 'locked')
       return
     }
     guest.dropReply()
-    others.push(guest)
+    others.add(guest)
     if (guest.lock === diskLock) this.#loading.add(guest.partition)
     this.#held.set(guest.partition, others)
     this.#heldBytes += guest.body.length
   }
 
-  #takeHeld(partition: number): readonly Guest[] {
-    const guests = this.#held.get(partition) ?? []
-    this.#held.delete(partition)
+  /** `visit` may hold them again. */
+  #takeHeld(partition: number, visit: (guest: Guest) => void): void {
+    const guests = this.#held.get(partition)?.take(this.#host.now.monotonicMs) ?? []
     for (const { body } of guests) this.#heldBytes -= body.length
-    return guests
+    for (const guest of guests) visit(guest)
+    if (!this.holdsIn(partition)) this.#held.delete(partition)
   }
 
   /** After a refusal, its node sends nothing for the partition until it has all answers. A lock may last too long for that. */
@@ -348,8 +351,8 @@ export class Guests {
 
   /** See `CommandRouter.extend`. */
   extend(partitions: ReadonlySet<number>, ms: number): void {
-    for (const [partition, guests] of this.#held)
-      for (const guest of partitions.has(partition) ? guests : []) {
+    for (const [partition, { all }] of this.#held)
+      for (const guest of partitions.has(partition) ? all : []) {
         guest.deadlineMs += ms
         guest.heldUntilMs += ms
         if (guest.command !== undefined) guest.command.deadlineMs += ms
@@ -358,21 +361,26 @@ export class Guests {
 
   /** A transaction may have ended. Those that have waited for it run before later commands. */
   #runHeld(partition: number): void {
-    let store: CommandView | undefined
+    if (!this.holdsIn(partition)) return
+    let store = this.begin(partition)
+    const restsFor = this.#held.get(partition)?.restsFor(this.#host.now.monotonicMs)
+    if (restsFor !== undefined && store?.isOpen(restsFor)) return
+    let resumed = 0
     const handedBack: Pick<Guest, 'from' | 'client'>[] = []
-    for (const guest of this.#takeHeld(partition)) {
+    this.#takeHeld(partition, (guest) => {
       store ??= this.begin(partition)
       if (store === undefined || handedBack.some(({ from, client }) => from === guest.from && client === guest.client))
         this.#tell(guest, 'elsewhere')
       else if (this.#holdsUpRoute(guest)) this.#tell(guest, 'elsewhere')
       else if (guest.heldUntilMs <= this.#host.now.monotonicMs) this.#tell(guest, 'locked')
       else if (guest.lock !== undefined && store.isOpen(guest.lock)) this.#hold(guest)
+      else if (this.#mustFollow(guest) || (resumed++ >= resumedMax && !guest.isStep)) this.#hold(guest)
       else {
         const { from, client } = guest
         this.#runHere(store, guest)
         if (store.isHandedBack && store.blocked === undefined) handedBack.push({ from, client })
         store = undefined
       }
-    }
+    })
   }
 }

@@ -1,4 +1,5 @@
 import { wallMsOf } from '@caskade/engine'
+import { everyKey } from '../journal/locks.js'
 import {
   type AttemptId,
   type PartWrites,
@@ -11,7 +12,8 @@ import {
 import { byPartition } from './by-partition.js'
 import { bodyBytes, type CommandOutcome, nothing } from './command.js'
 import { nameOf } from './fetched-records.js'
-import type { LargeNews, LargeResult, LargeRun, LargeRunner, Supply, Wants } from './large-run.js'
+import type { LargeNews, LargeResult, LargeRun, LargeRunner, Supply, WantedRange, Wants } from './large-run.js'
+import type { ListedPage, Listing } from './listing.js'
 import type { LongAttempt } from './long-attempts.js'
 import { attemptMs, type StepSender } from './step-sender.js'
 import { forEach, type Work, waitFor } from './work.js'
@@ -32,6 +34,7 @@ export interface LargeCommand {
 export interface LargeParts {
   readonly steps: StepSender
   readonly runner: LargeRunner
+  readonly list: Listing['next']
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
 }
 
@@ -40,12 +43,13 @@ const stepMs = 10_000
 const stepsAtOnce = 32
 const piecesAtOnce = 2
 const fetchedKeysMax = 1024
+const pageOfKeys = { after: nothing, prefix: nothing, bytesMax: 1 << 20, keysOnly: true }
 /** The lock of a partition is one record, and all keys may be in one. */
 const keyBytesMax = 8 << 20
 /** Of records other than pages. */
 const recordBytesMax = 512 << 20
 
-/** One attempt to run a large command: rules 17 to 20 of docs/cluster/transactions.md. After a failure it sends no more steps. */
+/** One attempt to run a large command: rules 17 to 21 of docs/cluster/transactions.md. After a failure it sends no more steps. */
 export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
   /** `busy`: another transaction has a key. `interrupted`: a step has got no answer, or the attempt was given up. */
@@ -120,7 +124,19 @@ export class LargeAttempt implements LongAttempt {
   }
 
   #byPartition(keys: readonly Uint8Array[]): [number, Uint8Array[]][] {
-    return byPartition(keys, (key) => this.#parts.partitionOf(key, 0, key.length))
+    return byPartition(keys, (key) => this.#partitionOf(key))
+  }
+
+  #partitionOf(key: Uint8Array): number {
+    return key === everyKey ? this.#command.home : this.#parts.partitionOf(key, 0, key.length)
+  }
+
+  /** Locks those that no lock of the attempt covers yet. */
+  *#lockMore(keys: readonly Uint8Array[]): Work {
+    const whole = this.#keys.has(nameOf(everyKey)) ? this.#command.home : undefined
+    const added = keys.filter((key) => this.#partitionOf(key) !== whole && !this.#keys.has(nameOf(key)))
+    for (const key of added) this.#keys.set(nameOf(key), key)
+    yield* this.#lock(added, false)
   }
 
   *#lock(keys: readonly Uint8Array[], waits: boolean): Work {
@@ -149,7 +165,8 @@ export class LargeAttempt implements LongAttempt {
     const { steps, runner } = this.#parts
     const { command, home: partition, isSpanning } = this.#command
     const nowMs = wallMsOf(this.#homeVersion || this.version)
-    const job = { command, keys: [...this.#keys.values()], partition, isSpanning, nowMs, version: this.version + 1 }
+    const keys = [...this.#keys.values()].filter((key) => key !== everyKey)
+    const job = { command, keys, partition, isSpanning, nowMs, version: this.version + 1 }
     let supply: Supply | undefined
     let told: ((news: LargeNews) => void) | undefined
     while (this.outcome === 'ok') {
@@ -166,15 +183,26 @@ export class LargeAttempt implements LongAttempt {
     return undefined
   }
 
-  *#supply({ kind, keys }: Wants): Work<Supply> {
+  *#supply({ kind, keys, range }: Wants): Work<Supply | undefined> {
+    if (kind === 'listing') return yield* this.#list(range!)
     const lists: Uint8Array[] = []
-    if (kind !== 'keys')
-      return { count: yield* this.#fetch(this.#parts.partitionOf(keys[0]!, 0, keys[0]!.length), keys, lists), lists }
-    const added = keys.filter((key) => !this.#keys.has(nameOf(key)))
-    for (const key of added) this.#keys.set(nameOf(key), key)
-    yield* this.#lock(added, false)
+    if (kind !== 'keys') return { count: yield* this.#fetch(this.#partitionOf(keys[0]!), keys, lists), lists }
+    yield* this.#lockMore(keys)
     yield* forEach(this.#byPartition(keys), stepsAtOnce, (part) => this.#fetchAll(...part, lists))
     return { count: keys.length, lists }
+  }
+
+  /** Rule 21. If the lock is lost meanwhile, the attempt was given up, and its commit fails. */
+  *#list(range: WantedRange): Work<Supply | undefined> {
+    const { steps, list } = this.#parts
+    yield* this.#lockMore([everyKey])
+    if (steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
+    if (this.outcome !== 'ok') return undefined
+    const wanted = { ...pageOfKeys, ...range, partitions: new Set([this.#command.home]) }
+    const page = yield* waitFor<ListedPage | undefined>((ended) =>
+      list(wanted, steps.now.monotonicMs + stepMs, (listed) => steps.later(() => ended(listed)), steps.now),
+    )
+    return page === undefined ? this.#fail('interrupted') : { count: 0, lists: [page.records], last: page.last }
   }
 
   *#fetchAll(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Work {

@@ -17,14 +17,26 @@ export interface LargeJob {
 
 /** The run waits for these records. Pages are of one collection, and it needs only the first. A guess is one key, which is not locked. */
 export interface Wants {
-  readonly kind: 'keys' | 'pages' | 'guess'
+  readonly kind: 'keys' | 'pages' | 'guess' | 'listing'
   readonly keys: readonly Uint8Array[]
+  /** Only for `listing`: the range whose first page is wanted. */
+  readonly range?: WantedRange
+}
+
+/** Of the keys of the home. */
+export interface WantedRange {
+  readonly gte: Uint8Array
+  readonly lt: Uint8Array | undefined
+  readonly reverse: boolean
+  readonly limit: number
 }
 
 /** The first `count` of the wanted keys were read. Their records are in these lists of writes. */
 export interface Supply {
   readonly count: number
   readonly lists: readonly Uint8Array[]
+  /** Of a listing: see `ListedPage`. */
+  readonly last?: Uint8Array | undefined
 }
 
 export interface LargeResult {

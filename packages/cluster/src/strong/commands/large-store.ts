@@ -1,10 +1,20 @@
-import { type BorrowedRecord, type Entry, isPageKey, LimitError, type WriteOptions } from '@caskade/engine'
+import {
+  type BorrowedRecord,
+  compareBytes,
+  type Entry,
+  isPageKey,
+  LimitError,
+  type ScanOptions,
+  type WriteOptions,
+} from '@caskade/engine'
 import { Batches } from '@caskade/engine/internal'
+import { firstIndex } from '../../port/first-index.js'
 import { entryOf, notLent, type PartitionStore } from '../journal/command-view.js'
 import { keyText } from '../journal/pending-writes.js'
 import { collectionOfHead, FetchedRecords } from './fetched-records.js'
 import type { LargeJob, LargeNews, Supply, Wants } from './large-run.js'
 import { divideWrites, type WriteRules, type Written } from './large-writes.js'
+import { ListedKeys } from './listed-keys.js'
 import { WantedKeys } from './wanted-keys.js'
 
 export interface LargeRules extends WriteRules {
@@ -36,7 +46,8 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    const store = new LargeStore(job, fetched, plan, rules.bytesMax)
+    // Each run lists anew, so that it finds no key that has expired before it was fetched.
+    const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
       if (store.wanted.size === 0) {
@@ -52,12 +63,20 @@ export function runLarge(
   }
 }
 
+/** For a large command: the keys of its home, without its own writes. Until it ends, no other command writes there. */
+export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<Entry> {
+  const { wanted, listed } = store as LargeStore
+  wanted.hasListed = true
+  return listed.within(range)
+}
+
 /** What one run of a large command sees. Its writes stay in memory. */
 class LargeStore implements PartitionStore {
   readonly isSpanning: boolean
   readonly nowMs: number
   readonly batches = new Batches()
   readonly wanted: WantedKeys
+  readonly listed: ListedKeys
   readonly written: Written = new Map()
   /** For `hasEffect`. Whoever runs the command sees to it. */
   effect: (() => void) | undefined
@@ -66,17 +85,21 @@ class LargeStore implements PartitionStore {
   readonly #bytesMax: number
   /** What each write has replaced in `written`. */
   readonly #replaced: [name: string, record: BorrowedRecord | null | undefined][] = []
+  /** The keys of the first `#sortedCount` of these writes, without pages. */
+  readonly #sorted: Uint8Array[] = []
+  #sortedCount = 0
   readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
   #awaited: number
   /** With those of guesses. */
   #writtenBytes = 0
 
-  constructor(job: LargeJob, fetched: FetchedRecords, plan: KeyPlan, bytesMax: number) {
+  constructor(job: LargeJob, fetched: FetchedRecords, listed: ListedKeys, plan: KeyPlan, bytesMax: number) {
     this.isSpanning = job.isSpanning
     this.nowMs = job.nowMs
     this.wanted = new WantedKeys(fetched.keyCount)
     this.#version = job.version
     this.#fetched = fetched
+    this.listed = listed
     this.#awaited = plan.awaited
     this.#guesses = plan.readsGuesses ? new Map() : undefined
     this.#bytesMax = bytesMax
@@ -124,6 +147,20 @@ class LargeStore implements PartitionStore {
     return record && entryOf(key, record)
   }
 
+  /** It may also have keys whose writes were taken back. */
+  unappliedKeys(): Uint8Array[] {
+    const sorted = this.#sorted
+    const names = this.#replaced.slice(this.#sortedCount).map(([name]) => name)
+    for (const name of names.sort()) {
+      const key = Buffer.from(name, 'latin1')
+      if (isPageKey(key)) continue
+      const at = firstIndex(sorted, (other) => compareBytes(other, key) < 0)
+      if (at === sorted.length || !key.equals(sorted[at]!)) sorted.splice(at, 0, key)
+    }
+    this.#sortedCount = this.#replaced.length
+    return sorted
+  }
+
   putFrom(
     keySource: Uint8Array,
     keyStart: number,
@@ -166,6 +203,7 @@ class LargeStore implements PartitionStore {
       return apply()
     } catch (error) {
       if (this.#replaced.length > length) this.batches.takeBack()
+      this.#sortedCount = Math.min(this.#sortedCount, length)
       for (const [name, record] of this.#replaced.splice(length).reverse()) {
         if (record === undefined) this.written.delete(name)
         else this.written.set(name, record)

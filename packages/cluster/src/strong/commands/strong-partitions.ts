@@ -253,6 +253,7 @@ export class StrongPartitions implements ColdReceiver {
       partitions: count,
       partitionOf,
       runner: options.largeRunner,
+      list: this.list.bind(this),
       announce: (attempt) => this.#announce(attempt),
       now,
     })

@@ -62,10 +62,11 @@ export function runStep(
 function runAny(view: CommandView, step: Step, partition: number, run: RunCommand, unlockBytes: number): Uint8Array {
   if (step.kind === 'lock') return lock(view, step)
   if (step.kind === 'read') return read(view, step)
-  if (step.kind === 'pages') return pages(view, step)
   if (step.kind === 'run') return earlierEnd(view, step) ?? runAtHome(view, step, partition, run)
-  if (step.kind === 'commit') return earlierEnd(view, step) ?? commit(view, step)
   if ('locked' in step && view.lockedBy(step.id) < step.locked) return over(view)
+  view.ignoreLocks()
+  if (step.kind === 'pages') return pages(view, step)
+  if (step.kind === 'commit') return earlierEnd(view, step) ?? commit(view, step)
   if (step.kind === 'fetch') return fetchRecords(view, step)
   if (step.kind === 'stage') for (const write of writesIn(step.writes)) apply(view, write)
   if (step.kind === 'unlock') unlock(view, step, unlockBytes)
@@ -109,7 +110,6 @@ function lendPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: num
 
 /** Rule 13. The lock of the head covers its pages. */
 function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
-  view.ignoreLocks()
   builder.clear()
   const record = view.borrow(key, 0, key.length)
   if (record !== undefined) lend(key, record)
@@ -120,7 +120,6 @@ function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Arra
 
 /** Rules 13 and 18. */
 function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array {
-  view.ignoreLocks()
   builder.clear()
   const { loader } = view
   if (loader !== undefined && keys.filter((key) => loader.load(key, 0, key.length)).length > 0) return nothing
@@ -142,12 +141,15 @@ function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   return records === undefined ? writeResult('too long') : writeResult('done', writeFound(versions, records))
 }
 
-/** Rule 1. */
+/** Rules 1 and 21. */
 function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
-  const records = recordsOf(view, keys)
+  const named = keys.filter(({ key }) => key.length > 0)
+  if (keys.length > 0) view.meetOthers(id, named.length < keys.length)
+  const records = recordsOf(view, named)
   if (records === undefined) return writeResult('too long')
   const hasEntries = view.hasIndexes && view.blocked === undefined
-  if (hasEntries && hasManyEntries(view, keys)) return writeResult('too long')
+  if (hasEntries && hasManyEntries(view, named)) return writeResult('too long')
+  view.ignoreLocks()
   // Rule 14: the attempt may have keys here already.
   const known = view.getHidden(hiddenKind.lock, id)
   const before =
@@ -259,7 +261,6 @@ const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record })
  */
 function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
-  view.ignoreLocks()
   view.follow(after)
   const others: Write[] = []
   const bytesMax = view.writtenBytes + unlockBytes

@@ -6,12 +6,14 @@ import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journ
 import { PagedLists } from '../../testing/paged-lists.js'
 import { replayingRunner } from '../../testing/replaying-runner.js'
 import { runTransactionHistory, TransactionWorld } from '../../testing/transaction-world.js'
-import { handBack, handOver, type PartitionStore } from '../journal/command-view.js'
+import { handBack, handOver, type PartitionStore, unappliedKeys } from '../journal/command-view.js'
+import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
 import { StrongNode } from '../journal/strong-node.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
 import { readLock, writeLock } from '../journal/transaction-format.js'
 import { WriteCursor } from '../journal/write-list.js'
 import { Command, type CommandOutcome } from './command.js'
+import { storedKeys } from './large-store.js'
 import { defaultWriteSizes } from './large-writes.js'
 import { StrongPartitions } from './strong-partitions.js'
 import type { Transaction } from './transactions.js'
@@ -512,6 +514,69 @@ test('a large command keeps its lock for long. Commands for its key wait beyond 
   expect(waiting.flat()).toEqual(['ok -L', 'ok behind', 'ok -Lc', 'ok -Lct'])
 })
 
+test('a listing in a command waits for a transaction that was answered and has not unlocked its keys', () => {
+  const { transact, submit, turn, store } = node()
+  const answers = transact([a, b], (view) => void write(view, a, 'x'))
+  const hasKey = (view: PartitionStore) =>
+    `${unappliedKeys(view).some((key) => bytes(a).equals(key)) || store.records.getEntry(bytes(a)) !== undefined}`
+  while (store.openRecords().length === 0) turn()
+  const listed = submit(a, hasKey)
+  turn(50)
+  expect([answers, listed]).toEqual([['ok'], ['ok true']])
+})
+
+test('while a large command lists its home, writes and transactions wait there, and reads do not', () => {
+  const { submit, transact, turn, thread, store } = node()
+  for (const key of [`${a}1`, `${a}2`, b]) submit(key, (view) => void write(view, key, 'old'))
+  const counted = submit(
+    a,
+    (view) => {
+      if ('handOver' in view) return void handOver(view)
+      thread.isBusy = true
+      write(view, `${a}1`, `${[...storedKeys(view, {})].length}`)
+      return read(view, `${a}1`)
+    },
+    1,
+  )
+  turn(100)
+  const add = (key: string) => (view: PartitionStore) => void write(view, key, 'new')
+  const waiting = [counted, submit(a, add(`${a}3`), 2), transact([`${a}4`, c], add(`${a}4`))]
+  const served = [submit(a, (view) => read(view, `${a}1`), 3), submit(b, add(b), 4)]
+  turn(5000)
+  expect([waiting.flat(), served.flat()]).toEqual([[], ['ok old', 'ok']])
+  for (let run = 0; run < 3; run++) {
+    thread.isBusy = false
+    turn(1000)
+  }
+  expect([waiting.flat(), store.openRecords()]).toEqual([['ok 2', 'ok', 'ok'], []])
+})
+
+test('an attempt that wants all keys is not overtaken by new attempts', () => {
+  const locks = new Locks(bytes(''))
+  const nameOf = (id: string) => String.fromCharCode(hiddenKind.lock) + id
+  const lock = writeLock({ home: 0, limitMs: 1, keys: [bytes(a)] })
+  locks.add(nameOf('first'), lock, 0, lock.length, 0, 0, false)
+  const waits = (id: string, wantsEveryKey: boolean) => locks.findBefore(bytes(nameOf(id)), wantsEveryKey) !== undefined
+  expect([waits('new', false), waits('lister', true)]).toEqual([false, true])
+  expect([waits('new', false), waits('first', false), waits('first', true)]).toEqual([true, false, false])
+})
+
+test('thousands of commands can wait for a large one, and keep their order', () => {
+  const { submit, turn, thread } = node()
+  thread.isBusy = true
+  submit(a, (store) => void ('handOver' in store ? handOver(store) : write(store, a, '0')), 1)
+  turn(50)
+  const count = (store: PartitionStore) => {
+    write(store, a, `${Number(read(store, a)) + 1}`)
+    return read(store, a)
+  }
+  const waiting = Array.from({ length: 3000 }, (_, i) => submit(a, count, 2 + (i % 100)))
+  turn(50)
+  thread.isBusy = false
+  turn(200)
+  expect(waiting.flat()).toEqual(waiting.map((_, i) => `ok ${i + 1}`))
+})
+
 test('a transaction moves to its largest collection', () => {
   const { transact, turn, store, homes } = node()
   store.partitions = 4
@@ -527,8 +592,11 @@ test('a transaction moves to its largest collection', () => {
   expect([answers, homes.slice(1)]).toEqual([['ok true 5000'], [2, 2, 0]])
 })
 
-test('an early lock keeps its bytes', () => {
+test.each([
+  ['a key', bytes('a'), '85800401010061'],
+  ['all keys', everyKey, '858004010000'],
+])('an early lock on %s keeps its bytes', (_, key, hex) => {
   const lock = { home: 5, limitMs: 1, isEarly: true }
-  const stored = Buffer.from('85800401010061', 'hex')
-  expect([Buffer.from(writeLock({ ...lock, keys: [bytes('a')] })), readLock(stored)]).toEqual([stored, lock])
+  const stored = Buffer.from(hex, 'hex')
+  expect([Buffer.from(writeLock({ ...lock, keys: [key] })), readLock(stored)]).toEqual([stored, lock])
 })

@@ -27,6 +27,7 @@ import { nameOf } from './fetched-records.js'
 import { LargeCommands } from './large-commands.js'
 import type { LargeRunner } from './large-run.js'
 import { firstPagesMax } from './lent-pages.js'
+import type { Listing } from './listing.js'
 import { LongAttempts } from './long-attempts.js'
 import { attemptMs, endingMs, forgetMs, StepSender } from './step-sender.js'
 
@@ -56,6 +57,7 @@ export interface TransactionsOptions {
   readonly partitions: number
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly runner: LargeRunner | undefined
+  readonly list: Listing['next']
   /** Tells all other nodes. */
   readonly announce: (attempt: WorkingAttempt) => void
   readonly now: Now
@@ -163,10 +165,10 @@ export class Transactions {
   #noise: number
 
   constructor(options: TransactionsOptions) {
-    const { self, boot, router, partitionOf, runner = noRunner } = options
+    const { self, boot, router, partitionOf, list, runner = noRunner } = options
     this.steps = new StepSender(self, boot, router, options.now)
     this.long = new LongAttempts(options.announce)
-    this.#large = new LargeCommands({ steps: this.steps, runner, partitionOf }, this.long)
+    this.#large = new LargeCommands({ steps: this.steps, runner, list, partitionOf }, this.long)
     router.submitLarge = (command) => this.#large.submit(command)
     this.#noise = self * 7919 + boot
     this.#router = router

@@ -104,7 +104,10 @@ export function hasEffect(store: PartitionStore): boolean {
   return view.hasWritten || view.effect !== undefined
 }
 
-/** The keys of its partition that the running command, and commands before it, have written and the store does not have yet. */
+/**
+ * The keys of its partition that the running command, and commands before it, have written and the store does not have yet. They
+ * are sorted. The command waits for transactions that may have been committed and have not written their keys.
+ */
 export const unappliedKeys = (store: PartitionStore): Uint8Array[] => (store as CommandView).unappliedKeys()
 
 /** Follows the hidden prefix, as a `hiddenKind` does. No record is stored under such a key. */
@@ -334,7 +337,7 @@ export class CommandView implements PartitionStore {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    if (this.#locks !== undefined) this.#meet(source, start, end)
+    if (this.#locks !== undefined) this.#meet(source, start, end, false)
     const own = this.#writes.count === 0 ? undefined : this.#findOwn(source, start, end)
     if (own !== undefined) return this.#recordAt(this.#writes.bytes, own, this.version)
     const pending = this.#pending?.find(this.#owner!, source, start, end)
@@ -389,6 +392,7 @@ export class CommandView implements PartitionStore {
 
   /** Each once. */
   unappliedKeys(): Uint8Array[] {
+    this.blocked ??= this.#locks?.first(({ isEarly }) => !isEarly)
     this.#owner!.unpack()
     const { journal, commit } = this.#owner!
     const keys = new Set<string>()
@@ -398,7 +402,7 @@ export class CommandView implements PartitionStore {
     for (let number = commit + 1; number <= journal.last; number++)
       add(this.#cursor.begin(journal.entry(number)!.writes))
     add(this.#cursor.begin(this.#writes.bytes, 0, this.#writes.length))
-    return Array.from(keys, (key) => Buffer.from(key, 'latin1'))
+    return [...keys].sort().map((key) => Buffer.from(key, 'latin1'))
   }
 
   // Writes
@@ -429,7 +433,7 @@ export class CommandView implements PartitionStore {
     tag: number,
     stamp: number,
   ): void {
-    if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd)
+    if (this.#locks !== undefined) this.#meet(keySource, keyStart, keyEnd, true)
     if (expiresAt !== 0) this.#owner!.removesAtMs = Math.min(this.#owner!.removesAtMs, expiresAt)
     this.#marks.notePut(keySource, keyStart, keyEnd)
     if (kindOf(tag) !== 'note') this.addsValues = true
@@ -449,7 +453,7 @@ export class CommandView implements PartitionStore {
   }
 
   deleteFrom(source: Uint8Array, start: number, end: number): number {
-    if (this.#locks !== undefined) this.#meet(source, start, end)
+    if (this.#locks !== undefined) this.#meet(source, start, end, true)
     this.#owner!.removesAtMs = 0
     // Of a transaction that puts a lent key and deletes it again, only the deletion comes here.
     this.#marks.notePut(source, start, end)
@@ -468,8 +472,13 @@ export class CommandView implements PartitionStore {
 
   // Transactions
 
-  #meet(source: Uint8Array, start: number, end: number): void {
-    this.blocked ??= this.#locks!.find(source, start, end)
+  #meet(source: Uint8Array, start: number, end: number, isWrite: boolean): void {
+    this.blocked ??= this.#locks!.find(source, start, end, isWrite)
+  }
+
+  /** The attempt is about to lock keys: see `Locks.findBefore`. */
+  meetOthers(id: Uint8Array, wantsEveryKey: boolean): void {
+    this.blocked ??= this.#locks?.findBefore(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
   }
 
   /**
@@ -530,7 +539,7 @@ export class CommandView implements PartitionStore {
     return this.#owner!.locks!.isOpen(record)
   }
 
-  /** The command ends a transaction, and writes only what this one has locked. */
+  /** From here on the step uses only hidden records, and what its transaction has locked. */
   ignoreLocks(): void {
     this.#locks = undefined
   }

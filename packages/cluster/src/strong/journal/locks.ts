@@ -30,6 +30,9 @@ export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): U
   return key
 }
 
+/** No record has the empty key. A lock on it covers all keys of the partition: rule 21. */
+export const everyKey: Uint8Array = new Uint8Array()
+
 /** A record that shows that a transaction has not ended: a lock, or an outcome with writes. */
 export interface OpenRecord {
   /** Its key. */
@@ -55,6 +58,8 @@ export class Locks {
   readonly #cursor = new WriteCursor()
   /** Those that have ended, each with the number of the entry, until this is applied. */
   readonly #ended: { readonly record: OpenRecord; readonly number: number }[] = []
+  /** The latest lock that an attempt has met when it wanted `everyKey`. */
+  #holdsUpEveryKey: OpenRecord | undefined
 
   constructor(prefix: Uint8Array) {
     this.#prefix = prefix
@@ -82,8 +87,31 @@ export class Locks {
     return Buffer.from(name.slice(this.#prefix.length + 1), 'latin1')
   }
 
-  find(source: Uint8Array, start: number, end: number): OpenRecord | undefined {
+  /** The lock that keeps a command from reading or writing this key. */
+  find(source: Uint8Array, start: number, end: number, isWrite: boolean): OpenRecord | undefined {
+    const ofEveryKey = this.#byKey.get('')
+    if (ofEveryKey !== undefined && (isWrite || !ofEveryKey.isEarly)) return ofEveryKey
     return this.#byKey.get(keyText(source, start, end))
+  }
+
+  /**
+   * The lock that keeps an attempt from locking more, whichever keys they have. A lock on `everyKey` excludes those of all other attempts.
+   * So that it gets its turn, attempts without a lock wait behind it. `own`: the key of the attempt's lock.
+   */
+  findBefore(own: Uint8Array, wantsEveryKey: boolean): OpenRecord | undefined {
+    const name = keyText(own, 0, own.length)
+    if (!wantsEveryKey) {
+      const isBehind =
+        this.#holdsUpEveryKey !== undefined && this.isOpen(this.#holdsUpEveryKey) && !this.#open.has(name)
+      return isBehind ? this.#holdsUpEveryKey : this.#byKey.get('')
+    }
+    this.#holdsUpEveryKey = this.first((lock) => lock.name !== name)
+    return this.#holdsUpEveryKey
+  }
+
+  /** The first lock with any key that passes the test. */
+  first(test: (lock: OpenRecord) => boolean): OpenRecord | undefined {
+    return [...this.#open.values()].find((each) => each.keys.length > 0 && test(each))
   }
 
   /** It is the entry `number`. Those up to `applied` have been applied. */
@@ -144,7 +172,7 @@ export class Locks {
   mayLack(beforeMs: number, applied: number): boolean {
     const isEarlier = ({ sinceMs, isFound, isEarly }: OpenRecord) => !isEarly && (isFound || sinceMs <= beforeMs)
     const isMissing = this.#ended.some(({ record, number }) => number > applied && isEarlier(record))
-    return isMissing || (this.isAny && [...this.#open.values()].some((each) => each.keys.length > 0 && isEarlier(each)))
+    return isMissing || (this.isAny && this.first(isEarlier) !== undefined)
   }
 }
 

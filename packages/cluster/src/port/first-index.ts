@@ -1,0 +1,11 @@
+/** The index of the first item for which `goesBefore` is false, by binary search. */
+export function firstIndex<T>(sorted: readonly T[], goesBefore: (item: T) => boolean): number {
+  let low = 0
+  let high = sorted.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (goesBefore(sorted[middle]!)) low = middle + 1
+    else high = middle
+  }
+  return low
+}
