@@ -52,6 +52,7 @@ const recordBytesMax = 512 << 20
 /** One attempt to run a large command: rules 17 to 21 of docs/cluster/transactions.md. After a failure it sends no more steps. */
 export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
+  readonly isLarge = true
   /** `busy`: another transaction has a key. `interrupted`: a step has got no answer, or the attempt was given up. */
   outcome: CommandOutcome | 'busy' | 'interrupted' = 'ok'
   reply: Uint8Array = nothing

@@ -4,6 +4,8 @@ import { nameOf } from './fetched-records.js'
 /** An attempt of this node that may take long. */
 export interface LongAttempt {
   readonly id: AttemptId
+  /** Its steps take long, also the unlock after its end. So its last announcement is never withdrawn. */
+  readonly isLarge?: boolean
   /** Where it has locks. */
   locked(): Iterable<number>
   /** False while it only waits, perhaps for a partition that has no leader. */
@@ -29,11 +31,25 @@ export class LongAttempts {
   /** Returns what to call at its end. */
   add(attempt: LongAttempt, nowMs: number): () => void {
     this.#own.set(attempt, nowMs + announcedEveryMs)
-    return () => void this.#own.delete(attempt)
+    return () => {
+      this.#own.delete(attempt)
+      this.#withdraw(attempt)
+    }
   }
 
+  /** The deadlines in its partitions run again. */
+  #withdraw({ id, isLarge }: LongAttempt): void {
+    const known = this.#heard.get(nameOf(id))
+    if (isLarge || known === undefined || known.partitions.length === 0) return
+    this.heard({ id, partitions: [] }, 0)
+    this.#announce({ id, partitions: [] })
+  }
+
+  /** Without partitions, it withdraws the announcement before. Rule 7 spares the attempt as long as that said. */
   heard({ id, partitions }: WorkingAttempt, nowMs: number): void {
-    this.#heard.set(nameOf(id), { partitions, untilMs: nowMs + believedMs })
+    const name = nameOf(id)
+    const untilMs = partitions.length > 0 ? nowMs + believedMs : (this.#heard.get(name)?.untilMs ?? nowMs + believedMs)
+    this.#heard.set(name, { partitions, untilMs })
   }
 
   isWorking(id: AttemptId): boolean {
@@ -43,7 +59,9 @@ export class LongAttempts {
   /** Announces those of this node. Returns the partitions in which any has locks. */
   look(nowMs: number): Set<number> {
     for (const [attempt, atMs] of this.#own) {
-      if (atMs > nowMs || !attempt.advances(nowMs)) continue
+      const advances = attempt.advances(nowMs)
+      if (!advances) this.#withdraw(attempt)
+      if (atMs > nowMs || !advances) continue
       const working = { id: attempt.id, partitions: [...new Set(attempt.locked())] }
       this.#own.set(attempt, nowMs + announcedEveryMs)
       this.heard(working, nowMs)

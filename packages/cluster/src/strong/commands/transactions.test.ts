@@ -28,6 +28,13 @@ test('so do those whose lists are collections: no page is missing, and none stay
   expect.assertions(0)
 })
 
+test.each([
+  [2024, false],
+  [26, true],
+])('deadlines run again when an attempt has ended or waits for a lost step: seed %i', (seed, hasPages) => {
+  expect(() => new TransactionWorld(seed, { StrongPartitions }, hasPages).play(1000)).not.toThrow()
+})
+
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 /** The first byte is the partition. */
 const a = '\u0000a'
