@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { LimitError, SliceCopier } from '@caskade/engine'
 import { withLoopChecks } from './loop-checks.js'
 import { blackMark, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
+import { withLongerHashes } from './string-hash.js'
 
 /** TypeScript has these types only together with those of browsers. */
 declare const WebAssembly: {
@@ -82,7 +83,7 @@ function compileModules() {
   const require = createRequire(import.meta.url)
   const path = require.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
   return {
-    interpreter: new WebAssembly.Module(withLoopChecks(readFileSync(path), checkImport)),
+    interpreter: new WebAssembly.Module(withLoopChecks(withLongerHashes(readFileSync(path)), checkImport)),
     adapter: new WebAssembly.Module(Buffer.from(adapterHex, 'hex')),
   }
 }
