@@ -237,6 +237,10 @@ function enqueue(session: Session, command: Command, args: CommandArguments, out
 export const listsAtLeader = ({ partitionCount }: RespNode, { usesStore, isWrite }: Command): boolean =>
   usesStore === true && !isWrite && partitionCount === 1
 
+/** Whether the command goes to the leader with an EXEC. */
+export const isPassed = (node: RespNode, command: Command): boolean =>
+  command.runOnKeys !== undefined || listsAtLeader(node, command)
+
 /** The error of a command over all keys inside MULTI, in a cluster. */
 export const notTogether = ({ name, isWrite }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes: send it by itself${isWrite ? '' : ', or use a cluster with --partitions 1'}`

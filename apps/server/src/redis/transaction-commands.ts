@@ -5,9 +5,9 @@ import { storedKey } from '../keyspace/keys.js'
 import { hasChanged, watchedVersionIn } from '../keyspace/operations.js'
 import { decodeReplies, encodeTransaction } from '../keyspace/passed-command-format.js'
 import { partitionError } from '../routing/partition-error.js'
-import type { Command, CommandSpec, Reply } from './command.js'
+import type { CommandSpec, Reply } from './command.js'
 import { lockedKeys, mayUseOtherKeys } from './command-request.js'
-import { listsAtLeader, notTogether, runCommand } from './command-run.js'
+import { isPassed, notTogether, runCommand } from './command-run.js'
 import { execAbort, wholeOrNothing } from './own-limits.js'
 import { messageRefusal } from './pubsub/publish-commands.js'
 import { ReplyError } from './record-type.js'
@@ -156,10 +156,6 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   session.endTransaction()
 }
 
-/** Whether the command goes to the leader with an EXEC. */
-const isPassed = ({ node }: Session, command: Command) =>
-  command.runOnKeys !== undefined || listsAtLeader(node, command)
-
 /** `replies`: those of the commands over keys, if they have run at a leader. */
 function runQueue(
   session: Session,
@@ -171,7 +167,7 @@ function runQueue(
   try {
     out.array(queue.length)
     for (const { command, args } of queue)
-      if (replies !== undefined && isPassed(session, command)) out.rawAnyway(replies.next().value)
+      if (replies !== undefined && isPassed(session.node, command)) out.rawAnyway(replies.next().value)
       else runCommand(session, command, args, out)
   } finally {
     session.executing = false
@@ -181,7 +177,7 @@ function runQueue(
 function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): string | undefined {
   for (const { command, args } of queue) {
     // It was queued while this node was alone.
-    if (command.usesStore === true && !isPassed(session, command)) return notTogether(command)
+    if (command.usesStore === true && !isPassed(session.node, command)) return notTogether(command)
     // Messages are published after the commit, which cannot be undone then.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined
     if (refusal !== undefined) return refusal
@@ -205,7 +201,7 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
     out.noneArray()
     return undefined
   }
-  const isLocal = watched.size === 0 && !queue.some(({ command }) => isPassed(session, command))
+  const isLocal = watched.size === 0 && !queue.some(({ command }) => isPassed(session.node, command))
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
@@ -223,7 +219,7 @@ function encodeCommands(session: Session, commands: readonly QueuedCommand[]): U
 
 async function execAtLeader(session: Session, { queue, bytes }: Transaction): Promise<Reply> {
   const { watched, node } = session
-  const passed = queue.filter(({ command }) => isPassed(session, command))
+  const passed = queue.filter(({ command }) => isPassed(session.node, command))
   let replies: Uint8Array[] | undefined
   try {
     if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)

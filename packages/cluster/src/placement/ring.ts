@@ -1,3 +1,4 @@
+import { firstIndex } from '../port/first-index.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 
 /** The part of a topology's member that placement uses. */
@@ -66,12 +67,6 @@ export function membersFrom(ring: Ring, point: number): PlacementMember[] {
 
 /** The index of the first token at or after `point`; 0 if there is none. */
 function firstTokenFrom(tokens: Uint32Array, point: number): number {
-  let low = 0
-  let high = tokens.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (tokens[middle]! < point) low = middle + 1
-    else high = middle
-  }
-  return low === tokens.length ? 0 : low
+  const at = firstIndex(tokens, (token) => token < point)
+  return at === tokens.length ? 0 : at
 }

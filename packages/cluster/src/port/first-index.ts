@@ -1,5 +1,5 @@
 /** The index of the first item for which `goesBefore` is false, by binary search. */
-export function firstIndex<T>(sorted: readonly T[], goesBefore: (item: T) => boolean): number {
+export function firstIndex<T>(sorted: ArrayLike<T>, goesBefore: (item: T) => boolean): number {
   let low = 0
   let high = sorted.length
   while (low < high) {

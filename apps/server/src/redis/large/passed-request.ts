@@ -8,7 +8,7 @@ import {
   readRedisCommand,
 } from '../../keyspace/passed-command-format.js'
 import { lockedKeys } from '../command-request.js'
-import { findCommand, listsAtLeader } from '../command-run.js'
+import { findCommand, isPassed } from '../command-run.js'
 import type { QueuedCommand, RespNode } from '../session.js'
 
 export interface PassedRequest {
@@ -28,8 +28,7 @@ export function passedRequest(node: RespNode, bytes: Uint8Array): PassedRequest 
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
     // The commands of the client tell the versions of their writes.
-    if (command === undefined || command.records !== undefined) return undefined
-    if (command.runOnKeys === undefined && !listsAtLeader(node, command)) return undefined
+    if (command === undefined || !isPassed(node, command) || command.records !== undefined) return undefined
     commands.push({ command, args, database })
   }
   return { commands, watched: watched.map(({ key }) => keyName(key)) }

@@ -107,11 +107,16 @@ export class LargeAttempt implements LongAttempt {
     if (this.outcome === 'ok') this.outcome = outcome
   }
 
+  /** It fails here if its time is over. */
+  #goesOn(): boolean {
+    if (this.#parts.steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
+    return this.outcome === 'ok'
+  }
+
   /** Returns the rest of its result. `undefined`: the attempt has failed. */
   *#step(partition: number, step: Step): Work<Uint8Array | undefined> {
     const { steps } = this.#parts
-    if (steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
-    if (this.outcome !== 'ok') return undefined
+    if (!this.#goesOn()) return undefined
     const [outcome, reply, version] = yield* waitFor<[CommandOutcome, Uint8Array, number]>((ended) =>
       steps.send(partition, step, steps.now.monotonicMs + stepMs, (...answer) => ended(answer)),
     )
@@ -197,8 +202,7 @@ export class LargeAttempt implements LongAttempt {
   *#list(range: WantedRange): Work<Supply | undefined> {
     const { steps, list } = this.#parts
     yield* this.#lockMore([everyKey])
-    if (steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
-    if (this.outcome !== 'ok') return undefined
+    if (!this.#goesOn()) return undefined
     const wanted = { ...pageOfKeys, ...range, partitions: new Set([this.#command.home]) }
     const page = yield* waitFor<ListedPage | undefined>((ended) =>
       list(wanted, steps.now.monotonicMs + stepMs, (listed) => steps.later(() => ended(listed)), steps.now),
