@@ -561,7 +561,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(log N) where N is the number of keys.',
     summary: 'Get a random key',
-    differs: 'numbered keys are about equally likely; a key with a rare prefix is returned more often',
+    differs: 'not all keys are equally likely: among many keys, one with a rare prefix is returned more often',
     uses: readsAllKeys,
     ...inSteps(randomkey),
     usesStore: true,
