@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib'
 import type { Transaction } from '@caskade/cluster'
 import { type MultiMasterBucket, nameOf, needsStrong } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
@@ -111,8 +112,15 @@ export function overwrites(command: Command, args: CommandArguments, index: numb
   return (keyFlags[(index - firstKey) / keyStep] ?? keyFlags.at(-1)) === 'OW update'
 }
 
+/** Gives scripts without keys a partition to run in. It may be locked, so it differs for different arguments. */
+function placeholderKey(commands: readonly QueuedCommand[]): string {
+  let hash = 0
+  for (const { args } of commands) for (let i = 1; i < args.count; i++) hash = crc32(args.view(i), hash)
+  return `{script}${hash}`
+}
+
 /** The keys of commands that run together, for a transaction. */
-export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<string> = []): Transaction['keys'] {
+export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable<string> = []): Transaction['keys'] {
   const isRead = new Map<string, boolean>()
   for (const key of watched) isRead.set(key, true)
   let mayReadAny = false
@@ -126,8 +134,7 @@ export function lockedKeys(commands: Iterable<QueuedCommand>, watched: Iterable<
     const target = command.targetDatabase?.(args)
     if (target !== undefined) isRead.set(storedKey(target, args.view(command.lastKey)).toString('latin1'), true)
   }
-  // Scripts without keys must run somewhere too.
-  if (isRead.size === 0) isRead.set('script', false)
+  if (isRead.size === 0) isRead.set(placeholderKey(commands), false)
   return Array.from(isRead, ([key, isKeyRead]) => ({
     key: Buffer.from(key, 'latin1'),
     isRead: isKeyRead || mayReadAny,

@@ -14,7 +14,13 @@ import { prepareAtQuorum } from './quorum-command.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { encodeForLeader, lacksScript } from './scripts/cluster-scripts.js'
 import { OpenScripts } from './scripts/open-scripts.js'
-import { hasOtherKeys, mayFollow, orAsTransaction, submitAsTransaction } from './scripts/undeclared-keys.js'
+import {
+  hasOtherKeys,
+  mayFollow,
+  noteUndeclaredWrites,
+  orAsTransaction,
+  submitAsTransaction,
+} from './scripts/undeclared-keys.js'
 import { type Session, writeState } from './session.js'
 
 /* The router tells where a command runs. This file keeps the order of the commands in a pipeline. */
@@ -203,6 +209,7 @@ function submitAcross(session: Session, request: CommandRequest, replies: Partit
   if (request.writes)
     for (let i = 0; i < keyCount; i++) session.writeStates[router.strong!.partitionOf(request, i)] = writeState.answered
   const bytes = encodeForLeader(session, request)
+  if (request.writes) noteUndeclaredWrites(session, request)
   const asker =
     command.merge === undefined
       ? askerOf(request, replies)

@@ -13,6 +13,7 @@ import { messageRefusal } from './pubsub/publish-commands.js'
 import { ReplyError } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { encodeForLeader, fetchScripts, lacksScript } from './scripts/cluster-scripts.js'
+import { noteUndeclaredWrites } from './scripts/undeclared-keys.js'
 import type { QueuedCommand, Session, Transaction } from './session.js'
 
 /** Estimated memory of a watched key besides its bytes. */
@@ -224,12 +225,15 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
   try {
     if (passed.some(({ command, args }) => lacksScript(node, command, args))) await fetchScripts(node, queue)
     const keys = lockedKeys(passed, watched.keys())
+    const encoded = encodeTransaction(watched, encodeCommands(session, passed))
+    const writes = passed.some(({ command }) => command.isWrite)
     session.noteWritten(keys)
+    if (writes) for (const queued of passed) noteUndeclaredWrites(session, queued)
     const { reply } = await node.router.strong!.transact({
       keys,
       hasOtherKeys: passed.some(mayUseOtherKeys),
-      command: encodeTransaction(watched, encodeCommands(session, passed)),
-      writes: passed.some(({ command }) => command.isWrite),
+      command: encoded,
+      writes,
     })
     replies = decodeReplies(reply)
     if (!session.closed) session.gather(bytes + reply.length)

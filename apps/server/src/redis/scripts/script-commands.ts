@@ -6,6 +6,7 @@ import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
 import { askOthers, encodeForLeader, fetchScripts, shareScript } from './cluster-scripts.js'
 import { shaLength } from './script-cache.js'
+import { noteUndeclaredWrites } from './undeclared-keys.js'
 
 const noScript = 'NOSCRIPT No matching script. Please use EVAL.'
 /** So many fit into one question to other nodes. */
@@ -36,7 +37,10 @@ async function fetchAndEvaluate(session: Session, args: CommandArguments): Promi
   const command = lastCommand!
   await fetchScripts(node, [{ command, args, database }])
   const keys = lockedKeys([{ command, args, database }])
-  if (command.isWrite) session.noteWritten(keys)
+  if (command.isWrite) {
+    session.noteWritten(keys)
+    noteUndeclaredWrites(session, { command, args, database })
+  }
   const { reply } = await node.router.strong!.transact({
     keys,
     hasOtherKeys: true,

@@ -67,3 +67,46 @@ test('an earlier script whose leader is lost does not wait for those that wait f
   const undeclared = `EVAL return(redis.call('incr',ARGV[1])) 1 ${here} ${other}`
   expect(await redis.all(`${declared} ${lost}`, undeclared, `${declared} ${here}`)).toEqual([':2', ':1', ':1'])
 })
+
+test('scripts that declare no key share no lock', async () => {
+  const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })
+  onTestFinished(() => cluster.close())
+  const { server } = cluster.node(1)
+  const transact = vi.spyOn(server.partitions!.node, 'transact')
+  const redis = await redisClient(server)
+  const incr = (key: string) => `EVAL return(redis.call('incr',ARGV[1])) 0 ${key}`
+  expect(await redis.all(incr('a'), incr('b'))).toEqual([':1', ':1'])
+  for (const key of ['c', 'd']) expect(await redis.last('MULTI', incr(key), 'EXEC')).toBe('*1 :1')
+  const locked = transact.mock.calls.flatMap(([{ keys }]) => keys.map(({ key }) => `${key}`))
+  expect(new Set(locked).size).toBe(4)
+})
+
+test('WAIT counts the copies of undeclared keys too', async () => {
+  const cluster = await createTestCluster({ nodes: 5, config: { requestTimeoutMs: 60_000 } })
+  onTestFinished(() => cluster.close())
+  const partitions = cluster.node(1).server.partitions!
+  const ownersAt = (partition: number) => partitions.node.topology!.rows[partition]!.at(-1)!.owners
+  const ownersOf = (key: string) => ownersAt(partitions.of(Buffer.from(key), 0, key.length))
+  // Without writes, WAIT asks about partition 0.
+  const dead = [2, 3, 4, 5].find((node) => !ownersAt(0).includes(node))!
+  const names = Array.from({ length: 100 }, (_, i) => `key${i}`)
+  const [withTwo, withThree] = [true, false].map((has) => names.find((key) => ownersOf(key).includes(dead) === has))
+  await cluster.stop(dead)
+  const replies = async (...commands: string[]) => (await redisClient(cluster.node(1).server)).all(...commands)
+
+  const incr = "EVAL return(redis.call('incr',ARGV[1]))"
+  const undeclared = `${incr} 1 ${withThree} ${withTwo}`
+  expect(await replies(`${incr} 0 ${withTwo}`, 'WAIT 2 300')).toEqual([':1', ':1'])
+  // The leader hands it back. The next time it is a transaction from the start.
+  expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':2', ':1'])
+  expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':3', ':1'])
+  expect((await replies('MULTI', undeclared, 'EXEC', 'WAIT 2 300')).slice(2)).toEqual(['*1 :4', ':1'])
+  // Node 1 has to get this script from another node.
+  const other = cluster.node(dead === 2 ? 3 : 2).server
+  const sha = await (await redisClient(other)).last("SCRIPT LOAD return(redis.call('decr',ARGV[1]))")
+  await other.partitions!.askOthers({ about: 'scripts', ...{ to: 'flush' } })
+  expect(await replies(`EVALSHA ${sha} 1 ${withThree} ${withTwo}`, 'WAIT 2 300')).toEqual([':3', ':1'])
+
+  const declared = `EVAL return(redis.call('incr',KEYS[1])) 1 ${withThree}`
+  expect((await replies('MULTI', declared, 'EXEC', 'WAIT 2 0')).slice(2)).toEqual(['*1 :1', ':2'])
+})

@@ -10,8 +10,9 @@ import { type Command, keyIndexes } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import type { PartitionReplies } from '../partition-replies.js'
 import { ReplyError } from '../record-type.js'
-import type { RespNode, Session } from '../session.js'
+import { type QueuedCommand, type RespNode, type Session, writeState } from '../session.js'
 import { keyUseOf } from './declared-keys-policy.js'
+import type { Script } from './script-cache.js'
 
 /*
  * A script whose declared keys are in one partition is an ordinary command. If it reaches for a key of another one, it has no
@@ -76,6 +77,28 @@ export function submitAsTransaction(
 const haveHashTags = (command: Command, args: CommandArguments): boolean =>
   keyIndexes(command, args).every((index) => /^[^{]*\{[^}]+\}/.test(args.text(index)))
 
+/** Whether the script may use a key of a partition that none of its declared keys is in. */
+function mayLeaveItsPartitions(
+  node: RespNode,
+  script: Script | undefined,
+  command: Command,
+  args: CommandArguments,
+): boolean {
+  if (script === undefined) return true
+  script.keyUse ??= keyUseOf(script.body, node.commands)
+  return script.keyUse === 'suffixed' ? !haveHashTags(command, args) : script.keyUse !== 'declared'
+}
+
+/** For a command in a transaction that writes. If its partitions are not known, WAIT must ask about all. */
+export function noteUndeclaredWrites(session: Session, { command, args }: QueuedCommand): void {
+  const { node } = session
+  const areUnknown =
+    command.script === undefined
+      ? command.usesOtherKeys?.(args)
+      : mayLeaveItsPartitions(node, scriptIn(node, command, args), command, args)
+  if (areUnknown) session.writeStates.fill(writeState.answered)
+}
+
 /** The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. */
 export function orAsTransaction(
   session: Session,
@@ -89,8 +112,7 @@ export function orAsTransaction(
   // Without lanes, no key is fetched for a script.
   if (node.partitionCount === 1 || !hasLanes) return replies
   const script = scriptIn(node, command, args)
-  if (script !== undefined) script.keyUse ??= keyUseOf(script.body, node.commands)
-  const keepsPlace = script?.keyUse === 'suffixed' ? !haveHashTags(command, args) : script?.keyUse !== 'declared'
+  const keepsPlace = mayLeaveItsPartitions(node, script, command, args)
   if (keepsPlace) {
     replies.onlyPartition = partition
     // Leaders of the release before would run the later commands.
@@ -107,7 +129,7 @@ export function orAsTransaction(
       // The connection has reused its arguments.
       request.args = new CommandArguments()
       readRedisCommand(bytes, request.args)
-      if (request.writes) session.noteWritten(request.lockedKeys())
+      if (request.writes) noteUndeclaredWrites(session, request)
       const release = member.strong!.holdBack()
       const answered: Asker['answered'] = (_, ended, result) => {
         release()
