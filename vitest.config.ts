@@ -67,11 +67,12 @@ export default defineConfig({
       project('quick', { include: filesWith(''), exclude: filesWith('.{slow,process,cluster,chaos}') }),
       project('long', { include: filesWith('.{slow,process}'), exclude: apart }),
       project('apart', { include: apart, isolate: true }),
-      // Real nodes have the deadlines of the product. Beside other files they get too little of two cores, so they run last.
+      // Real nodes have the deadlines of the product. Beside another file they get so little of two cores that they take each
+      // other for dead. So these files run last, one at a time.
       project('clusters', {
         include: filesWith('.cluster'),
         sequence: { groupOrder: 1 },
-        maxWorkers: 3,
+        maxWorkers: 1,
         isolate: true,
       }),
       project('chaos', { include: filesWith('.chaos'), sequence: { groupOrder: 2 }, maxWorkers: 1 }),
