@@ -6,6 +6,8 @@ const end = '\u0001'
 const commandMsMax = 60_000
 /** What bash says of a job that was killed. */
 const jobNotice = /^bash: line \d+: +\d+ (?:Killed|Terminated) .*\n?/gm
+/** What a node logs while its start takes long. That depends on the machine. */
+const slowStartNotice = /^\{.*"event":"still-starting".*\n?/gm
 
 /** A shell as in a terminal: its directory, its variables and its jobs in the background stay from command to command. */
 export class Shell implements AsyncDisposable {
@@ -27,7 +29,7 @@ export class Shell implements AsyncDisposable {
     this.#process.stdin.write(`{ ${command}\n} </dev/null\nprintf '${end}'\n`)
     const deadline = performance.now() + commandMsMax
     for (;;) {
-      const printed = this.#output.replace(end, '').replace(jobNotice, '').trimEnd()
+      const printed = this.#output.replace(end, '').replace(jobNotice, '').replace(slowStartNotice, '').trimEnd()
       const hasEnded = this.#output.includes(end)
       if (hasEnded && (!command.endsWith('&') || expected.test(printed))) return printed
       if (performance.now() > deadline) throw new Error(`${command}\nstill runs, and has printed\n${printed}`)

@@ -145,6 +145,8 @@ export async function runPage(page: string, { skip }: TestContext, redisProgram 
     CASKADE_PEER_PORT: String(ports[2]),
     ...(isTyped(/--tls-cert-file/) && { CASKADE_RESP_TLS_PORT: here('9379'), CASKADE_HTTP_TLS_PORT: here('9380') }),
     CASKADE_LOG_LEVEL: 'warn',
+    // Whether a command runs long enough to show any depends on the machine.
+    CASKADE_PROGRESS: 'false',
   }
   await using servers = new Shell(directory.path, env)
   await using shell = new Shell(directory.path, env)

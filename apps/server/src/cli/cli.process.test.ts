@@ -139,7 +139,7 @@ describe.each(places)('files $where', ({ testNode }) => {
     )
     const text = lines.join('')
     await writeFile(join(directory, 'in.ndjson'), text)
-    const imported = await server.caskade('import', join(directory, 'in.ndjson'), '-o', 'json')
+    const imported = await server.caskade('import', join(directory, 'in.ndjson'), '-o', 'json', '--no-progress')
     expect(imported).toMatchObject({ code: 0, err: '' })
     expect(JSON.parse(imported.out)).toMatchObject({ records: 3000, resumedAfter: 0 })
     const file = join(directory, 'out.ndjson')
