@@ -191,12 +191,22 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
     test('a wrong cursor is an error that says what to do', async () => {
       const first = (since: string | Date) => eventsUntil(db, { since }, () => true)
       for (const cursor of ['', 'yesterday', '12-34-56', '-1'])
-        await expect(first(cursor)).rejects.toMatchObject({ code: 'CASKADE_BAD_CURSOR', message: /is no cursor: pass/ })
+        await expect(first(cursor)).rejects.toMatchObject({
+          code: 'CASKADE_BAD_CURSOR',
+          message: expect.stringMatching(/is no cursor: pass/),
+        })
       const foreign = since.slice(0, -3) + (since.endsWith('500') ? '501' : '500')
       for (const cursor of [foreign, since.replace(/^\d+/, String(Date.now() + 1e9))])
-        await expect(first(cursor)).rejects.toMatchObject({ code: 'CASKADE_BAD_CURSOR', message: /another database/ })
+        await expect(first(cursor)).rejects.toMatchObject({
+          code: 'CASKADE_BAD_CURSOR',
+          message: expect.stringMatching(/another database/),
+        })
       const { oldest } = (await db.history()) as { oldest: string }
-      await expect(first(new Date(0))).rejects.toMatchObject({ code: 'CASKADE_TOO_OLD', oldest, message: /snapshot/ })
+      await expect(first(new Date(0))).rejects.toMatchObject({
+        code: 'CASKADE_TOO_OLD',
+        oldest,
+        message: expect.stringMatching(/snapshot/),
+      })
       for (const wrong of [undefined, 5, new Date(Number.NaN)])
         expect(() => db.watch({ since: wrong as never })).toThrow(TypeError)
     })

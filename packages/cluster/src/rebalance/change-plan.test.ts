@@ -43,6 +43,9 @@ test('a node that replaces another one gets its partitions, and hardly anything 
 })
 
 test('a change is refused if a dead node would be the only one that votes', () => {
-  expect(planChanges(clusterOf(3), drains(3, 3), [1])).toMatchObject({ status: 'refused', message: /node 1/ })
+  expect(planChanges(clusterOf(3), drains(3, 3), [1])).toMatchObject({
+    status: 'refused',
+    message: expect.stringMatching(/node 1/),
+  })
   expect(planChanges(clusterOf(3), drains(1, 1), [1])).toMatchObject({ pair: { owner: 2, copy: 3 } })
 })

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
 import { slotCount } from '../../bytes/key-slot.js'
 import { slotMark } from '../../hidden-key-format.js'
+import { realRuntime } from '../../runtime.js'
 import type { Store } from '../../store.js'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
@@ -13,8 +14,11 @@ const put = (store: Store, key: string) => store.putSync(Buffer.from(key), Buffe
 
 async function start() {
   const time = { nowMs: Date.UTC(2030, 0) }
+  // The short tags of random timelines could collide.
+  let names = 0
+  const runtime = { ...realRuntime, uniqueName: () => `${++names}` }
   const open = async (disk: PowerCutStorage, options = {}) => {
-    const store = await openInline(disk, { clock: () => time.nowMs, ...options })
+    const store = await openInline(disk, { clock: () => time.nowMs, runtime, ...options })
     onTestFinished(() => store.close())
     return store
   }
