@@ -55,6 +55,26 @@ test('so it does with protocol 6', async () => {
   await Promise.all(nodes.map((node, i) => expectOrder(node, i + 1)))
 })
 
+test('so it does if the upgrade from protocol 5 is finished while the script is on its way', async () => {
+  const spoken = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(5)
+  onTestFinished(() => spoken.mockRestore())
+  const { start, peer, url } = await fixedNodes()
+  const nodes = [await start(0), await start(1, { join: [peer(0)] })]
+  await untilWhole(nodes[1]!, [1, 2])
+  spoken.mockRestore()
+  const redis = await redisClient(nodes[0]!)
+  const commands = ["EVAL return(redis.call('incr',ARGV[1])) 1 a b", 'INCR b']
+  expect(await redis.all(...commands)).toEqual([expect.stringContaining('non local key'), ':1'])
+
+  const member = nodes[0]!.partitions!.node
+  const submit = vi.spyOn(member, 'submit').mockImplementationOnce(() => {})
+  const replies = redis.all(...commands)
+  await vi.waitFor(() => expect(submit).toHaveBeenCalled())
+  expect((await fetch(`${url(0)}/api/v1/cluster/upgrade/finish`, { method: 'POST' })).status).toBe(200)
+  member.submit(...submit.mock.calls[0]!)
+  expect(await replies).toEqual([':2', ':3'])
+})
+
 test('an earlier script whose leader is lost does not wait for those that wait for it', async () => {
   const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })
   onTestFinished(() => cluster.close())

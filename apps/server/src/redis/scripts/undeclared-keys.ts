@@ -99,7 +99,10 @@ export function noteUndeclaredWrites(session: Session, { command, args }: Queued
   if (areUnknown) session.writeStates.fill(writeState.answered)
 }
 
-/** The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. */
+/**
+ * The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. It is needed with
+ * any protocol, and without a topology: the leader may have a later one when the script runs.
+ */
 export function orAsTransaction(
   session: Session,
   { command, args }: CommandRequest,
@@ -108,15 +111,14 @@ export function orAsTransaction(
   replies: PartitionReplies,
 ): Asker {
   const { node } = session
-  const { hasLanes, node: member } = node.partitions!
-  // Without lanes, no key is fetched for a script.
-  if (node.partitionCount === 1 || !hasLanes) return replies
+  if (node.partitionCount === 1) return replies
+  const member = node.partitions!.node
   const script = scriptIn(node, command, args)
   const keepsPlace = mayLeaveItsPartitions(node, script, command, args)
   if (keepsPlace) {
     replies.onlyPartition = partition
     // Leaders of the release before would run the later commands.
-    replies.isClosed = protocolOf(member.topology!) < handBackProtocol
+    replies.isClosed = protocolOf(member.topology ?? {}) < handBackProtocol
   }
   const request = new CommandRequest().of(session, command, args)
   return {

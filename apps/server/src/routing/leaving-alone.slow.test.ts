@@ -1,0 +1,77 @@
+import { valueTag } from '@caskade/engine'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { Node } from '../node.js'
+import { redisClient } from '../testing/redis-client.js'
+import { testNode } from '../testing/test-node.js'
+
+/* When a second node joins, the first one has no topology until it has opened its journals. */
+
+const incr = "return(redis.call('incr',ARGV[1]))"
+const data = ['MSET a 1 b 2 c 3', 'RPUSH list a b c', 'HSET hash f 1']
+
+const pipelines = [
+  [`EVAL ${incr} 1 a b`, 'INCR b', 'INCR a'],
+  [`EVAL ${incr} 1 a a`, `EVAL ${incr} 1 a b`, `EVAL ${incr} 1 a a`, 'MGET a b'],
+  ["EVAL_RO return(redis.call('get',ARGV[1])) 1 a b", 'INCR b'],
+  [`EVAL ${incr} 0 b`],
+  [`EVAL ${incr} 2 a c b`],
+  ['MULTI', `EVAL ${incr} 1 a b`, 'INCR c', 'EXEC'],
+  ['WATCH a b', 'MULTI', 'INCR c', 'EXEC'],
+  ['SORT list BY * DESC GET *'],
+  ['SADD set 1 2', 'RENAME set a', 'SMEMBERS a'],
+  ['COPY hash copy DB 1', 'SELECT 1', 'HGETALL copy'],
+  ['BLMOVE list other LEFT LEFT 0'],
+  ['BLPOP missing 0.01'],
+  ['WAIT 0 0'],
+  ['PUBLISH channel message'],
+  ['SCAN 0 COUNT 100'],
+  ['KEYS *'],
+  ['DBSIZE'],
+  ['FLUSHDB', 'DBSIZE'],
+  ['FLUSHALL', 'DBSIZE'],
+]
+
+async function nodeWithData(): Promise<Node> {
+  const { node } = await testNode({ peerPort: 0, partitions: 16, requestTimeoutMs: 60_000 })
+  await (await redisClient(node)).all(...data)
+  return node
+}
+
+/** The node stops being alone, and gets its topology when the result is called. */
+async function holdTopology({ store, partitions }: Node): Promise<() => void> {
+  const sync = store.sync.bind(store)
+  const release = await new Promise<() => void>((held) => {
+    vi.spyOn(store, 'sync').mockImplementationOnce(() => new Promise<void>(held).then(sync))
+    void partitions!.node.beginCluster()
+  })
+  onTestFinished(() => release())
+  return release
+}
+
+async function beforeTopology(node: Node, commands: string[]): Promise<string[]> {
+  const redis = await redisClient(node)
+  const release = await holdTopology(node)
+  const replies = redis.all(...commands)
+  // The commands were sent before this connection was made.
+  await (await redisClient(node)).all('PING')
+  expect([node.partitions!.areShared, node.partitions!.node.topology]).toEqual([true, undefined])
+  release()
+  return replies
+}
+
+test.each(pipelines.map((commands) => [commands.join('; '), commands] as const))('%s', async (_, commands) => {
+  const [alone, joined] = [await nodeWithData(), await nodeWithData()]
+  const expected = await (await redisClient(alone)).all(...commands)
+  expect(expected.filter((reply) => reply.startsWith('-'))).toEqual([])
+  expect(await beforeTopology(joined, commands)).toEqual(expected)
+})
+
+test('indexes, the history and a restore of collections are to be tried again', async () => {
+  const node = await nodeWithData()
+  const commands = ['CASKADE.INDEX CREATE by-n doc: n', 'CASKADE.HISTORY ON', `CASKADE.LOAD head x ${valueTag.hash} 0`]
+  const release = await holdTopology(node)
+  const redis = await redisClient(node)
+  for (const command of commands) expect(await redis.last(command)).toMatch(/^-TRYAGAIN .*becoming a member/)
+  release()
+  expect(await redis.all('EXISTS head', ...commands)).toEqual([':0', ':1', '+OK', '+OK'])
+})
