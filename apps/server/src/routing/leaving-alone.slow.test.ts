@@ -1,6 +1,8 @@
+import { EngineReplicaStore, StoreError } from '@caskade/cluster/testing'
 import { valueTag } from '@caskade/engine'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
+import { fixedNodes } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
@@ -74,4 +76,23 @@ test('indexes, the history and a restore of collections are to be tried again', 
   for (const command of commands) expect(await redis.last(command)).toMatch(/^-TRYAGAIN .*becoming a member/)
   release()
   expect(await redis.all('EXISTS head', ...commands)).toEqual([':0', ':1', '+OK', '+OK'])
+})
+
+test('the node that joins serves clients only when it can pass their messages on', async () => {
+  const { start, peer } = await fixedNodes()
+  const first = await start(0)
+  await first.partitions!.node.beginCluster()
+  await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
+  // It has a topology before it has noted its start. That takes three attempts here.
+  let failures = 2
+  const { putMeta } = EngineReplicaStore.prototype
+  const put = vi.spyOn(EngineReplicaStore.prototype, 'putMeta')
+  onTestFinished(() => put.mockRestore())
+  put.mockImplementation(function (this: EngineReplicaStore, name, value) {
+    if (name === 'boot' && failures-- > 0) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
+    putMeta.call(this, name, value)
+  })
+  const redis = await redisClient(await start(1, { join: [peer(0)] }))
+  expect(await redis.last('PUBLISH channel hello')).toBe(':1')
+  expect(failures).toBe(-1)
 })

@@ -276,8 +276,9 @@ export class RunningNode extends NodeRequests {
     }
     await this.#openDisk()
     await this.#takePart(step.do === 'found' ? foundedTopology(step.founding) : undefined)
-    // Other founders follow one that says that it is a member. By then that must be on its disk.
-    while (step.do === 'found' ? this.strong === undefined : this.topology === undefined) {
+    // Other founders follow one that says that it is a member. By then that must be on its disk. Clients need `strong` too:
+    // without it, the node would send their messages and questions to no other.
+    while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
       await this.runtime.sleep(joinedMs)
