@@ -40,9 +40,11 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     pool: 'forks',
     // Files share processes, because loading and optimizing the code again takes longer than most of them run.
     isolate: false,
-    testTimeout: 150_000,
+    // These limits only end what hangs. Beside three other files, a test takes over three times as long as by itself.
+    testTimeout: 300_000,
     expect: { poll: { timeout: 140_000 } },
-    hookTimeout: 60_000,
+    // A hook of kept-failures.ts removes the directories of a test file, which may have tens of thousands of files.
+    hookTimeout: 300_000,
     ...options,
   },
 })

@@ -1,7 +1,7 @@
 import { vi } from 'vitest'
 
 // By default vitest waits a second for a condition, which makes a test depend on the speed of the machine. Here a wait ends
-// shortly before its test would, so that the failure names the condition. vitest.config.ts has the same for `expect.poll`.
+// before its test would, so that the failure names the condition. vitest.config.ts has the same for `expect.poll`.
 const timeout = 140_000
 
 for (const name of ['waitFor', 'waitUntil'] as const) {

@@ -20,8 +20,7 @@ const serverParts = ['server', 'loadgen', 'cluster']
 const temporary = new TemporaryDirectory()
 const tarballs = join(temporary.path, 'tarballs')
 const project = join(temporary.path, 'project')
-// Tens of thousands of installed files, on a disk that other tests keep busy.
-afterAll(() => temporary[Symbol.dispose](), 300_000)
+afterAll(() => temporary[Symbol.dispose]())
 
 // pnpm's starters of commands name the directory of all packages there.
 const env = { ...process.env, NODE_PATH: '' }
@@ -35,7 +34,7 @@ beforeAll(async () => {
   // fastify 5 is for Node 20, but one of its dependencies asks for 22 and runs on 20 too: npm only warns of it.
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--no-engine-strict']
   await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6'], { cwd: project })
-}, 300_000)
+})
 
 const tarballOf = (name: string) =>
   join(tarballs, readdirSync(tarballs).find((file) => file.match(`^(caskade-)?${name}-\\d`))!)
@@ -104,7 +103,7 @@ async function runProgram([command, ...args]: [string, ...string[]], extension: 
 }
 
 describe.each(cells(runtimes, 0))('$name', ({ install, command }) => {
-  beforeAll(install, 300_000)
+  beforeAll(install)
 
   test.each(Object.entries(uses))('require and import of %s', async (name, use) => {
     const directory = (kind: string) => JSON.stringify(join(temporary.path, `store-${kind}-${programsRun}`))
@@ -174,7 +173,7 @@ if (beyondCi('packed/packages.process.test.ts: a program bundled by esbuild'))
       next.kill()
       await once(next, 'exit')
     }
-  }, 300_000)
+  })
 
 test('npx @caskade/server runs a node, and its other commands', async () => {
   const ports = ['--resp-port', '0', '--http-port', '0']
