@@ -111,13 +111,15 @@ describe.each([3, 5])('a node alone and %i nodes', (nodes) => {
     for (const steps of earlier) await both.allSame(steps.fill())
     for (let i = 0; i < 50; i++) await both.allSame(small.next())
     const waiting = earlier.flatMap((steps) => [...steps.use(), ...undeclaredKeys(random, upTo(random, 100))])
+    // How many of these run depends on the machine. That must not change the later steps.
+    const meanwhile = new SmallSteps(new SeededRandom(random.below(2 ** 30)))
     both.isGrowing = true
     let isStarting = true
     const started = cluster.add(2).finally(() => {
       isStarting = false
     })
     const work = async () => {
-      while (isStarting) await both.allSame(small.next())
+      while (isStarting) await both.allSame(meanwhile.next())
       for (const step of waiting) {
         await both.same(step)
         for (let i = rounds(5, 1); i > 0; i--) await both.allSame(small.next())
