@@ -63,8 +63,8 @@ test('so it does if the upgrade from protocol 5 is finished while the script is 
   await untilWhole(nodes[1]!, [1, 2])
   spoken.mockRestore()
   const redis = await redisClient(nodes[0]!)
-  const commands = ["EVAL return(redis.call('incr',ARGV[1])) 1 a b", 'INCR b']
-  expect(await redis.all(...commands)).toEqual([expect.stringContaining('non local key'), ':1'])
+  const commands = ["EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',ARGV[1])} 1 a b", 'INCR a', 'INCR b']
+  expect(await redis.all(...commands)).toEqual([expect.stringContaining('non local key'), ':1', ':1'])
 
   const member = nodes[0]!.partitions!.node
   const submit = vi.spyOn(member, 'submit').mockImplementationOnce(() => {})
@@ -72,7 +72,7 @@ test('so it does if the upgrade from protocol 5 is finished while the script is 
   await vi.waitFor(() => expect(submit).toHaveBeenCalled())
   expect((await fetch(`${url(0)}/api/v1/cluster/upgrade/finish`, { method: 'POST' })).status).toBe(200)
   member.submit(...submit.mock.calls[0]!)
-  expect(await replies).toEqual([':2', ':3'])
+  expect(await replies).toEqual(['*2 :2 :2', ':3', ':3'])
 })
 
 test('an earlier script whose leader is lost does not wait for those that wait for it', async () => {
