@@ -24,11 +24,7 @@ export const putOf = (key: Uint8Array, value: Uint8Array, tag: number, expiresAt
  * latest first. They replace all that it has, so that the same call can be repeated.
  */
 export async function loadRecords(router: Router, puts: readonly Operation[]): Promise<void> {
-  if (puts.some(({ tag }) => isOfCollection(tag))) {
-    // A node that is becoming a member does not know its protocol yet.
-    if (router.partitions?.areShared === true) router.ground.admit()
-    admitCollections(router)
-  }
+  if (puts.some(({ tag }) => isOfCollection(tag))) admitCollections(router)
   const operations: Operation[] = []
   let siblings: Operation[] = []
   for (const put of puts) {

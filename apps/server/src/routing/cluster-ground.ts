@@ -20,6 +20,7 @@ import {
   entryAt,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { becomingMember } from './partition-error.js'
 import { indexesByPartition, type Partitions } from './partitions.js'
 import { answerAboutCopies, WriteCopies } from './write-copies.js'
 import { WriteSteps } from './write-steps.js'
@@ -55,8 +56,7 @@ export class ClusterGround implements Ground {
   }
 
   admit(): void {
-    if (this.#partitions.node.strong === undefined)
-      throw new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
+    if (this.#partitions.node.strong === undefined) throw becomingMember()
   }
 
   get catalog(): Catalog | undefined {

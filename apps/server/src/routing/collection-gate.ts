@@ -1,5 +1,6 @@
 import { protocolOf } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
+import { becomingMember } from './partition-error.js'
 import type { Router } from './router.js'
 
 /**
@@ -7,11 +8,15 @@ import type { Router } from './router.js'
  * they must no longer open the store, or be part of the cluster.
  */
 export function admitCollections({ store, partitions }: Pick<Router, 'store' | 'partitions'>): void {
-  if (partitions?.areShared === true && protocolOf(partitions.node.topology ?? {}) < 6)
-    throw new RequestError(
-      'CASKADE_UPGRADE_NEEDED',
-      'hashes, lists, sets, sorted sets and streams need protocol 6: run all nodes with this release, then run ' +
-        '"caskade upgrade finish"',
-    )
+  if (partitions?.areShared === true) {
+    const { topology } = partitions.node
+    if (topology === undefined) throw becomingMember()
+    if (protocolOf(topology) < 6)
+      throw new RequestError(
+        'CASKADE_UPGRADE_NEEDED',
+        'hashes, lists, sets, sorted sets and streams need protocol 6: run all nodes with this release, then run ' +
+          '"caskade upgrade finish"',
+      )
+  }
   if (store.isFormatRaised === false) store.raiseFormatSync!()
 }

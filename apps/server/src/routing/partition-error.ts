@@ -29,3 +29,6 @@ export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestE
   const [code, message] = answers[outcome]
   return new RequestError(code, message)
 }
+
+export const becomingMember = (): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
