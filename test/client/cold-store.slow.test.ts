@@ -37,7 +37,7 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
       await server.store.flush()
       server.store.getSync(Buffer.from('{a}hot'))
     }
-  }, 120_000)
+  })
 
   afterAll(async () => {
     redis?.disconnect()
@@ -64,24 +64,20 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
       (await putOverHttp(key, { 'if-none-match': '*' })) === 412 && db.get(key),
   }
 
-  test.each(Object.keys(reads))(
-    '%s waits for the disk, and holds up no other client',
-    async (name) => {
-      const key = `{a}cold${++used}`
-      using disk = new SlowDisk()
-      let isAnswered = false
-      const cold = reads[name]!(key, `{other}cold${used}`).finally(() => (isAnswered = true))
-      await expect.poll(() => disk.waitingReads, { timeout: 30_000 }).toBeGreaterThan(0)
-      expect(await hot.get('{a}hot')).toBe(contentOf('{a}hot'))
-      expect(await overHttp('{a}hot')).toBe(contentOf('{a}hot'))
-      expect(await hot.incr('{a}count')).toBe(used)
-      expect(isAnswered).toBe(false)
-      disk.release()
-      expect(await cold).toBe(contentOf(key))
-      expect(disk.blockingReads).toBe(0)
-    },
-    60_000,
-  )
+  test.each(Object.keys(reads))('%s waits for the disk, and holds up no other client', async (name) => {
+    const key = `{a}cold${++used}`
+    using disk = new SlowDisk()
+    let isAnswered = false
+    const cold = reads[name]!(key, `{other}cold${used}`).finally(() => (isAnswered = true))
+    await expect.poll(() => disk.waitingReads, { timeout: 30_000 }).toBeGreaterThan(0)
+    expect(await hot.get('{a}hot')).toBe(contentOf('{a}hot'))
+    expect(await overHttp('{a}hot')).toBe(contentOf('{a}hot'))
+    expect(await hot.incr('{a}count')).toBe(used)
+    expect(isAnswered).toBe(false)
+    disk.release()
+    expect(await cold).toBe(contentOf(key))
+    expect(disk.blockingReads).toBe(0)
+  })
 
   test('a write that has waited is made once, and before the later commands of its connection', async () => {
     using disk = new SlowDisk()
@@ -89,7 +85,7 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
     await expect.poll(() => disk.waitingReads, { timeout: 30_000 }).toBeGreaterThan(0)
     disk.release()
     expect((await replies)!.map(([, reply]) => reply)).toEqual([5001, 'OK', 2])
-  }, 60_000)
+  })
 
   test('writes that do not look at the old record need no disk', async () => {
     using disk = new SlowDisk()

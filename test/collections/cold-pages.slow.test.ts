@@ -59,7 +59,7 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
     await server.store.flush()
     // The heads are in memory again.
     for (const name of Object.keys(requests)) await redis.expire(`{a}${name}`, 100_000)
-  }, 120_000)
+  })
 
   afterAll(async () => {
     redis?.disconnect()
@@ -79,6 +79,5 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
       expect(await cold).toEqual(result)
       expect(disk.blockingReads).toBe(0)
     },
-    60_000,
   )
 })

@@ -19,7 +19,6 @@ const targets = [
 
 test.each(cells(targets, 0, 1, 2, -1))(
   'kill -9 of the %s under load loses no acknowledged write',
-  { timeout: 180_000 },
   async (_name, target, rounds) => {
     // On a busy machine, all kills of a run may come before the first write.
     let acknowledged = 0

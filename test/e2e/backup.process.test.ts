@@ -38,7 +38,7 @@ async function backUp({ httpPort }: ServerProcess, name: string): Promise<void> 
 }
 
 const title = 'a backup under load has every write acknowledged before it, and the node goes on, store %s'
-test.each(cells(['lsm', 'bitcask'], 0))(title, { timeout: 120_000 }, async (store) => {
+test.each(cells(['lsm', 'bitcask'], 0))(title, async (store) => {
   using directory = new TemporaryDirectory()
   const inside = (name: string) => join(directory.path, name)
   const server = await start(inside('data'), store)

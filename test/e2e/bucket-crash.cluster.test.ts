@@ -86,4 +86,4 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
     const found = numbersIn((await ask(0, `kv/set:${key}`)).body)
     expect(acknowledged.filter((number) => number % keyCount === key && !found.has(number))).toEqual([])
   }
-}, 180_000)
+})

@@ -40,7 +40,7 @@ test('--store compares backends with the same load, and deletes their directorie
     { phase: 'run', subject: 'caskade-bitcask', bestPeer: 'caskade-lsm' },
   ])
   expect(temporaryDirectories()).toEqual([])
-}, 60_000)
+})
 
 test('the message says why a node does not start', async () => {
   const { code, notes } = await loadgen('/nonexistent/caskade', '--store', 'bitcask')

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 describe('the time of a write', () => {
-  test('is the same at every read, after kill -9, flush and compaction', { timeout: 120_000 }, async () => {
+  test('is the same at every read, after kill -9, flush and compaction', async () => {
     using directory = new TemporaryDirectory()
     const start = () => ServerProcess.start({ directory: directory.path, args: ['--memtable-bytes', '1048576'] })
     let server = await start()

@@ -84,7 +84,7 @@ beforeAll(async () => {
   ports = await freePorts(15)
   await Promise.all([0, 1, 2].map((i) => start(i, {})))
   await complete()
-}, 150_000)
+})
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.halt()))

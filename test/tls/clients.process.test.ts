@@ -90,7 +90,7 @@ beforeAll(async () => {
       expect(new Set(partitions!.node.topology!.rows.map((rows) => rows.at(-1)!.leader)).size).toBe(3)
     }
   })
-}, 150_000)
+})
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.halt()))

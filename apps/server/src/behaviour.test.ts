@@ -242,7 +242,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
         const messages = await read(expected.length)
         expect(messages.map((message) => message.split(' ').slice(-2).join(' ')).sort()).toEqual(expected.sort())
       }
-    }, 20_000)
+    })
   })
 })
 

@@ -143,7 +143,7 @@ test('a delayed crash does not happen if its fault has ended', async () => {
   expect(world.nodes.every(({ isUp }) => isUp)).toBe(true)
 })
 
-test('topology faults change the topology without violations', { timeout: 60_000 }, async () => {
+test('topology faults change the topology without violations', async () => {
   const kinds = [join, voters, leave, abortedMove]
   const faults = kinds.map((kind, i) => ({
     kind: kind.name,

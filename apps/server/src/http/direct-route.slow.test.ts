@@ -104,44 +104,40 @@ test.each<[string, Partial<NodeConfig>]>([
   ['a node alone', {}],
   ['a node with a password', { password }],
   ['a cluster with siblings', { peerPort: 0, partitions: 8 }],
-])(
-  '%s answers and counts requests for one key as Fastify does',
-  async (_, config) => {
-    const isCluster = config.peerPort !== undefined
-    const common = { ...config, ...(!isCluster && { clock: () => 1_800_000_000_000 }) }
-    const direct = await testNode(common)
-    const fastify = await testNode({ ...common, httpLimits: { hasDirectRoute: false } })
-    for (const { url } of isCluster ? [direct, fastify] : []) {
-      const body = JSON.stringify({ kind: 'multi-master', n: 1, r: 1, w: 1, rule: 'siblings' })
-      const options = { method: 'PUT', headers: { 'content-type': 'application/json' }, body }
-      expect((await fetch(`${url}/api/v1/buckets/m:`, options)).ok).toBe(true)
-    }
-    const handled = new Map<number | undefined, number>()
-    const count = (message: unknown) => {
-      const { localPort } = (message as { request: { socket: { localPort?: number } } }).request.socket
-      handled.set(localPort, (handled.get(localPort) ?? 0) + 1)
-    }
-    subscribe('tracing:fastify.request.handler:start', count)
-    onTestFinished(() => void unsubscribe('tracing:fastify.request.handler:start', count))
+])('%s answers and counts requests for one key as Fastify does', async (_, config) => {
+  const isCluster = config.peerPort !== undefined
+  const common = { ...config, ...(!isCluster && { clock: () => 1_800_000_000_000 }) }
+  const direct = await testNode(common)
+  const fastify = await testNode({ ...common, httpLimits: { hasDirectRoute: false } })
+  for (const { url } of isCluster ? [direct, fastify] : []) {
+    const body = JSON.stringify({ kind: 'multi-master', n: 1, r: 1, w: 1, rule: 'siblings' })
+    const options = { method: 'PUT', headers: { 'content-type': 'application/json' }, body }
+    expect((await fetch(`${url}/api/v1/buckets/m:`, options)).ok).toBe(true)
+  }
+  const handled = new Map<number | undefined, number>()
+  const count = (message: unknown) => {
+    const { localPort } = (message as { request: { socket: { localPort?: number } } }).request.socket
+    handled.set(localPort, (handled.get(localPort) ?? 0) + 1)
+  }
+  subscribe('tracing:fastify.request.handler:start', count)
+  onTestFinished(() => void unsubscribe('tracing:fastify.request.handler:start', count))
 
-    const random = new SeededRandom(Object.keys(config).length)
-    const statuses = new Set<string>()
-    for (let i = 0; i < rounds(3000, 400); i++) {
-      const request = randomRequest(random)
-      const answers = await Promise.all([answerTo(direct, request), answerTo(fastify, request)])
-      const [ours, wanted] = isCluster ? answers.map(withoutTimes) : answers
-      expect(ours, request.text.slice(0, 400)).toEqual(wanted)
-      statuses.add(wanted![0]!.split(' ')[1]!)
-    }
-    expect([...statuses]).toEqual(expect.arrayContaining(['200', '400', '403', '404', '412', '415']))
-    expect(statuses.has('300')).toBe(isCluster)
-    expect(handled.get(direct.node.http.port)).toBeLessThan(handled.get(fastify.node.http.port)! / 4)
-    const counts = await requestCounts(fastify)
-    expect(counts.length).toBeGreaterThan(5)
-    expect((await requestCounts(direct)).sort()).toEqual(counts.sort())
-  },
-  120_000,
-)
+  const random = new SeededRandom(Object.keys(config).length)
+  const statuses = new Set<string>()
+  for (let i = 0; i < rounds(3000, 400); i++) {
+    const request = randomRequest(random)
+    const answers = await Promise.all([answerTo(direct, request), answerTo(fastify, request)])
+    const [ours, wanted] = isCluster ? answers.map(withoutTimes) : answers
+    expect(ours, request.text.slice(0, 400)).toEqual(wanted)
+    statuses.add(wanted![0]!.split(' ')[1]!)
+  }
+  expect([...statuses]).toEqual(expect.arrayContaining(['200', '400', '403', '404', '412', '415']))
+  expect(statuses.has('300')).toBe(isCluster)
+  expect(handled.get(direct.node.http.port)).toBeLessThan(handled.get(fastify.node.http.port)! / 4)
+  const counts = await requestCounts(fastify)
+  expect(counts.length).toBeGreaterThan(5)
+  expect((await requestCounts(direct)).sort()).toEqual(counts.sort())
+})
 
 test('a client that closes its side after the request gets the answer', async () => {
   const { node } = await testNode()

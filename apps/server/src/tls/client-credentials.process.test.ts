@@ -64,7 +64,7 @@ test('commands go on after their certificate, its authority and their password w
   expect((await http.ask({ path: '/api/v1/kv/after' })).status).toBe(200)
   expect(String(await source!.call('GET', 'after'))).toBe('1')
   await expect.poll(restorableMs, patience).toBeGreaterThan(cutAtMs)
-}, 120_000)
+})
 
 test('a command keeps its certificate while the new files are of no use', async () => {
   const { files, issue, install } = await testCertificates()

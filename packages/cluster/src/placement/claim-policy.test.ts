@@ -100,9 +100,7 @@ describe('load', () => {
 
 describe('a member joins or leaves', () => {
   // Starts from claims that earlier joins and leaves have shaped, not only from new ones.
-  test('moves at most 1.1 of a fair share, nothing between other members, and keeps the load', {
-    timeout: 60_000,
-  }, () => {
+  test('moves at most 1.1 of a fair share, nothing between other members, and keeps the load', () => {
     let all = members(3)
     let claim = claimPartitions(all, partitions, n)
     const change = (next: PlacementMember[], changed: number) => {

@@ -223,7 +223,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
   test('a crash after any storage call loses only writes that were not durable', async () => {
     const calls = await crashEverywhere(workload, mapped, subject, (crash) => recoverAndCheck(crash, stepsTo, subject))
     expect(calls).toBeGreaterThan(400)
-  }, 240_000)
+  })
 
   test('a crash after any storage call of a recovery, and of the next one, loses no other writes', async () => {
     const seed = Number(process.env.CASKADE_SEED ?? 1)
@@ -265,5 +265,5 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     }
     await crashEverywhere(workload, mapped, subject, onCrash, isWanted)
     expect(recoveries).toBeGreaterThan(rounds(3, 0))
-  }, 240_000)
+  })
 })

@@ -168,7 +168,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       }
     }
     expect(losses).toBeGreaterThan(10)
-  }, 240_000)
+  })
 
   test('a loss is told again until a record is committed', async () => {
     const disk = new PowerCutStorage({ mapped })
@@ -300,7 +300,7 @@ describe.each([
       await reopened.close()
     }
     expect(calls).toBeGreaterThan(100)
-  }, 120_000)
+  })
 })
 
 describe('a full disk', () => {

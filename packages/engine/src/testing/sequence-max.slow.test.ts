@@ -117,7 +117,6 @@ test.each([true, false])(
     await store.close()
     expect(cuts).toBeGreaterThan(rounds(100, 10))
   },
-  240_000,
 )
 
 /** Has the sequences 1 to 40 in several segments; 21 to 30 are a batch. */

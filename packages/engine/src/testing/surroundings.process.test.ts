@@ -122,10 +122,8 @@ test('a store that is never closed keeps no program alive', async () => {
 })
 
 // Without the privilege, the attempt would fail the flush. With it, the niceness of a thread shows it.
-test.runIf(process.platform === 'linux')(
-  'background threads do not lower the niceness of the process',
-  async () => {
-    const program = `
+test.runIf(process.platform === 'linux')('background threads do not lower the niceness of the process', async () => {
+  const program = `
     import fs from 'node:fs'
     const store = await openStore(directory, { memtableBytes: 4 << 20 })
     const threads = () => fs.readdirSync('/proc/self/task')
@@ -134,10 +132,8 @@ test.runIf(process.platform === 'linux')(
     const nicenessOf = (id) => fs.readFileSync('/proc/self/task/' + id + '/stat', 'latin1').split(') ')[1].split(' ')[16]
     console.log(Math.min(...threads().map(nicenessOf)))
     await store.close()`
-    expect(Number(await run(program, 11))).toBeGreaterThan(10)
-  },
-  120_000,
-)
+  expect(Number(await run(program, 11))).toBeGreaterThan(10)
+})
 
 const hasBtrfs = () =>
   spawnSync('mkfs.btrfs', ['--version']).status === 0 && /btrfs/.test(readFileSync('/proc/filesystems', 'latin1'))
@@ -167,5 +163,4 @@ test.runIf(process.platform === 'linux' && hasBtrfs() && canMount()).each(['lsm'
       execFileSync('umount', [disk])
     }
   },
-  120_000,
 )

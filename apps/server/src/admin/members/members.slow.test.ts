@@ -55,7 +55,7 @@ test('a plan lets another node sort in steps, and has its size even if it never 
   const steps = vi.spyOn(a.node.partitions!.node.records, 'prepareScan').mockReturnValue(false)
   expect(await plan()).toBe(usual)
   expect(steps).toHaveBeenCalled()
-}, 60_000)
+})
 
 test('a node with records grows to four nodes and shrinks again, and no request fails', async () => {
   const [a, b, c, d, e] = await Promise.all([

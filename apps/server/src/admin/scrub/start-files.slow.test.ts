@@ -46,4 +46,4 @@ test('a scrub heals each file that the start of a member needs', async () => {
   await cluster.restart(2)
   expect(readFileSync(logFile, 'utf8').slice(logged)).not.toMatch(/-damaged"/)
   expect(await (await redisClient(cluster.node(2).server)).last('GET a')).toBe('1')
-}, 180_000)
+})

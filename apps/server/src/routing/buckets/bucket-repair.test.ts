@@ -4,7 +4,7 @@ import { bucketClient } from '../../testing/bucket-client.js'
 
 const patiently = { timeout: 60_000 }
 
-test('a bucket gets more copies; a node that stays away is reported, then removed', { timeout: 180_000 }, async () => {
+test('a bucket gets more copies; a node that stays away is reported, then removed', async () => {
   await using cluster = await createTestCluster({
     nodes: 4,
     partitions: 4,

@@ -14,7 +14,7 @@ beforeAll(async () => {
   await a.create('s:', { rule: 'siblings', siblingsMax: 4 })
   await a.create('t:', { kind: 'strong', ttlSeconds: 1000 })
   await a.create('u:', { ttlSeconds: 1000 })
-}, 60_000)
+})
 afterAll(() => cluster.close())
 
 const valuesOf = ({ body }: { body: { siblings: { value: unknown }[] } }) => body.siblings.map(({ value }) => value)

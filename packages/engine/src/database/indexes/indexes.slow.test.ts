@@ -124,15 +124,11 @@ test('after any writes and power cuts, also during a build, the entries are thos
   for (let seed = 1; seed <= rounds(40, 6); seed++) await runWithCuts(seed)
 }, 300_000)
 
-test.each(['write', 'deleteRange'] as const)(
-  'that test finds it if %s forgets the entries',
-  async (method) => {
-    const bug = vi.spyOn(IndexWrites.prototype, method).mockImplementation(() => {})
-    onTestFinished(() => bug.mockRestore())
-    await expect(runWithCuts(1).then(() => runWithCuts(2))).rejects.toThrow(assert.AssertionError)
-  },
-  60_000,
-)
+test.each(['write', 'deleteRange'] as const)('that test finds it if %s forgets the entries', async (method) => {
+  const bug = vi.spyOn(IndexWrites.prototype, method).mockImplementation(() => {})
+  onTestFinished(() => bug.mockRestore())
+  await expect(runWithCuts(1).then(() => runWithCuts(2))).rejects.toThrow(assert.AssertionError)
+})
 
 async function filledStore(records = 3000) {
   const root = mkdtempSync(join(tmpdir(), 'caskade-indexes-'))
