@@ -22,6 +22,9 @@ const apart = [
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 
+/** Its first hook packs and installs all packages, which takes up to five times as long beside other files. */
+const packing = 'test/dist/packed/packages.process.test.js'
+
 const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
     name,
@@ -35,8 +38,13 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     ],
     // Node loads compiled modules itself, which takes half as long.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js)/] } },
-    // The client of S3 must never ask the cloud's metadata service for credentials.
-    env: { AWS_EC2_METADATA_DISABLED: 'true', AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' },
+    env: {
+      // The client of S3 must never ask the cloud's metadata service for credentials.
+      AWS_EC2_METADATA_DISABLED: 'true',
+      AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
+      // By default npm repeats an unanswered request only after 300 s, when the test has ended.
+      npm_config_fetch_timeout: '60000',
+    },
     pool: 'forks',
     // Files share processes, because loading and optimizing the code again takes longer than most of them run.
     isolate: false,
@@ -50,7 +58,7 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
 })
 
 /** Knowing no durations in a fresh clone, vitest begins with the largest files. These are small, and run for long. */
-const longFiles = /\/(simulator\/seeds|documentation|packed\/|redis-units|agreement|rolling-upgrade|power-cut\.)/
+const longFiles = /\/(simulator\/seeds|documentation|redis-units|agreement|rolling-upgrade|power-cut\.)/
 const projectOrder = ['quick', 'long', 'apart']
 
 /** If a long file began last, the other workers would be idle. A worker keeps its process only within a project. */
@@ -67,12 +75,12 @@ export default defineConfig({
   test: {
     projects: [
       project('quick', { include: filesWith(''), exclude: filesWith('.{slow,process,cluster,chaos}') }),
-      project('long', { include: filesWith('.{slow,process}'), exclude: apart }),
+      project('long', { include: filesWith('.{slow,process}'), exclude: [...apart, packing] }),
       project('apart', { include: apart, isolate: true }),
       // Real nodes have the deadlines of the product. Beside another file they get so little of two cores that they take each
       // other for dead. So these files run last, one at a time.
       project('clusters', {
-        include: filesWith('.cluster'),
+        include: [...filesWith('.cluster'), packing],
         sequence: { groupOrder: 1 },
         maxWorkers: 1,
         isolate: true,

@@ -1,4 +1,4 @@
-// Reads the JSON report of vitest: what has failed, what was skipped, and which files took longest.
+// Reads the JSON report of vitest: what has failed, and what was skipped.
 import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { root } from './pnpm.mjs'
@@ -54,11 +54,3 @@ function readAllowedSkips() {
     return titles.map((title) => ({ reason, words: title.trim() }))
   })
 }
-
-/** Lines with the seconds and the path of the slowest files. */
-export const slowestOf = ({ testResults }, count) =>
-  testResults
-    .map(({ name, startTime, endTime }) => ({ path: relative(root, name), seconds: (endTime - startTime) / 1000 }))
-    .sort((a, b) => b.seconds - a.seconds)
-    .slice(0, count)
-    .map(({ path, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${path}`)

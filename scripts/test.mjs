@@ -8,12 +8,13 @@
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, buildKernel } from './build.mjs'
 import { env, pnpmCommand, root, status } from './pnpm.mjs'
 import { install } from './prepare.mjs'
-import { allowedSkipsPath, failuresOf, skipsOf, slowestOf } from './test-report.mjs'
+import { allowedSkipsPath, failuresOf, skipsOf } from './test-report.mjs'
+import { timesPath } from './test-times.mjs'
 
 const args = process.argv.slice(2)
 const all = args.includes('--all')
@@ -29,8 +30,6 @@ if (quick || rest || ci) env.CASKADE_TEST_SHORT = '1'
 if (ci) env.CASKADE_TEST_CI = '1'
 if (hasFreshSeeds) env.CASKADE_TEST_SEED ??= String(randomInt(2 ** 30))
 
-const timesPath = '.tools/test-times.txt'
-
 const tool = (...command) => status(...pnpmCommand(['exec', ...command]))
 
 /** The result of a command that is one check. */
@@ -39,11 +38,12 @@ const checked = (code, hint) => (code === 0 ? { passed: 1, failures: [] } : { pa
 function runTests() {
   const reportPath = join(root, '.tools/test-report.json')
   rmSync(reportPath, { force: true })
-  const reporters = ['default', 'json', './scripts/test-progress.mjs'].map((name) => `--reporter=${name}`)
+  const reporters = ['default', 'json', './scripts/test-progress.mjs', './scripts/test-times.mjs'].map(
+    (name) => `--reporter=${name}`,
+  )
   const projects = rest ? ['--project=!quick'] : quick ? ['--project=quick'] : []
   const code = tool('vitest', 'run', ...projects, ...reporters, `--outputFile.json=${reportPath}`, ...names)
   const report = existsSync(reportPath) && JSON.parse(readFileSync(reportPath, 'utf8'))
-  if (report) writeFileSync(join(root, timesPath), `${slowestOf(report).join('\n')}\n`)
   return report ? resultOf(report, code) : { passed: 0, failures: ['vitest ended before it could report'] }
 }
 
@@ -55,7 +55,8 @@ function resultOf(report, code) {
     if (reason !== undefined) skips.push(`${test}: ${reason}`)
     else if (env.CASKADE_TEST_SKIPS === 'listed') failures.push(`${test}: skipped, and not in ${allowedSkipsPath}`)
     else skips.push(test)
-  return { passed: report.numPassedTests, failures, skips, slowest: slowestOf(report, 10) }
+  const slowest = readFileSync(join(root, timesPath), 'utf8').split('\n', 10).filter(Boolean)
+  return { passed: report.numPassedTests, failures, skips, slowest }
 }
 
 function simulate(seeds) {

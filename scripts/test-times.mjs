@@ -1,0 +1,16 @@
+// A reporter for vitest: writes how long each test file took, the slowest first. The times of vitest's JSON report leave out
+// the hooks before and after the tests of a file.
+import { writeFileSync } from 'node:fs'
+import { relative } from 'node:path'
+
+export const timesPath = '.tools/test-times.txt'
+
+export default class {
+  onTestRunEnd(files) {
+    const lines = files
+      .map((file) => ({ path: relative('', file.moduleId), seconds: file.diagnostic().duration / 1000 }))
+      .sort((a, b) => b.seconds - a.seconds)
+      .map(({ path, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${path}\n`)
+    writeFileSync(timesPath, lines.join(''))
+  }
+}
