@@ -37,7 +37,7 @@ catalogs:
       specifier: ^3.1.0
       version: 3.1.0
     '@smithy/core':
-      specifier: ~3.43.2
+      specifier: ^3.43.2
       version: 3.43.3
     '@socket.io/redis-adapter':
       specifier: ^8.3.0

@@ -205,6 +205,12 @@ test('the guide to test clusters runs with node:test, in the oldest and the newe
   }
 })
 
+test('the backup accepts each @smithy/core that the SDK does, so that npm installs it once', () => {
+  const rangeIn = (name: string) =>
+    JSON.parse(readFileSync(join(project, 'node_modules', name, 'package.json'), 'utf8')).dependencies['@smithy/core']
+  expect(rangeIn('@caskade/backup').split('.')[0]).toBe(rangeIn('@aws-sdk/client-s3').split('.')[0])
+})
+
 test('npm refuses to publish from the directory of a package', async () => {
   // pnpm, which started this test, would name itself here.
   const asTyped = { ...env, npm_config_user_agent: undefined }
