@@ -78,6 +78,36 @@ test('indexes, the history and a restore of collections are to be tried again', 
   expect(await redis.all('EXISTS head', ...commands)).toEqual([':0', ':1', '+OK', '+OK'])
 })
 
+function failToNoteStart(fails: () => boolean): void {
+  const { putMeta } = EngineReplicaStore.prototype
+  const put = vi.spyOn(EngineReplicaStore.prototype, 'putMeta')
+  onTestFinished(() => put.mockRestore())
+  put.mockImplementation(function (this: EngineReplicaStore, name, value) {
+    if (name === 'boot' && fails()) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
+    putMeta.call(this, name, value)
+  })
+}
+
+test('a member that starts with a full disk refuses what must reach all nodes', async () => {
+  const { start, peer } = await fixedNodes()
+  const first = await start(0)
+  await (await start(1, { join: [peer(0)] })).close()
+  await (await redisClient(first)).all('SUBSCRIBE channel')
+  let isFull = true
+  failToNoteStart(() => isFull)
+  const redis = await redisClient(await start(1))
+  const sha = await redis.last('SCRIPT LOAD return(7)')
+  const commands = ['PUBLISH channel hello', 'PUBSUB NUMSUB channel', 'SCRIPT FLUSH']
+  expect(await redis.all(...commands)).toEqual(commands.map(() => expect.stringMatching(/^-TRYAGAIN /)))
+  expect(await redis.last('MULTI', 'PUBLISH channel hello', 'EXEC')).toMatch(/-.*becoming a member/)
+  expect(await redis.last("EVAL return(redis.call('publish','channel','hello')) 0")).toMatch(/^-/)
+  isFull = false
+  await expect.poll(() => redis.last('PUBLISH channel hello')).toBe(':1')
+  // The others fetch a script that they have missed.
+  const other = await redisClient(first)
+  await expect.poll(() => other.last(`EVALSHA ${sha} 0`)).toBe(':7')
+})
+
 test('the node that joins serves clients only when it can pass their messages on', async () => {
   const { start, peer } = await fixedNodes()
   const first = await start(0)
@@ -85,13 +115,7 @@ test('the node that joins serves clients only when it can pass their messages on
   await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
   // It has a topology before it has noted its start. That takes three attempts here.
   let failures = 2
-  const { putMeta } = EngineReplicaStore.prototype
-  const put = vi.spyOn(EngineReplicaStore.prototype, 'putMeta')
-  onTestFinished(() => put.mockRestore())
-  put.mockImplementation(function (this: EngineReplicaStore, name, value) {
-    if (name === 'boot' && failures-- > 0) throw new StoreError('CASKADE_DISK_FULL', 'the disk is full')
-    putMeta.call(this, name, value)
-  })
+  failToNoteStart(() => failures-- > 0)
   const redis = await redisClient(await start(1, { join: [peer(0)] }))
   expect(await redis.last('PUBLISH channel hello')).toBe(':1')
   expect(failures).toBe(-1)

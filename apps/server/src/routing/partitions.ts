@@ -294,6 +294,11 @@ export class Partitions {
     return this.node.strong?.livingOthers ?? []
   }
 
+  /** There are other members, but this node does not talk to them yet. With a full disk, that can last. */
+  get isStartingMember(): boolean {
+    return this.node.strong === undefined && (this.node.topology?.members.length ?? 0) > 1
+  }
+
   /** The answers of all other living nodes that give one. */
   async askOthers<Facts>(question: { readonly about: string }, timeoutMs = askMs): Promise<Facts[]> {
     const answers = await Promise.all(this.livingOthers.map((node) => this.askNode<Facts>(node, question, timeoutMs)))

@@ -1,5 +1,6 @@
 import { LimitError } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { becomingMember } from '../../routing/partition-error.js'
 import { relayedBytesMax } from '../../routing/published-message-format.js'
 import type { CommandSpec, Reply } from '../command.js'
 import { helpReply } from '../command-replies.js'
@@ -44,6 +45,7 @@ export function answerAboutChannels(channels: Channels, question: ChannelQuestio
 async function countInCluster(node: RespNode, question: ChannelQuestion, write: WriteCounts): Promise<Reply> {
   if (!canBeSent(question.names ?? [])) throw new RangeError(namesTooLong)
   const partitions = node.partitions!
+  if (partitions.isStartingMember) throw becomingMember()
   const counts = new Map(countSubscribers(node.pubsub.channels, question))
   const others = partitions.livingOthers
   const asked = { about: 'channels', ...question }

@@ -1,4 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { becomingMember } from '../../routing/partition-error.js'
 import { type Message, messageBytes } from '../../routing/published-message-format.js'
 import type { CommandSpec } from '../command.js'
 import { limitReply } from '../own-limits.js'
@@ -16,16 +17,17 @@ const messageOf = (args: CommandArguments): Message => ({
   payload: args.view(2),
 })
 
-/** `fullCode`: the code of the error if there is no room for the message. */
+/** `retryCode`: the code of the error if the message can be published later. */
 export function messageRefusal(
-  { router, pubsub }: RespNode,
+  { router, pubsub, partitions }: RespNode,
   args: CommandArguments,
-  fullCode: string,
+  retryCode: string,
 ): string | undefined {
   if (args.length(1) > channelBytesMax) return `ERR the name of a channel has at most ${channelBytesMax} bytes`
   const { messageBytesMax } = router.route
   if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message has at most ${messageBytesMax} bytes`
-  return pubsub.isFull ? `${fullCode} Too many messages wait for another node. This one was not published.` : undefined
+  if (partitions?.isStartingMember) return `${retryCode} ${becomingMember().message}`
+  return pubsub.isFull ? `${retryCode} Too many messages wait for another node. This one was not published.` : undefined
 }
 
 /** At a node alone, inside MULTI and in a script. It cannot wait for other nodes, and counts the receivers at this one. */

@@ -1,4 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { becomingMember } from '../../routing/partition-error.js'
 import { type CommandContext, type CommandSpec, firstScriptKey, type Reply, type ScriptKind } from '../command.js'
 import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
@@ -98,6 +99,7 @@ function exists({ node }: Session, args: CommandArguments): Done {
 function flush({ node }: Session, args: CommandArguments): Done {
   if (args.count > 3 || (args.count === 3 && !args.is(2, 'sync') && !args.is(2, 'async')))
     throw new RangeError('SCRIPT FLUSH only support SYNC|ASYNC option')
+  if (node.partitions?.isStartingMember) throw becomingMember()
   node.scripts.flush()
   const reply: Reply = (out) => out.ok()
   return { reply, others: askOthers(node, { to: 'flush' }).then(() => reply) }
