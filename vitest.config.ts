@@ -22,7 +22,7 @@ const apart = [
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 
-/** Its first hook packs and installs all packages, which takes up to five times as long beside other files. */
+/** Its first hook packs and installs all packages, which takes several times as long beside other files. */
 const packing = 'test/dist/packed/packages.process.test.js'
 
 const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
