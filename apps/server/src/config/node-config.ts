@@ -85,6 +85,8 @@ export interface NodeConfig {
   insecure: boolean
   /** The letters of Redis's `notify-keyspace-events`. */
   keyspaceEvents: string
+  /** Clients of Redis Sentinel ask for a master of this name. */
+  sentinelName: string
   drainMs: number
   logLevel: string
   logFile: string | undefined
@@ -147,6 +149,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     unlockDefaultUser: false,
     insecure: false,
     keyspaceEvents: '',
+    sentinelName: text('sentinel-name'),
     drainMs: number('drain-ms'),
     logLevel: 'silent',
     logFile: undefined,
@@ -203,6 +206,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     unlockDefaultUser: config.boolean('unlock-default-user'),
     insecure: config.boolean('insecure'),
     keyspaceEvents: keyspaceEventsFrom(config),
+    sentinelName: sentinelNameFrom(config),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),
@@ -291,4 +295,11 @@ function keyspaceEventsFrom(config: Config): string {
   if (readEventClasses(text) === undefined)
     throw new ConfigError(`notify-keyspace-events is "${text}". ${invalidClasses}`)
   return text
+}
+
+/** Messages of a Sentinel separate their fields by blanks. */
+function sentinelNameFrom(config: Config): string {
+  const name = config.text('sentinel-name')
+  if (!/^[!-~]+$/.test(name)) throw new ConfigError(`--sentinel-name takes one word of ASCII, not "${name}"`)
+  return name
 }

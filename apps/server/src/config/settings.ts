@@ -246,6 +246,13 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'sentinel-name',
+    type: 'text',
+    default: 'mymaster',
+    help: 'name of the master that clients of Redis Sentinel ask for; give all nodes the same',
+    commands: server,
+  },
+  {
     name: 'join',
     type: 'text',
     unset: 'none: the node is on its own until others join it',
