@@ -3,6 +3,7 @@ import { entityTag } from '../keyspace/condition.js'
 import type { RequestErrorCode } from '../keyspace/request-error.js'
 import { kind } from '../routing/operation-kinds.js'
 import type { Traffic } from '../routing/traffic.js'
+import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { errorAnswer, errorBody } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonType, type Reply } from './kv-context.js'
@@ -26,11 +27,18 @@ export class AnswerRules {
   }
 
   /** Sets the status and the headers, and returns the body. */
-  failed(error: unknown, { method = '', headers }: IncomingMessage, route: string, reply: Reply): string {
+  failed(error: unknown, request: IncomingMessage, route: string, reply: Reply): string {
+    const { method = '', headers } = request
     const answer = errorAnswer(error)
     const { status, code, version } = answer
     if (status >= 500 && code !== 'CASKADE_OVERLOADED' && code !== 'CASKADE_CLOSED')
       this.#onFailure(error, code, { method, route })
+    if (status >= 500 && isEventSource(request)) {
+      reply.code(200)
+      reply.header('content-type', eventsType)
+      reply.header('cache-control', 'no-store')
+      return retryStream(errorBody(answer))
+    }
     if (code === 'CASKADE_OVERLOADED' || code === 'CASKADE_UNAVAILABLE') reply.header('retry-after', '1')
     if (status === 415 && 'content-encoding' in headers) reply.header('accept-encoding', 'identity')
     if (version !== undefined && version !== 0) reply.header('etag', entityTag(version))

@@ -10,6 +10,7 @@ import type { Router } from '../routing/router.js'
 import { Type } from '../schema-type.js'
 import { preferredType } from './accept.js'
 import type { OnFailure } from './answer-rules.js'
+import { eventsType } from './event-source.js'
 import { errorAnswer } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { jsonBody, readJsonBody } from './json-body.js'
@@ -19,7 +20,6 @@ import { keyJson, onOneLine, valueJson } from './record-json.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
-const eventsType = 'text/event-stream'
 
 const text = (description: string) => Type.Optional(Type.String({ description }))
 const whole = (minimum: number, description: string) =>

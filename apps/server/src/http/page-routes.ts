@@ -5,6 +5,7 @@ import type { PageLogin } from '../admin/live/update.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Users } from '../redis/users/users.js'
 import { readsAllKeys } from '../redis/users/uses.js'
+import { eventsType } from './event-source.js'
 
 export interface PageOptions {
   live: LiveView
@@ -70,7 +71,7 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
         )
       reply.hijack()
       // Without the last header, nginx holds events back.
-      reply.raw.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+      reply.raw.writeHead(200, { ...headers, 'content-type': eventsType, 'x-accel-buffering': 'no' })
       live.add(reply.raw, () => caller!.may('caskade.scan', readsAllKeys()))
     })
 

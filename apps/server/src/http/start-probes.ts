@@ -6,6 +6,7 @@ import type { NodeConfig } from '../config/node-config.js'
 import { wantedPorts } from '../config/tls-config.js'
 import type { Logger } from '../log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
+import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { readiness } from './probe-answers.js'
 
 /** A start that is shorter needs no probes. Until then, an open port means that the node serves. */
@@ -51,7 +52,8 @@ export class StartProbes {
     server.on('error', () => {}).listen(port, this.#config.httpHost)
   }
 
-  #answer({ url = '', socket }: IncomingMessage, response: ServerResponse): void {
+  #answer(request: IncomingMessage, response: ServerResponse): void {
+    const { url = '', socket } = request
     const { password } = this.#config
     const isTrusted = password === undefined || isLoopback(socket.remoteAddress ?? '')
     const reason = `the node is starting, and ${this.#reason}`
@@ -59,12 +61,14 @@ export class StartProbes {
     const path = url.replace(/\?.*/s, '')
     const error = { code: 'CASKADE_UNAVAILABLE', message: notReady.reasons![0] }
     const body = path === '/livez' ? { status: 'alive' } : path === '/readyz' ? notReady : { error }
-    response.writeHead(path === '/livez' ? 200 : 503, {
-      'content-type': 'application/json; charset=utf-8',
+    const json = JSON.stringify(body)
+    const isStream = isEventSource(request)
+    response.writeHead(path === '/livez' || isStream ? 200 : 503, {
+      'content-type': isStream ? eventsType : 'application/json; charset=utf-8',
       'cache-control': 'no-store',
       connection: 'close',
     })
-    response.end(JSON.stringify(body))
+    response.end(isStream ? retryStream(json) : json)
   }
 
   /** Frees the ports. */

@@ -1,0 +1,51 @@
+import { join } from 'node:path'
+import { freePorts, RespClient } from '@caskade/loadgen/testing'
+import { type Node, type NodeConfig, startNode } from '@caskade/server'
+import { expect, onTestFinished, test } from 'vitest'
+import { TemporaryDirectory } from '../temporary-directory.js'
+import { hasChromium, startBrowser } from './browser.js'
+import { openPage } from './page-checks.js'
+
+async function run({ resp }: Node, ...words: string[]): Promise<void> {
+  const client = await RespClient.connect(resp.port)
+  expect(await client.call(...words).finally(() => client.close())).toBe('+OK\r\n')
+}
+
+test.skipIf(!hasChromium)('an EventSource gets each change once through a long start of its node', async () => {
+  const directory = new TemporaryDirectory()
+  onTestFinished(() => directory[Symbol.dispose]())
+  const browser = await startBrowser()
+  onTestFinished(() => browser.close())
+  const [httpPort, absentPort] = await freePorts(2)
+  async function start(config: Partial<NodeConfig> = {}): Promise<Node> {
+    const node = await startNode({ dataDir: join(directory.path, 'data'), respPort: 0, httpPort, ...config })
+    onTestFinished(() => node.close())
+    return node
+  }
+  const first = await start()
+  await run(first, 'CASKADE.HISTORY', 'ON')
+  const { page } = await openPage(browser, `http://127.0.0.1:${httpPort}`)
+  await page.evaluate(`window.keys = []
+    window.events = new EventSource('/api/v1/changes')
+    events.onmessage = ({ data }) => keys.push(JSON.parse(data).key)
+    new Promise((resolve) => { events.onopen = () => resolve() })`)
+  const keys = (): Promise<string[]> => page.evaluate('keys.filter(Boolean)')
+  await run(first, 'SET', 'before', '1')
+  await expect.poll(keys).toEqual(['before'])
+  await first.close()
+
+  const unseen = await start({ httpPort: 0 })
+  await run(unseen, 'SET', 'meanwhile', '1')
+  await unseen.close()
+
+  // This start lasts, because it waits for a node that does not run.
+  const waiting = new AbortController()
+  const lasting = { dataDir: join(directory.path, 'new'), peerPort: 0, join: [`127.0.0.1:${absentPort}`] }
+  const starting = start({ ...lasting, signal: waiting.signal }).catch(() => {})
+  const answer = await page.waitForResponse(/changes$/).finally(() => waiting.abort())
+  await starting
+  expect(answer.status()).toBe(200)
+
+  await run(await start(), 'SET', 'after', '1')
+  await expect.poll(keys).toEqual(['before', 'meanwhile', 'after'])
+})
