@@ -17,6 +17,7 @@ if [ "$(id -u)" = 0 ]; then
 fi
 packages=
 for each in "${debian[@]}"; do has "${each%:*}" || packages+=" ${each##*:}"; done
+/usr/bin/python3 -c 'import redis' 2>/dev/null || packages+=" python3-redis"
 if [ -n "$packages" ] && ! "${as_root[@]}" apt-get --version &>/dev/null; then
   lacks+=("packages of Debian 12. As root, run: apt-get install$packages")
 fi

@@ -16,6 +16,7 @@ const commands = {
   model: { filter: '@caskade/test...', project: 'test', entry: 'model/model-main.js' },
   pictures: { filter: '@caskade/test...', project: 'test', entry: 'page/pictures-main.js', hasPage: true },
   agreement: { filter: '@caskade/test...', project: 'test', entry: 'agreement/agreement-main.js' },
+  failover: { filter: '@caskade/test...', project: 'test', entry: 'sentinel/failover-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
 }
 

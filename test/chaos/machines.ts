@@ -103,6 +103,11 @@ export class Machines {
     await Promise.all(changes)
   }
 
+  /** Without its cable, a node reaches neither nodes nor clients, and none of them gets an error. */
+  async setCable(node: number, isPlugged: boolean): Promise<void> {
+    await run(words(`ip link set cable${node} ${isPlugged ? 'master switch' : 'nomaster'}`))
+  }
+
   /** Delays what the node sends. Where the kernel has no `netem`, packets wait up to so long for a slow line. */
   async delay(node: number, ms: number): Promise<void> {
     const queue = (kind: string) => run([...this.#on(node), ...words(`tc qdisc add dev eth0 root ${kind}`)])

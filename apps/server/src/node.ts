@@ -224,6 +224,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         outputBytesMax: clientBufferBytes(defaultLimits.outputBytesMax, config),
       },
       keyspaceEvents: config.keyspaceEvents,
+      sentinelName: config.sentinelName,
       onEvent: (level, message, fields) => respLog(level, fields, message),
       info: () => ({
         caskade_version: version,

@@ -106,6 +106,12 @@ describe('mistakes', () => {
     await expect(joinOf('$(PEER).caskade')).rejects.toThrow('--join takes HOST or HOST:PORT, not $(PEER).caskade')
   })
 
+  test('sentinel-name is one word', async () => {
+    const configWith = (name: string) => nodeConfigFrom(new Config(resolve({}, {}, { 'sentinel-name': name })), 'info')
+    expect((await configWith('my-shop')).sentinelName).toBe('my-shop')
+    await expect(configWith('my shop')).rejects.toThrow('--sentinel-name takes one word')
+  })
+
   test('unrelated variables are ignored', () => {
     expect(() => resolve({}, { CASKADE_UNRELATED_THING: '1' })).not.toThrow()
   })

@@ -32,7 +32,8 @@ const prefetchedMax = 64
 const queuedCommandBytes = 300
 /** If pages leave the memory as fast as they come, a command reads them itself after so many waits. */
 const pageWaitsMax = 256
-const withoutData = /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config)(?:\|.*)?)$/
+const withoutData =
+  /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config|sentinel)(?:\|.*)?)$/
 const checked = new CommandRequest()
 const noAuth = 'NOAUTH Authentication required.'
 

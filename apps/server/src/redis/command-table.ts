@@ -27,6 +27,7 @@ import { channelCommands } from './pubsub/channel-commands.js'
 import { publishCommands } from './pubsub/publish-commands.js'
 import { subscribeCommands } from './pubsub/subscribe-commands.js'
 import { scriptCommands } from './scripts/script-commands.js'
+import { sentinelCommands } from './sentinel/sentinel-commands.js'
 import { serverCommands } from './server-commands.js'
 import { stringsCommands } from './strings-commands.js'
 import { transactionCommands } from './transaction-commands.js'
@@ -144,6 +145,7 @@ export class CommandTable extends CommandIndex {
       ['server', '', serverCommands],
       ['server', '', backupCommands],
       ['server', '', aclCommands],
+      ['server', '', sentinelCommands],
       ['transactions', '@transaction', transactionCommands],
       ['scripting', '@scripting', scriptCommands],
       ['cluster', '', clusterCommands],

@@ -246,7 +246,8 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       others.push('bitfield', 'xadd', 'sort', 'sort_ro')
       // Here the place of their keys is "unknown", so clients ask for them.
       others.push('xread', 'xreadgroup')
-      const isOwn = (name: string) => name.startsWith('caskade.')
+      // Redis has SENTINEL only in a process that serves no keys.
+      const isOwn = (name: string) => name.startsWith('caskade.') || name.startsWith('sentinel')
       const differences: string[] = []
       for (const name of names.filter((one) => !others.includes(one) && !isOwn(one))) {
         const [expected, actual] = await Promise.all(

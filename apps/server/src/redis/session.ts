@@ -21,6 +21,7 @@ import type { ReplyWriter } from './reply-writer.js'
 import type { RespCounters } from './resp-counters.js'
 import type { RespLimits } from './resp-limits.js'
 import type { ScanCursors } from './scan-cursors.js'
+import type { Sentinel } from './sentinel/sentinel.js'
 import type { SlowLog } from './slow-log.js'
 import type { User } from './users/user.js'
 import type { Users } from './users/users.js'
@@ -34,6 +35,7 @@ export interface RespNode extends CommandContext {
   readonly partitions: Partitions | undefined
   readonly backups: Backups
   readonly pubsub: PubSub
+  readonly sentinel: Sentinel
   readonly notifications: KeyspaceNotifications
   readonly effects: Effects
   /** Monotonic milliseconds. */

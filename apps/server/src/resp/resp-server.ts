@@ -30,6 +30,7 @@ import { answerAboutCursor, type CursorQuestion } from '../redis/scan-places.js'
 import { answerAboutScripts, type ScriptQuestion } from '../redis/scripts/cluster-scripts.js'
 import { Scripts } from '../redis/scripts/scripts.js'
 import { StoreClock } from '../redis/scripts/store-clock.js'
+import { Sentinel } from '../redis/sentinel/sentinel.js'
 import type { RespNode } from '../redis/session.js'
 import { SlowLog } from '../redis/slow-log.js'
 import { closeForbidden } from '../redis/users/session-rights.js'
@@ -71,6 +72,8 @@ export interface RespServerOptions {
   limits?: Partial<RespLimits>
   /** The letters of Redis's `notify-keyspace-events`; default none. */
   keyspaceEvents?: string
+  /** Clients of Redis Sentinel ask for a master of this name; default `mymaster`. */
+  sentinelName?: string
   onEvent?: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
   /** Fields of the section `Caskade` in INFO. */
   info?: () => Record<string, string | number>
@@ -138,6 +141,7 @@ export class RespServer {
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
       pubsub: new PubSub(partitions),
+      sentinel: new Sentinel(options.sentinelName ?? 'mymaster', () => this.#node),
       notifications,
       effects: router.effects,
       clock,
@@ -303,6 +307,7 @@ export class RespServer {
   async close(drainMs: number = defaultDrainMs): Promise<void> {
     this.#cancelSweeper?.()
     this.#node.notifications.stopExpiries()
+    this.#node.sentinel.stop()
     const { router } = this.#node
     if (this.#ownsRouter) router.garbage.stop()
     if (this.#servers.length === 0) {

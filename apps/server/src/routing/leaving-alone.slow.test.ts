@@ -25,6 +25,7 @@ const pipelines = [
   ['BLMOVE list other LEFT LEFT 0'],
   ['BLPOP missing 0.01'],
   ['WAIT 0 0'],
+  ['SENTINEL SENTINELS mymaster', 'ROLE', 'SUBSCRIBE +switch-master'],
   ['PUBLISH channel message'],
   ['SCAN 0 COUNT 100'],
   ['KEYS *'],
@@ -101,6 +102,7 @@ test('a member that starts with a full disk refuses what must reach all nodes', 
   expect(await redis.all(...commands)).toEqual(commands.map(() => expect.stringMatching(/^-TRYAGAIN /)))
   expect(await redis.last('MULTI', 'PUBLISH channel hello', 'EXEC')).toMatch(/-.*becoming a member/)
   expect(await redis.last("EVAL return(redis.call('publish','channel','hello')) 0")).toMatch(/^-/)
+  expect(await redis.last('SENTINEL MASTERS')).toBe('*0')
   isFull = false
   await expect.poll(() => redis.last('PUBLISH channel hello')).toBe(':1')
   // The others fetch a script that they have missed.

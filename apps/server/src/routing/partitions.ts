@@ -41,6 +41,7 @@ import {
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
 import { MultiMaster } from './buckets/multi-master.js'
+import { isMinority } from './minority.js'
 import { partitionError } from './partition-error.js'
 import { batchVersion } from './published-message-format.js'
 import { ReplyLanes } from './reply-lanes.js'
@@ -297,6 +298,13 @@ export class Partitions {
   /** There are other members, but this node does not talk to them yet. With a full disk, that can last. */
   get isStartingMember(): boolean {
     return this.node.strong === undefined && (this.node.topology?.members.length ?? 0) > 1
+  }
+
+  /** This node reaches too few others to serve most keys. */
+  get isCutOff(): boolean {
+    const { topology, strong, member } = this.node
+    if (topology === undefined || strong === undefined) return this.isStartingMember
+    return strong.dead.length > 0 && isMinority(topology, [member, ...strong.livingOthers])
   }
 
   /** The answers of all other living nodes that give one. */

@@ -9,6 +9,9 @@ export const latin1 = (bytes: Uint8Array, start = 0, end: number = bytes.length)
 /** For comparing one channel with the patterns of one subscriber. */
 const stepsMax = 4_000_000
 
+/** Only the node itself sends to it: some clients of Redis Sentinel log in at the address that a message there names. */
+export const switchChannel = '+switch-master'
+
 /** Who has subscribed to what at this node. Names are latin1. */
 export class Channels {
   readonly subscribers: Record<SubscriptionKind, Map<string, Set<Subscriber>>> = {
@@ -37,22 +40,27 @@ export class Channels {
 
   /** Returns the number of receivers. A client counts once for each subscription that matches. */
   deliver(message: Message): number {
-    return this.receivers(message, (subscribers, pattern) => {
-      const out = this.#out
-      out.array(pattern === undefined ? 3 : 4)
-      if (pattern === undefined) out.bulkText(message.isSharded ? 'smessage' : 'message')
-      else for (const text of ['pmessage', pattern]) out.bulkText(text)
-      out.bulkBytes(message.channel)
-      out.bulkBytes(message.payload)
-      const encoded = out.bytes.subarray(0, out.length)
-      for (const subscriber of subscribers) subscriber.receive(encoded)
-      out.clear()
-    })
+    return this.receivers(message, (subscribers, pattern) => this.send(message, subscribers, pattern))
+  }
+
+  /** `pattern`: by which they have subscribed. */
+  send(message: Message, subscribers: Iterable<Subscriber>, pattern?: string): void {
+    const out = this.#out
+    out.array(pattern === undefined ? 3 : 4)
+    if (pattern === undefined) out.bulkText(message.isSharded ? 'smessage' : 'message')
+    else for (const text of ['pmessage', pattern]) out.bulkText(text)
+    out.bulkBytes(message.channel)
+    out.bulkBytes(message.payload)
+    const encoded = out.bytes.subarray(0, out.length)
+    for (const subscriber of subscribers) subscriber.receive(encoded)
+    out.clear()
   }
 
   /** Counts them. `visit` gets those of the channel, then those of each pattern that matches. */
   receivers({ isSharded, channel }: Message, visit?: (subscribers: Set<Subscriber>, pattern?: string) => void): number {
-    const direct = this.subscribers[isSharded ? 'shard' : 'channel'].get(latin1(channel))
+    const name = latin1(channel)
+    if (name === switchChannel) return 0
+    const direct = this.subscribers[isSharded ? 'shard' : 'channel'].get(name)
     let count = direct?.size ?? 0
     if (direct !== undefined) visit?.(direct)
     if (isSharded) return count

@@ -43,6 +43,7 @@ function subscribe(kind: SubscriptionKind, session: Session, args: CommandArgume
   const problem = subscriptionProblem(subscriber, kind, names)
   if (problem !== undefined) throw new LimitError(problem)
   for (const name of names) {
+    node.sentinel.welcome(subscriber, kind, name)
     subscriber.add(kind, name)
     confirm(out, args, name, subscriber.count(kind))
   }

@@ -1,4 +1,4 @@
-/** Commands and categories of Redis and Valkey that Caskade does not have. */
+/** Commands and categories of Redis and Valkey that Caskade does not have. `sentinel` stands for its other subcommands. */
 const names: ReadonlySet<string> = new Set(
   `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa
   client|getredir client|import-source client|pause client|tracking client|trackinginfo client|unpause
@@ -12,7 +12,7 @@ const names: ReadonlySet<string> = new Set(
   geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire
   hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
   latency|graph lolwut memory|doctor memory|malloc-stats memory|purge memory|stats migrate module monitor msetex
-  pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore-asking role script|debug script|show
+  pfadd pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore-asking script|debug script|show
   sentinel sflush shutdown slaveof stralgo swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember
   vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`.split(/\s+/),
 )

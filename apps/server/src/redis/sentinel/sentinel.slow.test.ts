@@ -1,0 +1,96 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { createTestCluster } from '../../test-cluster/index.js'
+import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
+import { redisClient } from '../../testing/redis-client.js'
+import { places, testNode } from '../../testing/test-node.js'
+
+const askAddress = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'
+const questions = [askAddress, 'SENTINEL MASTERS', 'SENTINEL MASTER mymaster']
+const noMaster = ['*-1', '*0', expect.stringMatching(/^-TRYAGAIN /)]
+
+test('a node alone names itself, in both protocols', async () => {
+  const { node } = await testNode()
+  const redis = await redisClient(node)
+  const fields = `name mymaster ip 127.0.0.1 port ${node.resp.port} runid \\w{40} flags master .* num-other-sentinels 0$`
+  expect(await redis.last(askAddress)).toBe(`*2 127.0.0.1 ${node.resp.port}`)
+  expect(await redis.last('SENTINEL MASTERS')).toMatch(new RegExp(`^\\*1 \\*18 ${fields}`))
+  expect(await redis.last('HELLO 3', 'SENTINEL MASTER mymaster')).toMatch(new RegExp(`^%9 ${fields}`))
+  for (const list of ['SENTINELS', 'REPLICAS', 'SLAVES'])
+    expect(await redis.last(`SENTINEL ${list} mymaster`)).toBe('*0')
+  expect(await redis.last('ROLE')).toBe('*3 master :0 *0')
+})
+
+test('the name is a setting, and the address is the advertised one', async () => {
+  const redis = await redisClient((await testNode({ sentinelName: 'shop', advertiseResp: 'db.test:6379' })).node)
+  expect(await redis.all('SENTINEL GET-MASTER-ADDR-BY-NAME shop', askAddress)).toEqual(['*2 db.test 6379', '*-1'])
+  expect(await redis.last('SENTINEL MASTER mymaster')).toMatch(/^-ERR No such master .* shop$/)
+})
+
+test('a node on all addresses names the one that was reached, to a user who may ask', async () => {
+  const { node } = await testNode({ respHost: '0.0.0.0', password: 'secret' })
+  const redis = await redisClient(node)
+  expect(await redis.last(askAddress)).toMatch(/^-NOAUTH /)
+  const login = ['AUTH secret', 'ACL SETUSER few on >word +sentinel -sentinel|failover', 'AUTH few word']
+  expect(await redis.all(...login, askAddress)).toEqual(['+OK', '+OK', '+OK', `*2 127.0.0.1 ${node.resp.port}`])
+  expect(await redis.last('SUBSCRIBE +switch-master')).toMatch(/^-NOPERM /)
+})
+
+describe.each(places)('$where', ({ testNode }) => {
+  test('MULTI may ask, a script may not, and no client can announce a switch', async () => {
+    const { node } = await testNode()
+    const [redis, subscriber] = [await redisClient(node), await redisClient(node)]
+    for (const write of ['SET a 1', 'MSET a 1 b 2'])
+      expect(await redis.last('MULTI', write, askAddress, 'ROLE', 'EXEC')).toMatch(
+        /^\*3 \+OK \*2 127.0.0.1 \d+ \*3 master/,
+      )
+    expect(await redis.last("EVAL return(redis.call('sentinel','masters')) 1 a")).toMatch(/^-.*not allowed/)
+    await subscriber.all('SUBSCRIBE +switch-master')
+    expect(await redis.last('PUBLISH +switch-master forged')).toBe(':0')
+    expect(await subscriber.last('PING')).toBe('*2 pong')
+  })
+})
+
+test('a master that is cut off names nobody, and both sides tell their subscribers', async () => {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 1 })
+  onTestFinished(() => cluster.close())
+  const old = cluster.leaderOf('any')
+  const others = cluster.nodes.filter((node) => node !== old)
+  const [atOld, atOther] = [await redisClient(old.server), await redisClient(others[0]!.server)]
+  await expect.poll(() => atOther.last(askAddress)).toBe(`*2 127.0.0.1 ${old.port}`)
+  for (const redis of [atOld, atOther])
+    await expect.poll(() => redis.last('SENTINEL SENTINELS mymaster')).toMatch(/^\*2 /)
+  const subscribers = await Promise.all(cluster.nodes.map(({ server }) => redisClient(server)))
+  for (const each of subscribers)
+    await each.all('HELLO 3', 'SUBSCRIBE +switch-master', 'PSUBSCRIBE [-+]sdown', 'PSUBSCRIBE *')
+
+  cluster.partition(old)
+  const from = `mymaster 127.0.0.1 ${old.port}`
+  for (const each of subscribers) {
+    const heard: string[] = []
+    while (!heard.at(-1)?.startsWith('>3')) heard.push(...(await each.read(1)))
+    expect(heard[0]).toBe(`>4 pmessage [-+]sdown +sdown master ${from}`)
+    expect(others.map(({ port }) => `>3 message +switch-master ${from} 127.0.0.1 ${port}`)).toContain(heard.at(-1))
+    expect(heard.join()).not.toContain('pmessage *')
+  }
+  await expect.poll(() => atOld.all(...questions)).toEqual(noMaster)
+  expect(others.map(({ port }) => `*2 127.0.0.1 ${port}`)).toContain(await atOther.last(askAddress))
+  expect(await atOther.last('SENTINEL SENTINELS mymaster')).toMatch(
+    new RegExp(`port ${old.port} runid \\w+ flags s_down,`),
+  )
+
+  cluster.heal()
+  await expect
+    .poll(async () => (await atOld.last(askAddress)) === `*2 127.0.0.1 ${cluster.leaderOf('any').port}`)
+    .toBe(true)
+})
+
+test('a member that has lost its data names nobody', async () => {
+  const { start, peer, empty } = await fixedNodes()
+  const join = [0, 1, 2].map(peer)
+  const nodes = await Promise.all([0, 1, 2].map((i) => start(i, { join })))
+  for (const node of nodes) await untilWhole(node, [1, 2, 3])
+  await nodes[1]!.halt()
+  empty(1)
+  const redis = await redisClient(await start(1))
+  await expect.poll(() => redis.all(...questions)).toEqual(noMaster)
+})
