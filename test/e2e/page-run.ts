@@ -164,7 +164,7 @@ export async function runPage(page: string, { skip }: TestContext, redisProgram 
     if (name !== undefined) {
       mkdirSync(dirname(inside(name)), { recursive: true })
       writeFileSync(inside(name), here(text))
-    } else if (language === 'js') await runProgram(text.replace(/:7379\b/g, here), inside(`program-${i}`))
+    } else if (language === 'js') await runProgram(text.replace(/: ?7379\b/g, here), inside(`program-${i}`))
     else if (language === 'sh') expect(text).toMatch(/^((npm (install|start|test)|npx git\+)\b.*\n)+$/)
     else if (language === 'console')
       for (const { command, output } of stepsOf(here(text))) {
