@@ -42,6 +42,14 @@ groups:
           summary: Node {{ $labels.instance }} sees partitions with too few copies.
           description: Start the nodes that are dead. The admin page shows whether copies are being made.
 
+      - alert: CaskadeNoNewCopies
+        expr: caskade_cluster_recopy_nodes{phase="held"} > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster cannot make new copies by itself, because of the brake {{ $labels.brake }}.
+          description: Run "caskade status", and follow the runbook for a dead machine.
+
       - alert: CaskadeEtcdUnusable
         expr: caskade_cluster_etcd_unusable == 1
         for: 1m

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { claimPartitions } from '@caskade/cluster'
+import { defaultNodeConfig } from '@caskade/cluster/testing'
 import { Random } from '@caskade/loadgen/random'
 import { option, startBench } from '../runner/index.js'
 import { lossesPerYear, type Placement, setsOf, simulatedBurst, simulatedLossesPerYear } from './loss-model.js'
@@ -8,7 +9,10 @@ const { options, report, save, refuse } = startBench('durability', {
   machines: option.count(10, 'of the cluster', 4, 1000),
   keys: option.count(1e9, 'of the cluster'),
   failures: option.amount(0.04, 'share of the machines that lose their data in a year'),
-  reactionHours: option.amountOrZero(1, 'until somebody removes or replaces a lost machine'),
+  reactionHours: option.amountOrZero(
+    defaultNodeConfig.recopyAfterMs / 3_600_000,
+    'until the copying begins: recopy-after-seconds, or the time that an operator takes',
+  ),
   copyRate: option.amount(50_000, 'records a second, for each machine that takes part in copying'),
   readRate: option.amount(100_000, 'records a second that a machine reads of its own for that'),
   burst: option.count(3, 'machines that are lost at the same moment', 0),

@@ -133,5 +133,14 @@ export const tables: Record<string, Table[]> = {
   files: [{ bench: '', records: 'records', cpuSeconds: 'command', nodeCpuSeconds: 'node', peakRssBytes: 'memory' }],
   'test-cluster': [{ nodes: 'nodes', importMs: 'import', firstMs: 'first call', laterMs: 'later', closeMs: 'close' }],
   micro: [rate],
+  recopy: [
+    {
+      n: 'records copied',
+      opsPerSec: 'a second',
+      cpuUsPerOp: 'processor time',
+      storedToNeeded: 'stored for each needed record',
+      sentToNeeded: 'sent for each needed byte',
+    },
+  ],
   durability: [{ subject: 'placement', simulatedToFormula: 'simulated losses for each one of the formula' }],
 }

@@ -21,6 +21,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
   const print = (line: string) =>
     options.json || console.log(`${(performance.now() / 1000).toFixed(1).padStart(6)} s  ${line}`)
   process.env.CASKADE_TEST_PARTITIONS = String(partitions)
+  Object.assign(process.env, plans[options.plan]!.env)
   const machines = isIsolated ? await Machines.create(directory, disksFor(faults)) : undefined
   const nodes = await NodeProcesses.start(directory, options.nodes, machines)
   const write = (name: string, count: number, valueBytes: number) =>

@@ -55,7 +55,10 @@ export const processFaults = {
 
 const oneWay = (from: readonly NodeProcess[], to: readonly NodeProcess[]) =>
   from.flatMap((a) => to.map((b): CutLink => [a.number, b.number]))
-const bothWays = (a: readonly NodeProcess[], b: readonly NodeProcess[]) => [...oneWay(a, b), ...oneWay(b, a)]
+export const bothWays = (a: readonly NodeProcess[], b: readonly NodeProcess[]): CutLink[] => [
+  ...oneWay(a, b),
+  ...oneWay(b, a),
+]
 /** The first half is the smaller one. */
 const halves = (nodes: readonly NodeProcess[]) =>
   [nodes.slice(0, nodes.length >> 1), nodes.slice(nodes.length >> 1)] as const

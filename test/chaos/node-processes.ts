@@ -10,7 +10,11 @@ export interface Cluster {
   readonly withoutLeader: number
   readonly withFewerCopies: number
   readonly spareNodes: number
-  readonly nodes: readonly { readonly node: number; readonly leads: number }[]
+  readonly nodes: readonly {
+    readonly node: number
+    readonly leads: number
+    readonly recopy?: { phase: string; brake?: string }
+  }[]
 }
 
 /** Of the command `caskade`: the data is damaged. */
@@ -20,7 +24,7 @@ const pollMs = 400
 /** Nodes with clients move partitions slowly on a busy machine. */
 const changeMsMax = 600_000
 
-const memberNumberOf = async (node: NodeProcess) => (await node.ask<Cluster>('cluster')).node
+export const memberNumberOf = async (node: NodeProcess): Promise<number> => (await node.ask<Cluster>('cluster')).node
 
 /** The nodes of a cluster, each in a process of its own, and what an operator does with them. */
 export class NodeProcesses {
@@ -79,7 +83,7 @@ export class NodeProcesses {
   async drainAndAdd(node: NodeProcess): Promise<void> {
     const number = await memberNumberOf(node)
     await this.#change(node, { drain: [number] })
-    await this.#until(`${node} is not drained`, () => this.#movesLeft(node))
+    await this.until(`${node} is not drained`, () => this.#movesLeft(node))
     await this.#change(node, { add: [number] })
   }
 
@@ -88,7 +92,7 @@ export class NodeProcesses {
     const others = this.members.filter((node) => !nodes.includes(node))
     for (const node of nodes) node.expectExit()
     await this.#change(others[0]!, { remove: await Promise.all(nodes.map(memberNumberOf)) })
-    await this.#until(
+    await this.until(
       'removed nodes do not end with 0',
       async () => nodes.find(({ server }) => server!.exit !== 0)?.server?.output,
     )
@@ -119,13 +123,13 @@ export class NodeProcesses {
       }
       return undefined
     }
-    await this.#until('the cluster is not complete', lack, timeoutMs)
+    await this.until('the cluster is not complete', lack, timeoutMs)
   }
 
   /** Resolves when the cluster is complete, and each node leads at least nine tenths of its share. */
   async balanced(): Promise<void> {
     await this.complete()
-    await this.#until('the leaders are not balanced', async () => {
+    await this.until('the leaders are not balanced', async () => {
       const leads = (await this.members[0]!.ask<Cluster>('cluster')).nodes.map((node) => node.leads)
       const share = leads.reduce((a, b) => a + b) / leads.length
       return Math.min(...leads) >= Math.floor(0.9 * share) ? undefined : leads.join()
@@ -160,7 +164,7 @@ export class NodeProcesses {
   }
 
   async #change(through: NodeProcess, change: object): Promise<void> {
-    await this.#until('a change is refused', async () => void (await through.ask('cluster/changes', change)))
+    await this.until('a change is refused', async () => void (await through.ask('cluster/changes', change)))
   }
 
   async #movesLeft(node: NodeProcess): Promise<string | undefined> {
@@ -169,13 +173,14 @@ export class NodeProcesses {
   }
 
   #lackOf(cluster: Cluster): string | undefined {
-    const { withoutLeader, withFewerCopies, spareNodes, nodes } = cluster
+    const { withoutLeader, withFewerCopies, spareNodes } = cluster
+    const nodes = cluster.nodes.filter(({ recopy }) => recopy?.phase !== 'copied')
     const allLead = nodes.length === this.members.length && nodes.every(({ leads }) => leads > 0)
     return withoutLeader + withFewerCopies === 0 && spareNodes > 0 && allLead ? undefined : JSON.stringify(cluster)
   }
 
   /** `lack` returns or throws what is still missing. */
-  async #until(failure: string, lack: () => Promise<string | undefined>, timeoutMs = changeMsMax): Promise<void> {
+  async until(failure: string, lack: () => Promise<string | undefined>, timeoutMs = changeMsMax): Promise<void> {
     let last: string | undefined
     const look = async () => {
       for (const node of this.all) node.throwIfCrashed()

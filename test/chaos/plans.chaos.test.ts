@@ -45,6 +45,12 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
     expect(out).toContain('the indexes are sound')
   })
 
+  test('five machines make new copies by themselves, and lose two without losing a write', async ({ expect }) => {
+    const [[code], out, err] = await chaos('--plan unattended --nodes 5 --partitions 32 --records 2000').ended
+    expect(code, out + err).toBe(0)
+    expect(out.match(/is lost for good/g)).toHaveLength(2)
+  })
+
   test.for([
     ['blocks', blockBugs['a follower does not store what a block has committed']!, '', /stale|lost|missing|differ/i],
     ['indexes', indexBugs['a deletion leaves its entries'], ' --indexes', /the index \w+ (differs|has missing)/],

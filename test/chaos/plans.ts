@@ -3,6 +3,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { dataFaults } from './data-faults.js'
 import { cause, type FaultName, faultNames, needsCalm, processFaults } from './faults.js'
 import { endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
+import { recopyAfterSeconds, unattended } from './unattended.js'
 
 interface PlanChoices {
   readonly seconds: number
@@ -17,6 +18,8 @@ export interface Plan {
   readonly help: string
   /** Unless others are named. Absent: the plan takes none. */
   readonly faults?: readonly FaultName[]
+  /** Settings of the nodes. */
+  readonly env?: Readonly<Record<string, string>>
   /** It begins with a complete cluster. */
   run(cluster: LoadedCluster, choices: PlanChoices): Promise<void>
 }
@@ -83,6 +86,15 @@ export const plans: Readonly<Record<string, Plan>> = {
       await measureBefore(cluster, seconds)
       beginPhase(cluster, 'replace')
       await cause(cluster, 'replace', { node: random.pick(cluster.nodes.members), forMs: 0, isAlone: true, random })
+    },
+  },
+
+  unattended: {
+    help: 'five machines make new copies by themselves: nodes return, the network splits, and two are lost for good',
+    env: { CASKADE_RECOPY_AFTER_SECONDS: String(recopyAfterSeconds), CASKADE_RECOPY_DISK_PERCENT: '100' },
+    run(cluster) {
+      beginPhase(cluster, 'faults')
+      return unattended(cluster)
     },
   },
 

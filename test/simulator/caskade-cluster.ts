@@ -78,7 +78,11 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
   const topology = topologyOf(plan)
   const config = {
     ...defaultCoordinatedNodeConfig,
-    node: { ...defaultCoordinatedNodeConfig.node, ...repairConfig(plan.seed) },
+    node: {
+      ...defaultCoordinatedNodeConfig.node,
+      ...repairConfig(plan.seed),
+      recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
+    },
   }
   const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
   // The smallest cache has room for seven pages.

@@ -1,6 +1,7 @@
 import type { PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
 import { bucketAltered } from './faults/topology.js'
+import { outage } from './recopy-plans.js'
 import type { World } from './world.js'
 
 /** Starts and ends the faults of a plan at the planned times. (The name is from Jepsen.) */
@@ -27,7 +28,7 @@ export class Nemesis {
 
   #begin({ kind, durationMs, details }: PlannedFault): void {
     if (this.#healed) return
-    const fault = kind === bucketAltered.name ? bucketAltered : faultKinds.get(kind)
+    const fault = [bucketAltered, outage].find(({ name }) => name === kind) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world
     world.trace.log(world.nowMs, `fault ${kind} for ${durationMs} ms: ${JSON.stringify(details)}`)

@@ -67,6 +67,8 @@ export interface Plan {
   /** Absent: the cluster has none. */
   readonly strong: StrongPlan | undefined
   readonly faults: readonly PlannedFault[]
+  /** See `NodeConfig`. Absent: never. */
+  readonly recopyAfterMs?: number
   /** When all faults end. */
   readonly healAtMs: number
   /** The features that the seed has selected, for reports. */

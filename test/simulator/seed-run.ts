@@ -8,6 +8,7 @@ import { faultKinds } from './faults/all-faults.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
+import { withRecopy } from './recopy-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
 import { drawNodes, drawPlan } from './swarm-policy.js'
@@ -61,7 +62,9 @@ export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions
   const drawn = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
   const indexed = hasIndexes(drawn) ? withIndexes(drawn) : drawn
   const plan = hasCollections(indexed) ? withCollections(indexed) : indexed
-  return faults === undefined && seed % 8 === 0 ? withAlteredBuckets(plan) : plan
+  if (faults !== undefined) return plan
+  const altered = seed % 8 === 0 ? withAlteredBuckets(plan) : plan
+  return seed % 9 === 0 ? withRecopy(altered) : altered
 }
 
 export function runPlan(

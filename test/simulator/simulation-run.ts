@@ -29,6 +29,8 @@ export interface RunOptions {
 export interface RunResult {
   readonly plan: Plan
   readonly history: History
+  /** The last one. */
+  readonly topology: Topology | undefined
   readonly violations: readonly Violation[]
   /**
    * Numbers of faults by kind, of frames by what the network did with them, of events, and the counts of the checkers.
@@ -196,7 +198,10 @@ class SimulationRun {
     const hasEnded = () => {
       const { topology } = world
       if (topology === undefined) return true
-      if (topology !== looked) isAtRest = isSettled(topology)
+      if (topology !== looked)
+        isAtRest =
+          isSettled(topology) &&
+          topology.members.every(({ state, id }) => state !== 'out' || world.nodeOf(id).isRetired)
       looked = topology
       return isAtRest
     }
@@ -291,7 +296,8 @@ class SimulationRun {
       finalTopologies: world.finalTopologies(),
       clockErrorMaxMs: Math.max(...world.nodes.map(({ clockErrorMaxMs }) => clockErrorMaxMs)),
       damagedNodes: nemesis.damagedNodes,
-      lostDisks: world.nodes.filter(({ hasLostDisk }) => hasLostDisk).length,
+      // Plans lose a second disk only when the first has been made up for.
+      lostDisks: Number(world.nodes.some(({ hasLostDisk }) => hasLostDisk)),
     }
     const { violations, counts } = check(history)
     const thrown = world.failures.map((message) => ({ checker: 'exceptions', message, operations: [] }))
@@ -299,6 +305,7 @@ class SimulationRun {
     return {
       plan,
       history,
+      topology: world.topology,
       violations: [...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
         operations: history.operations.length,

@@ -52,6 +52,45 @@ const ownFacts = {
 type ToldFacts = Static<ReturnType<typeof Type.Object<typeof ownFacts>>>
 export type NodeFacts = Required<Omit<ToldFacts, 'tls'>> & Pick<ToldFacts, 'tls'>
 
+const Recopy = Type.Object(
+  {
+    phase: Type.Union([
+      Type.Literal('waiting'),
+      Type.Literal('maintenance'),
+      Type.Literal('held'),
+      Type.Literal('copying'),
+      Type.Literal('copied'),
+      Type.Literal('returning'),
+    ]),
+    inMs: Type.Optional(
+      Type.Integer({ description: 'Until the copying begins, or until the node gets its share again.' }),
+    ),
+    brake: Type.Optional(
+      Type.Union(
+        [
+          Type.Literal('upgrade'),
+          Type.Literal('off'),
+          Type.Literal('majority'),
+          Type.Literal('many-away'),
+          Type.Literal('machines'),
+          Type.Literal('zones'),
+          Type.Literal('disk'),
+          Type.Literal('no-report'),
+          Type.Literal('lost-majority'),
+          Type.Literal('new-owner-dead'),
+          Type.Literal('bucket'),
+        ],
+        { description: 'Why the phase is "held".' },
+      ),
+    ),
+    brakeNode: Type.Optional(Type.Integer({ description: 'The node that the brake is about.' })),
+    partitionsLeft: Type.Optional(Type.Integer({ description: 'Its partitions that still lack their new copy.' })),
+    progress: Type.Optional(Type.Number({ description: 'Of the copying, from 0 to 1.' })),
+  },
+  { description: 'What the cluster does by itself because the node is dead, or was.' },
+)
+export type Recopy = Static<typeof Recopy>
+
 export const ClusterAnswer = Type.Object({
   node: Type.Integer({
     description: 'The node that answers. Others may see the cluster differently. 0: it has not joined.',
@@ -82,10 +121,12 @@ export const ClusterAnswer = Type.Object({
       change: Type.Optional(
         Type.Union(
           [Type.Literal('joining'), Type.Literal('draining'), Type.Literal('drained'), Type.Literal('leaving')],
-          { description: 'Absent: it has its share of the partitions.' },
+          { description: 'Absent: it has its share of the partitions, unless "recopy" says otherwise.' },
         ),
       ),
       deadSince: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
+      recopy: Type.Optional(Recopy),
+      maintenanceUntil: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
       leads: Type.Integer({ description: 'Partitions that it leads.' }),
       holds: Type.Integer({ description: 'Partitions of which it has a copy.' }),
       partitionsBehind: Type.Optional(

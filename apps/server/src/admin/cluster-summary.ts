@@ -1,13 +1,9 @@
 import { countText, durationText } from '../number-text.js'
 import { clockOffsetMaxMs } from './clock-watch.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
+import { nodeNames } from './node-names.js'
+import { recopySentences } from './recopy-summary.js'
 import { lackSentences, lossSentences } from './scrub/damage-summary.js'
-
-/** `node 3`, or `nodes 1, 2 and 3`. */
-export function nodeNames(nodes: readonly number[]): string {
-  const last = nodes.at(-1)
-  return nodes.length < 2 ? `node ${last}` : `nodes ${nodes.slice(0, -1).join(', ')} and ${last}`
-}
 
 const copies = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
 
@@ -54,7 +50,13 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   const spareNodes = Math.max(0, report.spareNodes - unfit)
   if (withoutLeader + stalls.length === 0 && report.pair === undefined)
     sentences.push(spareSentence(spareNodes, dead.length + unfit))
-  return [...sentences, ...losses, ...pairSentences(report.pair), ...nodes.flatMap(clockSentence)]
+  return [
+    ...sentences,
+    ...recopySentences(nodes),
+    ...losses,
+    ...pairSentences(report.pair),
+    ...nodes.flatMap(clockSentence),
+  ]
 }
 
 const namedPartitionsMax = 8

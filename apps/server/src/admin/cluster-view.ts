@@ -91,7 +91,7 @@ export class ClusterView {
     const now = this.#options.clock()
     const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
-      members.map(async ({ number, host, zone, address, state, deadForMs, leads, holds }) => {
+      members.map(async ({ number, host, zone, address, state, deadForMs, leads, holds, recopy }) => {
         const isDead = deadForMs !== undefined
         const ask = <Facts>(question: Question) => (isDead ? undefined : this.#ask<Facts>(number, self, question))
         // A node that is starting answers only the second question.
@@ -100,13 +100,16 @@ export class ClusterView {
           ask<number>({ about: 'behind' }),
         ])
         if (facts !== undefined) this.#known.set(number, facts)
-        const addresses = facts ?? topology?.members.find((each) => each.number === number)?.clientAddresses
+        const member = topology?.members.find((each) => each.number === number)
+        const addresses = facts ?? member?.clientAddresses
+        const maintenanceUntil = member?.outages?.maintenanceUntilMs ?? 0
         return {
           node: number,
           state: isDead ? ('dead' as const) : ('alive' as const),
-          ...(state !== 'up' &&
-            state !== 'removed' && { change: state === 'drained' && holds > 0 ? ('draining' as const) : state }),
+          ...changeOf(state, holds),
           ...(isDead && { deadSince: Math.round(now - deadForMs) }),
+          ...(recopy && { recopy }),
+          ...(maintenanceUntil > now && { maintenanceUntil }),
           leads,
           holds,
           machine: host,
@@ -188,6 +191,14 @@ export class ClusterView {
     const facts = records && partitions.unlessDamaged(() => recordFacts(records.getEntry(key)))
     return { leads: strong?.status(partition)?.leads === true, complete: facts !== undefined, ...facts }
   }
+}
+
+function changeOf(
+  state: ClusterOverview['members'][number]['state'],
+  holds: number,
+): Pick<ClusterReport['nodes'][number], 'change'> {
+  if (state === 'up' || state === 'out' || state === 'removed') return {}
+  return { change: state === 'drained' && holds > 0 ? 'draining' : state }
 }
 
 const notJoined: ClusterReport = {

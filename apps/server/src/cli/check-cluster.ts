@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { nodeNames } from '../admin/cluster-summary.js'
+import { nodeNames } from '../admin/node-names.js'
 import type { ScrubReport } from '../admin/scrub/scrub-schema.js'
 import { hasFoundDamage, isComplete } from '../admin/scrub/scrub-summary.js'
 import { bytesText, countText } from '../number-text.js'

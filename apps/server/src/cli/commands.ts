@@ -276,6 +276,13 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./node-commands.js')).drain,
   },
   {
+    name: 'node maintenance',
+    arguments: [['<nodes...>', 'their numbers']],
+    help: 'For a time, make no new copies of the partitions of nodes if they are dead',
+    examples: ['caskade node maintenance 4 --for 2h', 'caskade node maintenance 4 --for 0'],
+    load: async () => (await import('./node-commands.js')).maintenance,
+  },
+  {
     name: 'node remove',
     arguments: [['<nodes...>', 'their numbers']],
     help: 'Take dead or living nodes out of the cluster for good, once others have their partitions',

@@ -1,5 +1,5 @@
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import { nodeNames } from '../admin/cluster-summary.js'
+import { nodeNames } from '../admin/node-names.js'
 import { countOf } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { findingsOf, topics } from './doctor/findings.js'

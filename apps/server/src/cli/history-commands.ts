@@ -3,20 +3,14 @@ import type { HistoryStatus } from '@caskade/engine'
 import { percentEncode } from '../keyspace/percent-bytes.js'
 import { clockText, historyText } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
+import { durationOf } from './duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
 import { type Ask, NodeClient } from './node-client.js'
 import { recordText } from './record-text.js'
 import { printable } from './terminal-text.js'
 
 const path = '/api/v1/history'
-const unitMs = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const retryMs = 500
-
-/** Of `90s`, `10m`, `1.5h` or `7d`. */
-function durationOf(text: string): number | undefined {
-  const [, count, unit] = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text) ?? []
-  return unit === undefined ? undefined : Math.round(Number(count) * unitMs[unit as keyof typeof unitMs])
-}
 
 export const status: Command = (context) => show(context, { path })
 

@@ -1,12 +1,13 @@
 import { addressFrom, addressText } from '@caskade/cluster'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import type { MemberChange, Plan } from '../admin/members/member-schema.js'
+import type { MaintenanceReport, MemberChange, Plan } from '../admin/members/member-schema.js'
 import { readPasswordFile } from '../config/load-config.js'
 import type { Pems } from '../config/pem-files.js'
 import { settingNamed } from '../config/settings.js'
 import { countText } from '../number-text.js'
 import { portsFor } from '../routing/client-ports.js'
 import type { Command, CommandContext } from './command-context.js'
+import { durationOf } from './duration.js'
 import { CliError, exitCode } from './exit-code.js'
 import { warnBeforeFirstJoin } from './first-join.js'
 import { httpPortSetting, nodeAccess } from './node-address.js'
@@ -39,6 +40,22 @@ export const add: Command = (context) => {
   if (config.boolean('dry-run')) return run(context, { join: [{ machine: 'a new machine', zone: '' }] })
   if (config.boolean('wait')) return run(context, {})
   throw new CliError(exitCode.usage, 'start the new node with "caskade server", and give its HTTP address here')
+}
+
+export const maintenance: Command = async ({ args, config, out }) => {
+  const text = config.optionalText('for') ?? ''
+  const forMs = text === '0' ? 0 : durationOf(text)
+  if (forMs === undefined)
+    throw new CliError(exitCode.usage, '--for takes a time such as 90s, 10m, 2h or 7d, or 0 to end the maintenance')
+  const nodes = args.map(nodeNumber)
+  const client = await NodeClient.from(config)
+  try {
+    const report = await client.json<MaintenanceReport>('/api/v1/cluster/maintenance', { nodes, forMs })
+    out.write(`${config.text('output') === 'table' ? report.summary.join('\n') : JSON.stringify(report)}\n`)
+    return exitCode.ok
+  } finally {
+    client.close()
+  }
 }
 
 async function run(context: CommandContext, wish: Wish) {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport } from '../admin/cluster-schema.js'
-import { nodeNames } from '../admin/cluster-summary.js'
 import type { Moves } from '../admin/members/member-schema.js'
+import { nodeNames } from '../admin/node-names.js'
 import { countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'

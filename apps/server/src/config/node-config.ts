@@ -77,6 +77,8 @@ export interface NodeConfig {
   scrubIntervalSeconds: number
   moveBytesPerSecond: number
   awayMaxSeconds: number
+  recopyAfterSeconds: number
+  recopyDiskPercent: number
   scriptTimeoutMs: number
   maxClients: number
   password: string | undefined
@@ -141,6 +143,8 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     requestTimeoutMs: number('request-timeout-ms'),
     repairIntervalSeconds: number('repair-interval-seconds'),
     scrubIntervalSeconds: number('scrub-interval-seconds'),
+    recopyAfterSeconds: number('recopy-after-seconds'),
+    recopyDiskPercent: number('recopy-disk-percent'),
     awayMaxSeconds: number('away-max-seconds'),
     moveBytesPerSecond: number('move-bytes-per-second'),
     scriptTimeoutMs: number('script-timeout-ms'),
@@ -198,6 +202,8 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     requestTimeoutMs: config.number('request-timeout-ms'),
     repairIntervalSeconds: config.number('repair-interval-seconds'),
     scrubIntervalSeconds: config.number('scrub-interval-seconds'),
+    recopyAfterSeconds: config.number('recopy-after-seconds'),
+    recopyDiskPercent: config.number('recopy-disk-percent'),
     awayMaxSeconds: config.number('away-max-seconds'),
     moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),

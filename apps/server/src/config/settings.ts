@@ -47,6 +47,7 @@ const clients = [
   'bench',
   ...nodeChanges,
   'node give-up',
+  'node maintenance',
   'upgrade status',
   'upgrade finish',
 ] as const
@@ -307,6 +308,23 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'recopy-after-seconds',
+    type: 'integer',
+    min: 0,
+    default: 600,
+    help: 'if a node is dead for so long, its partitions get new copies on the others; 0: never',
+    commands: server,
+  },
+  {
+    name: 'recopy-disk-percent',
+    type: 'integer',
+    min: 1,
+    max: 100,
+    default: 85,
+    help: 'no such copies are made if a disk would then be fuller than this',
+    commands: server,
+  },
+  {
     name: 'away-max-seconds',
     type: 'integer',
     min: 0,
@@ -319,7 +337,7 @@ export const settings = [
     type: 'bytes',
     min: 1024,
     default: 16_777_216,
-    help: 'limit for copying partitions to other nodes: what the node reads, sends and afterwards removes counts',
+    help: 'limit for copying partitions to other nodes: what the node reads, sends and afterwards removes counts. After recopy-after-seconds it is up to 4 times as high',
     commands: server,
   },
   {
@@ -710,6 +728,12 @@ export const settings = [
     unset: 'now',
     help: 'a cursor; a time ago, such as 10m; a date; or snapshot: all records first',
     commands: ['watch'],
+  },
+  {
+    name: 'for',
+    type: 'text',
+    help: 'how long the maintenance lasts: 90s, 10m, 2h or 7d; 0 ends it',
+    commands: ['node maintenance'],
   },
   {
     name: 'keep-for',

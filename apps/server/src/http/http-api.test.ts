@@ -571,6 +571,7 @@ describe('operations', () => {
       '/api/v1/cluster/check',
       '/api/v1/cluster/give-up',
       '/api/v1/cluster/join',
+      '/api/v1/cluster/maintenance',
       '/api/v1/cluster/moves',
       '/api/v1/cluster/slots',
       '/api/v1/cluster/upgrade',

@@ -1,5 +1,13 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { ChangeBody, JoinAnswer, JoinBody, MovesAnswer, PlanAnswer } from '../admin/members/member-schema.js'
+import {
+  ChangeBody,
+  JoinAnswer,
+  JoinBody,
+  MaintenanceAnswer,
+  MaintenanceBody,
+  MovesAnswer,
+  PlanAnswer,
+} from '../admin/members/member-schema.js'
 import type { Members } from '../admin/members/members.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { answers, NoQuery } from './kv-schema.js'
@@ -19,6 +27,19 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
         },
       },
       (request) => members.change(readJsonBody(request, ChangeBody)),
+    )
+
+    app.post(
+      '/api/v1/cluster/maintenance',
+      {
+        schema: {
+          summary: 'For a time, make no new copies of the partitions of these nodes if they are dead',
+          querystring: NoQuery,
+          body: jsonBody(MaintenanceBody),
+          response: answers(MaintenanceAnswer, [400, 409, 415, 503]),
+        },
+      },
+      (request) => members.maintenance(readJsonBody(request, MaintenanceBody)),
     )
 
     app.get(

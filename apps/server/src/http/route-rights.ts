@@ -71,6 +71,7 @@ export const routeRights: Readonly<Record<string, RouteRight>> = {
   'GET /api/v1/cluster/check': looks,
   'GET /api/v1/cluster/upgrade': looks,
   'POST /api/v1/cluster/changes': administers,
+  'POST /api/v1/cluster/maintenance': administers,
   'POST /api/v1/cluster/join': administers,
   'POST /api/v1/cluster/give-up': administers,
   'POST /api/v1/cluster/check': administers,

@@ -155,6 +155,7 @@ const warnings = [
   'records-discarded',
   'collection-stopped',
   'away-too-long',
+  'recopy-held',
   'writes-may-be-lost',
   'journal-damaged',
   'store-behind',
@@ -197,6 +198,8 @@ async function openPartitions(
     passBytesPerSecond: config.moveBytesPerSecond,
     nodeConfig: {
       awayMaxMs: 1000 * config.awayMaxSeconds || Number.POSITIVE_INFINITY,
+      recopyAfterMs: 1000 * config.recopyAfterSeconds || Number.POSITIVE_INFINITY,
+      recopyDiskShareMax: config.recopyDiskPercent / 100,
       repairIntervalMs: 1000 * config.repairIntervalSeconds,
       repairBytesPerSecond: config.moveBytesPerSecond,
     },

@@ -1,8 +1,18 @@
 import { claimPartitions } from '../placement/claim-policy.js'
+import { targetWithHeld } from '../placement/replacement-policy.js'
+import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
 import { protocolOf } from '../port/protocol.js'
 import { ownsAny } from '../port/row.js'
-import type { ClientAddresses, ClientPorts, Member, MemberState, Topology } from '../port/topology.js'
+import {
+  type ClientAddresses,
+  type ClientPorts,
+  hasAll,
+  isPlaced,
+  type Member,
+  type MemberState,
+  type Topology,
+} from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { topologyLimits } from './topology-limits.js'
@@ -60,12 +70,18 @@ export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 
   return retarget(left)
 }
 
-/** A drained member gets its share of the partitions again. */
+/** A member that is drained or out gets its share of the partitions again. */
 export function refill(topology: Topology, number: MemberNumber): Topology {
   const { state } = memberOf(topology, number)
   if (state === 'leaving') throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${number} is being removed`)
-  if (state !== 'drained') return topology
-  return retarget({ ...topology, members: withState(topology.members, [number], 'joining') })
+  return state === 'drained' || state === 'out' ? giveShares(topology, [number]) : topology
+}
+
+/** They keep the partitions that they still have. */
+export function giveShares(topology: Topology, numbers: readonly MemberNumber[]): Topology {
+  const members = withState(topology.members, numbers, 'joining')
+  const joining = members.filter(({ state }) => state === 'joining').map(({ number }) => number)
+  return retarget({ ...topology, members, target: targetWithHeld(topology, numbers) }, joining)
 }
 
 /**
@@ -108,10 +124,13 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
 }
 
 /** Computes anew which members should own which partitions. Moves that are under way continue. */
-export function retarget(topology: Topology): Topology {
-  const placed = topology.members.filter(({ state }) => state === 'joining' || state === 'up')
-  const { partitions, settings, claim, rows, buckets, moves, epoch } = topology
-  const target = claimPartitions(placed, partitions, settings.replicas, topology.target)
+export function retarget(topology: Topology, joining: readonly MemberNumber[] = []): Topology {
+  const { members, partitions, settings, target } = topology
+  return withTarget(topology, claimPartitions(members.filter(isPlaced), partitions, settings.replicas, target, joining))
+}
+
+export function withTarget(topology: Topology, target: Claim): Topology {
+  const { claim, rows, buckets, moves, epoch } = topology
   if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
   // There are no records of multi-master buckets, so the claim needs no moves.
   const changedAt = target.map((owners, i) =>
@@ -122,12 +141,8 @@ export function retarget(topology: Topology): Topology {
 
 /** Joining members that own all they should become `up`. */
 export function promote(topology: Topology): Topology {
-  const { target, claim, rows } = topology
   const waits = (number: MemberNumber) =>
-    target.some(
-      (wanted, i) =>
-        wanted.includes(number) && !(claim[i]!.includes(number) && (rows[i]?.at(-1)?.owners.includes(number) ?? true)),
-    )
+    topology.target.some((wanted, i) => wanted.includes(number) && !hasAll(topology, i, number))
   const ready = topology.members.filter(({ number, state }) => state === 'joining' && !waits(number))
   const numbers = ready.map(({ number }) => number)
   return { ...topology, members: withState(topology.members, numbers, 'up') }

@@ -1,4 +1,4 @@
-import type { BucketPrefix, Topology } from '../port/topology.js'
+import type { Bucket, BucketPrefix, Topology } from '../port/topology.js'
 import { type BucketOptions, createBucket } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -47,6 +47,10 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
   const state = options === undefined ? 'active' : 'creating'
   return { ...next, prefixes: [...prefixes, { prefix, multiMaster, ttlMs, state, since: topology.epoch + 1 }] }
 }
+
+/** Whether the bucket was made for a prefix, which names it by a number, and that prefix was deleted. */
+export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
+  /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
 /** A `Bucket` outlives its prefix, so that its tombstones are repaired and collected. Another prefix can use it again. */
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {

@@ -20,6 +20,7 @@ import {
 import { type MoveStep, stepMoves } from './move-changes.js'
 import { type PrefixStep, stepPrefix } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
+import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
 import { type RowStep, stepRows } from './row-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { candidates } from './voter-policy.js'
@@ -50,6 +51,9 @@ export type TopologyChange =
   | { readonly type: 'moves'; readonly step: MoveStep; readonly partitions: readonly number[] }
   /** Leaders and owners of strong partitions. */
   | { readonly type: 'rows'; readonly steps: readonly RowStep[] }
+  | MarkOut
+  | TakeBack
+  | Maintenance
   | GiveUp
   | RaiseProtocol
   | SetCatalog
@@ -115,6 +119,12 @@ function apply(topology: Topology, change: TopologyChange): Topology {
       return stepMoves(topology, change.step, change.partitions)
     case 'rows':
       return stepRows(topology, change.steps)
+    case 'markOut':
+      return markOut(topology, change)
+    case 'takeBack':
+      return takeBack(topology, change)
+    case 'maintenance':
+      return setMaintenance(topology, change)
     case 'giveUp':
       return giveUp(topology, change)
     case 'raiseProtocol':

@@ -148,6 +148,16 @@ test('golden: from protocol 6 on, the version is 2, rows and prefixes have count
     expect(decodeTopology(encodeTopology(topology))).toEqual(topology)
 })
 
+test('golden: from protocol 7 on, a member may be out, and has its outages', () => {
+  const outages = { times: 2, lastAtMs: 2 ** 40, partitions: 258, maintenanceUntilMs: 7 }
+  const out = { ...small, protocol: 7, members: small.members.with(1, { ...small.members[1]!, state: 'out', outages }) }
+  const labels = '0200683201007a0d0031302e302e302e323a37333831'
+  const member = `25 ${labels} 02 0000000000010000 0201 0700000000000000`.replaceAll(' ', '')
+  const bytes = encodeTopology(out)
+  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${golden.slice(16).replace(`01${labels}`, member)}0000000007`)
+  expect(decodeTopology(bytes)).toEqual(out)
+})
+
 test('golden: the first topology of ten nodes is the same on every node and in every release', () => {
   const nodes = Array.from({ length: 10 }, (_, i) => ({
     id: `${i}`.repeat(16),

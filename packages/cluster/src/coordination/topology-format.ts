@@ -30,11 +30,13 @@ export const topologyBytesMax = 4 << 20
 /** Added to the number of replicas if the name of an etcd follows it. */
 const withEtcd = 128
 
-const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained']
+const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
 /** Added to the state of a member. */
 const withClientAddresses = 128
 /** Added too, only in version 2. */
 const withTlsAddresses = 64
+/** The same, since protocol 7. */
+const withOutages = 32
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
@@ -290,12 +292,19 @@ function writeMember(writer: ByteWriter, member: Member, takesTls: boolean): voi
   writeHex(writer, member.life)
   const clients = member.clientAddresses
   const tls = takesTls ? clients?.tls : undefined
-  writer.u8(states.indexOf(member.state) + (clients ? withClientAddresses : 0) + (tls ? withTlsAddresses : 0))
+  const { outages } = member
+  const flags = (clients ? withClientAddresses : 0) + (tls ? withTlsAddresses : 0) + (outages ? withOutages : 0)
+  writer.u8(states.indexOf(member.state) + flags)
   writeText(writer, member.host)
   writeText(writer, member.zone)
   writeText(writer, member.address)
   for (const ports of [clients, tls])
     if (ports !== undefined) for (const text of [ports.resp, ports.http, ports.clusterClient]) writeText(writer, text)
+  if (outages === undefined) return
+  writer.u8(outages.times)
+  writer.u53(outages.lastAtMs)
+  writer.u16(outages.partitions)
+  writer.u53(outages.maintenanceUntilMs)
 }
 
 const readPorts = (reader: ByteReader) => ({
@@ -304,7 +313,7 @@ const readPorts = (reader: ByteReader) => ({
   clusterClient: readText(reader),
 })
 
-function readMember(reader: ByteReader, takesTls: boolean): Member {
+function readMember(reader: ByteReader, isVersion2: boolean): Member {
   const identity = {
     number: atMost(reader, reader.u32(), memberNumberMax, 'member'),
     id: readHex(reader),
@@ -312,16 +321,26 @@ function readMember(reader: ByteReader, takesTls: boolean): Member {
     life: readHex(reader),
   }
   const flagged = reader.u8()
-  const hasTls = takesTls && flagged >= withClientAddresses + withTlsAddresses
-  const state = hasTls ? flagged - withTlsAddresses : flagged
+  const hasTls = isVersion2 && flagged >= withClientAddresses + withTlsAddresses
+  const hasOutages = isVersion2 && (flagged & withOutages) !== 0
+  const state = flagged - (hasTls ? withTlsAddresses : 0) - (hasOutages ? withOutages : 0)
+  const lastState = states.indexOf(hasOutages ? 'out' : 'drained')
   return {
     ...identity,
-    state: states[atMost(reader, state % withClientAddresses, states.length - 1, 'state')]!,
+    state: states[atMost(reader, state % withClientAddresses, lastState, 'state')]!,
     host: readText(reader),
     zone: readText(reader),
     address: readText(reader),
     ...(state >= withClientAddresses && {
       clientAddresses: { ...readPorts(reader), ...(hasTls && { tls: readPorts(reader) }) },
+    }),
+    ...(hasOutages && {
+      outages: {
+        times: reader.u8(),
+        lastAtMs: reader.u53(),
+        partitions: reader.u16(),
+        maintenanceUntilMs: reader.u53(),
+      },
     }),
   }
 }

@@ -59,7 +59,7 @@ const firstPushPulls = 3
 
 /**
  * Who is alive, as far as this node can tell: SWIM (Das, Gupta, Motivala 2002) with the extensions of Lifeguard (2017).
- * The verdicts decide which nodes are asked first. They never change who owns data.
+ * The verdicts decide which nodes are asked first. Only `Recopy` changes who owns data because of them.
  */
 export class Membership implements Liveness {
   readonly health: LocalHealth

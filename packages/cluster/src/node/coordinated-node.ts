@@ -16,6 +16,9 @@ import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
 import { protocolOf } from '../port/protocol.js'
 import { type ClientAddresses, presentMembers, type Topology } from '../port/topology.js'
+import { type ClusterOverview, withRecopy } from '../rebalance/cluster-overview.js'
+import { Recopy } from '../rebalance/recopy.js'
+import { type DiskUse, recopyType } from '../rebalance/recopy-format.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
@@ -70,6 +73,10 @@ export interface CoordinatedNodeOptions {
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Absent: the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
+  /** Absent: the disk has room for anything. */
+  readonly diskUse?: () => DiskUse
+  /** About how many records the store of the strong partitions has, to tell the progress of copies. */
+  readonly recordCount?: () => number
 }
 
 /** Delay before the next try to store the number of this start, for example after the disk was full. */
@@ -91,6 +98,7 @@ export class CoordinatedNode {
   #membership: Membership | undefined
   #coordination: Coordination | undefined
   #strong: StrongPartitions | undefined
+  #recopy: Recopy | undefined
   #strongAtMs = 0
   /** The topology has been read from its register since the start. */
   #hasRead = false
@@ -157,6 +165,14 @@ export class CoordinatedNode {
     this.#readdressAtMs = 0
   }
 
+  /** `undefined` until this node takes part in the strong partitions. */
+  get overview(): ClusterOverview | undefined {
+    const [overview, etcdProblem] = [this.strong?.overview(), this.etcdProblem]
+    if (overview === undefined) return undefined
+    const members = overview.members.map((member) => withRecopy(member, this.#recopy!.statuses))
+    return { ...overview, members, ...(etcdProblem !== undefined && { etcdProblem, spareNodes: 0 }) }
+  }
+
   /** See `JoiningNode.refusal`. */
   get joinRefusal(): string | undefined {
     return this.#joining?.refusal
@@ -190,6 +206,7 @@ export class CoordinatedNode {
       wakeAtMs,
       this.#membership?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#coordination?.wakeAtMs ?? Number.POSITIVE_INFINITY,
+      this.#recopy?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#options.strong === undefined ? Number.POSITIVE_INFINITY : (this.#strong?.wakeAtMs ?? this.#strongAtMs),
     )
   }
@@ -250,6 +267,7 @@ export class CoordinatedNode {
       if (this.#coordination === undefined) this.#takePart(now)
       else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
       this.#membership?.onTimer(now)
+      this.#recopy?.onTimer(now)
       this.#coordination?.onTimer(now)
       this.#coordination?.onDurable(now)
       this.#tickStrong(now)
@@ -348,6 +366,9 @@ export class CoordinatedNode {
     node.rebalance.propose = (change, deadlineMs, ended, at) =>
       coordination.change(change, this.#draw(), deadlineMs, ended, at)
     node.rebalance.stretch = () => this.#strong?.stretch ?? 1
+    node.repair.pulls.boost = () => this.#strong?.pullBoost ?? 1
+    this.#recopy = this.#makeRecopy(node)
+    node.register(Object.values(recopyType), this.#recopy)
     node.onNewerEpoch((from, epoch, at) => coordination.onNewerEpoch(from, epoch, at))
     this.#follow(node.topology, now)
     for (const request of this.#early.splice(0)) this.change(request, now)
@@ -393,6 +414,22 @@ export class CoordinatedNode {
         sink.adopted(topology)
         this.#follow(topology, now)
       },
+    })
+  }
+
+  #makeRecopy(node: MultiMasterNode): Recopy {
+    const { config, sink, diskUse, recordCount } = this.#options
+    return new Recopy({
+      self: this.#identity.member,
+      config: config.node,
+      topology: () => node.topology,
+      dead: () => this.#strong?.dead ?? node.dead,
+      disk: diskUse ?? (() => ({ device: 0, totalBytes: 0, usedBytes: 0, dataBytes: 0 })),
+      copied: (partitions) =>
+        Object.values(this.#strong?.copying(recordCount?.() ?? 0, partitions).copied ?? {}).reduce((a, b) => a + b, 0),
+      send: node.send,
+      propose: node.rebalance.propose!,
+      event: sink.event,
     })
   }
 
@@ -443,6 +480,7 @@ export class CoordinatedNode {
       send: node.send,
       sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,
+      isRecopying: () => this.#recopy!.isCopying,
       event: sink.event,
       now,
     })

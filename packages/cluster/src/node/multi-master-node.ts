@@ -13,10 +13,10 @@ import { Peers } from '../multi-master/replication/peers.js'
 import { RepairStamps } from '../multi-master/replication/repair-stamps.js'
 import { Replica } from '../multi-master/replication/replica.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
-import type { SharedParts } from '../multi-master/replication/shared-parts.js'
+import { isAlive, type SharedParts } from '../multi-master/replication/shared-parts.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
-import type { NodeId, NodeIdentity } from '../port/identity.js'
+import type { MemberNumber, NodeId, NodeIdentity } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
@@ -131,6 +131,11 @@ export class MultiMasterNode {
 
   get repairState(): { isRefetching: boolean; isCollectionStopped: boolean } {
     return { isRefetching: this.local.stamps.incomplete.size > 0, isCollectionStopped: this.absences.sinceMs.size > 0 }
+  }
+
+  /** By the verdicts of membership. */
+  get dead(): MemberNumber[] {
+    return this.topology.members.map(({ number }) => number).filter((member) => !isAlive(this.#parts, member))
   }
 
   get topology(): Topology {

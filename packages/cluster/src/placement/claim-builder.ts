@@ -16,7 +16,7 @@ export interface Candidate {
   host: Balance
   zone: Balance
   partitions: Set<number>
-  /** Owned nothing in the previous claim. */
+  /** It takes its share from the others. */
   isNew: boolean
 }
 

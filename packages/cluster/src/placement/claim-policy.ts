@@ -1,4 +1,5 @@
 import type { Claim } from '../port/claim.js'
+import type { MemberNumber } from '../port/identity.js'
 import { type Candidate, ClaimBuilder } from './claim-builder.js'
 import { checkPartitions } from './partition.js'
 import type { PlacementMember } from './ring.js'
@@ -15,6 +16,8 @@ export const loadBound = 1.05
  *   leaving member is divided among them. Nothing moves between two other members, unless spread or load bound require
  *   it.
  *
+ * `joining`: members that take their full share although `previous` has a part of it.
+ *
  * The same arguments give the same claim, in any order of `members`.
  *
  * After Mirrokni et al., "Consistent Hashing with Bounded Loads" (2018), and the claim of basho/riak_core. Takes about
@@ -25,6 +28,7 @@ export function claimPartitions(
   partitions: number,
   n: number,
   previous: Claim = [],
+  joining: readonly MemberNumber[] = [],
 ): Claim {
   checkPartitions(partitions)
   if (!(Number.isInteger(n) && n >= 1)) throw new RangeError(`n must be an integer of at least 1, not ${n}`)
@@ -33,6 +37,7 @@ export function claimPartitions(
       `the previous claim has ${previous.length} partitions, not ${partitions}: the number of a cluster never changes`,
     )
   const builder = new ClaimBuilder(members, partitions, n, previous)
+  for (const candidate of builder.candidates) candidate.isNew ||= joining.includes(candidate.member.number)
   fillGaps(builder, partitions)
   for (const candidate of builder.candidates) if (candidate.isNew) takeShare(builder, candidate)
   for (const candidate of builder.candidates) giveAwayExcess(builder, candidate)

@@ -4,8 +4,8 @@ import type { Now } from './now.js'
 export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
 
 /**
- * Which nodes are worth asking. A verdict may be wrong. It only affects which nodes are asked first, never who owns
- * data.
+ * Which nodes are worth asking. A verdict may be wrong. It affects which nodes are asked first and, if it lasts, where
+ * copies are made. No acknowledged write depends on it.
  */
 export interface Liveness {
   of(node: NodeId): Verdict

@@ -27,6 +27,10 @@ export interface NodeConfig {
   readonly tombstoneGraceMs: number
   /** In a cluster with buckets, a member that is away for longer is removed. Infinity: never. */
   readonly awayMaxMs: number
+  /** The partitions of a member that is dead for so long get new copies on the others. Infinity: never. */
+  readonly recopyAfterMs: number
+  /** But not if a disk would then be fuller than this, from 0 to 1. */
+  readonly recopyDiskShareMax: number
   /** Whether this node may drive moves. If no node may, an administrator has to propose each step. */
   readonly drivesMoves: boolean
   /** A remote stamp that is further ahead of this node's wall clock does not advance the hybrid clock. */
@@ -46,6 +50,8 @@ export const defaultNodeConfig: NodeConfig = {
   repairBytesPerSecond: 16 << 20,
   tombstoneGraceMs: 60_000,
   awayMaxMs: 7 * 24 * 3600 * 1000,
+  recopyAfterMs: 600_000,
+  recopyDiskShareMax: 0.85,
   drivesMoves: true,
   clockSkewMaxMs: 5000,
 }

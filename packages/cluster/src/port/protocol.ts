@@ -23,6 +23,8 @@ export const longFrameProtocol = 7
 export const handBackProtocol = 7
 /** From this one on, undeclared keys are fetched together, and nodes run large commands. */
 export const largeCommandProtocol = 7
+/** From this one on, members can be out or in maintenance. */
+export const recopyProtocol = 7
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 
@@ -53,6 +55,7 @@ const mends: readonly ProtocolMend[] = [
   },
   { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
   { protocol: 7, text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.' },
+  { protocol: 7, text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.' },
 ]
 
 /** What this program does not do in a cluster with `protocol`. */

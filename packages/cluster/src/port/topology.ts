@@ -2,7 +2,7 @@ import type { Catalog } from '@caskade/engine'
 import type { Claim } from './claim.js'
 import type { MemberNumber, NodeId } from './identity.js'
 import type { Resolution } from './resolution.js'
-import type { Rows } from './row.js'
+import { isOwnerIn, type Rows } from './row.js'
 
 /**
  * Everything that all nodes agree on, as one immutable value. A change makes a new value with the next epoch
@@ -62,10 +62,11 @@ export type ChangeId = string
 /**
  * - `joining`: has not yet received all partitions that it should own.
  * - `drained`: its partitions are moving to others, or have moved. It stays a member, and passes requests on.
+ * - `out`: it was dead for too long, so others get its partitions, or have them. If it returns, it gets a share again.
  * - `leaving`: its partitions are moving to others. It may be dead already.
  * - `removed`: owns nothing, and its messages are ignored.
  */
-export type MemberState = 'joining' | 'up' | 'drained' | 'leaving' | 'removed'
+export type MemberState = 'joining' | 'up' | 'drained' | 'out' | 'leaving' | 'removed'
 
 /** One incarnation of a node. */
 export interface Member {
@@ -83,6 +84,19 @@ export interface Member {
   /** Absent until the node has told them. */
   readonly clientAddresses?: ClientAddresses
   readonly state: MemberState
+  /** Since protocol 7. Absent: it was never out, nor in maintenance. */
+  readonly outages?: Outages
+}
+
+/** Times are milliseconds since 1970, or 0. */
+export interface Outages {
+  /** How often it was marked out, each within a week of the time before. */
+  readonly times: number
+  readonly lastAtMs: number
+  /** So many it had then. */
+  readonly partitions: number
+  /** Until then it is not marked out. */
+  readonly maintenanceUntilMs: number
 }
 
 /** Where clients reach a node, each as HOST:PORT. */
@@ -98,8 +112,30 @@ export interface ClientAddresses extends ClientPorts {
   readonly tls?: ClientPorts | undefined
 }
 
-/** Whether the member gives its partitions away. Nobody waits for it if it is dead. */
-export const isDeparting = ({ state }: Member): boolean => state !== 'joining' && state !== 'up'
+/** Whether the member has a share in the `target`. */
+export const isPlaced = ({ state }: Member): boolean => state === 'joining' || state === 'up'
+
+/** Whether the member was told to give its partitions away. Nobody waits for it if it is dead. */
+export const isDeparting = (member: Member): boolean => !isPlaced(member) && member.state !== 'out'
+
+/** Without buckets, the claim of a cluster with strong partitions is always the target, and stands for no records. */
+const usesClaim = ({ rows, buckets }: Topology): boolean => rows.length === 0 || buckets.length > 0
+
+/** The members that own the partition's strong or multi-master records. */
+export function holdersOf(topology: Topology, partition: number): readonly MemberNumber[] {
+  const strong = topology.rows[partition]?.at(-1)?.owners ?? []
+  return usesClaim(topology) ? [...new Set([...strong, ...topology.claim[partition]!])] : strong
+}
+
+/** Whether the member owns both. */
+export const hasAll = ({ claim, rows }: Topology, partition: number, member: MemberNumber): boolean =>
+  claim[partition]!.includes(member) && (rows[partition]?.at(-1)?.owners.includes(member) ?? true)
+
+/** The partitions that still count on the member. */
+export const heldBy = (topology: Topology, member: MemberNumber): number[] =>
+  [...topology.claim.keys()].filter(
+    (i) => isOwnerIn(topology.rows[i] ?? [], member) || (usesClaim(topology) && topology.claim[i]!.includes(member)),
+  )
 
 /**
  * A partition that moves from `claim[partition]` to other owners. Writes go to both sets of owners. Reads go to the old

@@ -33,11 +33,12 @@ export class Absences {
     this.wakeAtMs = nowMs + lookEveryMs
     for (const member of this.sinceMs.keys())
       if (!away.some(({ number }) => number === member)) this.sinceMs.delete(member)
-    for (const { number: member, state } of away) {
+    for (const { number: member, state, outages } of away) {
       const isNew = !this.sinceMs.has(member)
       if (isNew) sink.event('collection-stopped', { member })
       if (isNew || !mayJudge) this.sinceMs.set(member, nowMs)
-      const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
+      const mayStay = state === 'leaving' || now.wallMs < (outages?.maintenanceUntilMs ?? 0)
+      const isOverdue = !mayStay && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (isOverdue && propose !== undefined && !this.#isProposing) this.#remove(member, propose, now)
     }
   }

@@ -3,6 +3,7 @@ import { countLeaders } from '../placement/leader-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type Rows } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
+import type { RecopyStatus } from './recopy-policy.js'
 import { type Alive, isAlive, works } from './row-policy.js'
 
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
@@ -12,6 +13,8 @@ export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' 
   readonly leads: number
   /** Of how many partitions it has a copy. A dead member still has them when it returns. */
   readonly holds: number
+  /** If it is dead or out. */
+  readonly recopy?: Omit<RecopyStatus, 'member'>
 }
 
 /** The strong partitions and their owners, as one member sees them. */
@@ -108,6 +111,14 @@ export function clusterOverview(
     ...(pair && { pair }),
     ...(topology.etcd !== undefined && { etcd: topology.etcd }),
   }
+}
+
+/** A status is up to a second old. That of a member which has returned in time no longer counts. */
+export function withRecopy(member: MemberOverview, statuses: readonly RecopyStatus[]): MemberOverview {
+  const status = statuses.find((each) => each.member === member.number)
+  if (status === undefined || (member.deadForMs === undefined && member.state !== 'out')) return member
+  const { member: _, ...recopy } = status
+  return { ...member, recopy }
 }
 
 /** A planned change of leaders is too short to count. */

@@ -1,9 +1,10 @@
 import { isAltering } from '../coordination/bucket-changes.js'
 import { movesWanted } from '../coordination/move-changes.js'
+import { isDeleted } from '../coordination/prefix-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
-import { isDeparting } from '../port/topology.js'
+import { isPlaced } from '../port/topology.js'
 
 /** What the driver knows in addition to the topology. */
 export interface MoveView {
@@ -22,9 +23,10 @@ export interface MoveView {
  *   owners. Otherwise old owners could still answer a read alone, without the writes that only new owners have.
  * - advance, which directs reads to the new owners: each of them has fetched everything from the old owners.
  * - start: fewer moves than allowed are under way. At most `movesMax / stretch` of them may have only living owners: see `PlannedPace`.
+ *   Partitions with the fewest living owners go first.
  *
  * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
- * are lost with it.
+ * are lost with it. For an owner that is out, see `awaitsOutOwner`.
  */
 export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
@@ -38,8 +40,10 @@ export function nextMoveStep(topology: Topology, view: MoveView, stretch = 1): T
   const pacedRoom = Math.ceil(settings.movesMax / stretch) - running.length
   // The change of a bucket ends when no move is left.
   const room = isAltering(topology) ? 0 : settings.movesMax - moves.length
+  const copies = topology.claim.map((owners) => owners.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
-    .filter((partition) => target[partition]!.every(view.isAlive))
+    .filter((partition) => target[partition]!.every(view.isAlive) && !awaitsOutOwner(topology, partition, view.isAlive))
+    .sort((a, b) => copies[a]! - copies[b]!)
     .slice(0, Math.max(0, Math.min(room, pacedRoom)))
   return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
 }
@@ -50,7 +54,7 @@ function step(kind: 'abort' | 'advance' | 'finish', moves: readonly Move[]): Top
 
 function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, ready }: MoveView): boolean {
   const said = ready(partition)
-  if (!to.every((member) => said.has(member))) return false
+  if (!to.every((member) => said.has(member)) || awaitsOutOwner(topology, partition, isAlive)) return false
   if (phase === 'readOld') return true
   const lost = lostMembersOf(topology, isAlive)
   return topology.claim[partition]!.every((member) => said.has(member) || lost.has(member))
@@ -59,9 +63,24 @@ function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, 
 /** Whether moves are under way or wanted. */
 export const hasMoves = (topology: Topology) => topology.moves.length > 0 || movesWanted(topology).length > 0
 
-/** The members that moves do not wait for: they are leaving or removed, and considered dead. */
+/** The members that moves do not wait for: they give their partitions away, and considered dead. */
 export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive']): Set<MemberNumber> {
-  return new Set(members.filter((member) => isDeparting(member) && !isAlive(member.number)).map(({ number }) => number))
+  return new Set(members.filter((member) => !isPlaced(member) && !isAlive(member.number)).map(({ number }) => number))
+}
+
+/**
+ * Whether a move must wait for a dead owner that is out. Nobody has confirmed that it is lost: it may only be cut off. So the
+ * missing owners must not be a quorum of any bucket. Otherwise they could have the only copy of a write, or go on answering reads.
+ */
+export function awaitsOutOwner(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
+  const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
+  return topology.buckets.some((bucket) => {
+    const { n, r, w, change } = bucket
+    const missing = topology.claim[partition]!.slice(0, n).filter((owner) => !isAlive(owner))
+    // They may not have heard that the bucket is being altered.
+    const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
+    return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)
+  })
 }
 
 /**

@@ -64,3 +64,11 @@ test('two slow seconds just before a move do not count as usual', () => {
 test('missing copies are made at the full pace', () => {
   expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1)
 })
+
+test('new copies in place of a dead node go above the full pace while heartbeats are on time, and never below it', () => {
+  const { pace, pass } = pacedNode()
+  pass(30, 1, { lacksCopies: true })
+  expect(pace.boost()).toBe(4)
+  pass(10, 5, { lacksCopies: true })
+  expect([pace.boost(), pace.boost(false)]).toEqual([1, 4])
+})

@@ -2,6 +2,8 @@
 const stepsMax = 32
 /** The pace does not fall below this share, so that a cluster that is always slow gets done too. */
 const shareMin = 1 / 32
+/** New copies in place of a member that is out are made up to so many times faster than the full pace. */
+const boostMax = 4
 /** With fewer commands in a second, a node counts as having no clients. */
 const commandsMin = 20
 /** The pace is set anew after so long. */
@@ -47,6 +49,11 @@ export class PlannedPace {
   /** At a low pace, plans are so many times more seldom, because each topology costs all nodes some time. A power of two. */
   get stretch(): number {
     return 2 ** Math.round(Math.log2(1 / this.share) / 2)
+  }
+
+  /** For new copies in place of a member that is out: so many times the full pace, as far as the heartbeats allow it. */
+  boost(hasClients = this.hasClients): number {
+    return hasClients ? Math.max(1, boostMax * this.#allowed) : boostMax
   }
 
   /** Call it often. `lacksCopies`: partitions have fewer copies than they should have. */

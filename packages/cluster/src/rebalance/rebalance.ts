@@ -1,3 +1,4 @@
+import { isDeleted } from '../coordination/prefix-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { PullFrom, Pulls } from '../multi-master/convergence/pulls.js'
@@ -8,7 +9,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { Move } from '../port/topology.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
-import { driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
+import { awaitsOutOwner, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
 /** How often members report what they are ready for, and the driver looks for the next step. */
 const lookEveryMs = 200
@@ -133,15 +134,18 @@ export class Rebalance implements ColdReceiver {
    */
   #sourcesOf({ partition, to }: Move): PullFrom[] | undefined {
     const { routes, self } = this.#parts
+    if (awaitsOutOwner(this.#topology, partition, this.#isAlive)) return undefined
     const lost = lostMembersOf(this.#topology, this.#isAlive)
     const from: PullFrom[] = []
-    for (const { n, w, change } of routes.topology.buckets) {
+    for (const bucket of routes.topology.buckets) {
+      const { n, w, change } = bucket
       const copiesMin = change?.copiesMin ?? w
       const old = routes.topology.claim[partition]!.slice(0, n)
       const asked = old.filter((member) => !lost.has(member))
       const missing = old.length - asked.length
       // The only owner has come back with an empty disk. To wait would stop the moves of all buckets for ever.
       if (old.length === 1 && this.#parts.peers.of(old[0]!) === undefined) continue
+      if (asked.length === 0 && isDeleted(routes.topology, bucket)) continue
       // Only writes that were acknowledged by a single owner may be lost with it.
       if (asked.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue

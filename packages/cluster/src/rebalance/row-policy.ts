@@ -120,6 +120,20 @@ export function learnersOf({ rows, target }: Topology, partition: number, alive:
   return target[partition]!.filter((member) => !owners.includes(member) && isAlive(alive, member))
 }
 
+/**
+ * Those of its partitions whose learners a leader puts off while it makes new copies: the ones with the fewest copies go
+ * first, and have the leader's pass to themselves.
+ */
+export function postponedBy(topology: Topology, view: Pick<RowView, 'self' | 'deadForMs' | 'refuses'>): Set<number> {
+  const { last } = layoutOf(topology)
+  const copiesOf = (partition: number) => last[partition]!.owners.filter((owner) => isAlive(view, owner)).length
+  const learning = ledBy(topology, view.self).filter(
+    (partition) => works(view, last[partition]!) && !learnersOf(topology, partition, view).every(view.refuses),
+  )
+  const fewest = Math.min(...learning.map(copiesOf))
+  return new Set(learning.filter((partition) => copiesOf(partition) > fewest))
+}
+
 /** Whether a member that wants to lead nothing still has partitions for which a successor can take office. */
 export function isHandingOver({ rows, voters }: Topology, view: RowView): boolean {
   if (!hasMajority(view, voters)) return false

@@ -66,14 +66,16 @@ export class ClusterCatalog {
 
   async catchUp(): Promise<void> {
     const node = this.#node
-    const answers = await Promise.all(this.#livingOthers.map((member) => this.#revisionAt(member)))
+    const asked = this.#livingOthers
+    const answers = await Promise.all(asked.map((member) => this.#revisionAt(member)))
     const others = answers.filter((revision) => revision !== undefined)
     const hasNewest = await this.#until(catchUpMs, () => this.revision >= Math.max(0, ...others))
     const { topology } = node
-    const members = topology?.members.filter(({ state }) => state !== 'removed').length ?? 0
+    const members = topology?.members.filter(({ state }) => state !== 'removed' && state !== 'out') ?? []
+    const heard = members.filter(({ number }) => number === node.member || answers[asked.indexOf(number)] !== undefined)
     // Before that protocol there is no catalog, and nodes do not know the question.
     const needsMajority = protocolOf(topology ?? {}) >= catalogProtocol
-    if (!hasNewest || (needsMajority && 2 * (others.length + 1) <= members))
+    if (!hasNewest || (needsMajority && 2 * heard.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')
   }
 

@@ -23,6 +23,7 @@ import { type Address, addressFrom, addressText } from './address.js'
 import { ClusterFinder } from './cluster-finder.js'
 import { ClusterHistory } from './cluster-history.js'
 import { checkState, DamagedState, knownAddresses, setMemberAside } from './damaged-state.js'
+import { diskUseOf } from './disk-use.js'
 import type { KeyListener, RecordListener } from './engine-strong-store.js'
 import type { EtcdClient } from './etcd/etcd-client.js'
 import { openEtcd } from './etcd/open-etcd.js'
@@ -182,8 +183,7 @@ export class RunningNode extends NodeRequests {
 
   /** `undefined` until this node takes part in the partitions. */
   get overview(): ClusterOverview | undefined {
-    const [overview, etcdProblem] = [this.strong?.overview(), this.core?.etcdProblem]
-    return overview === undefined || etcdProblem === undefined ? overview : { ...overview, etcdProblem, spareNodes: 0 }
+    return this.core?.overview
   }
 
   /** Where other nodes reach this one. */
@@ -400,6 +400,8 @@ export class RunningNode extends NodeRequests {
       store: this.#stores.state!,
       seeds: [...this.#seeds.keys()],
       replaces: this.#replaces,
+      diskUse: () => diskUseOf(this.#options.directory, [this.records, this.#stores.stateStore!]),
+      recordCount: () => this.records.stats().keysEstimate,
       ...(this.#seeds.size === 0 && {
         create:
           first ??

@@ -1,7 +1,9 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import type { changeTopology } from '../coordination/topology-change.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
+import type { planRecopy } from '../rebalance/recopy-policy.js'
 import type { runStep } from '../strong/commands/transaction-steps.js'
 import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
@@ -39,6 +41,11 @@ export const withMultiMasterBug = (bug: StrongBug): Promise<{ CoordinatedNode: t
 
 export const withStrongNodeBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
   withBug(bug, ['node', 'strong/journal', 'strong/commands'], ['node/coordinated-node'])
+
+export const withRecopyBug = (
+  bug: StrongBug,
+): Promise<{ planRecopy: typeof planRecopy; changeTopology: typeof changeTopology }> =>
+  withBug(bug, ['coordination', 'placement', 'rebalance'], ['rebalance/recopy-policy', 'coordination/topology-change'])
 
 /** Loads `paths` from a copy of the compiled modules in these folders, with one text replaced. It lies one level below them. */
 async function withBug<T>({ file, text, instead }: StrongBug, folders: string[], paths: string[]): Promise<T> {

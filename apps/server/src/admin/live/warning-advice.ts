@@ -102,6 +102,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Start it, or run "caskade node remove". After --away-max-seconds it is removed automatically.',
   ],
   [
+    /^recopy-held$/,
+    'A node is dead, or was, and the cluster cannot make new copies by itself.',
+    '"caskade status" says why. Start the node, or replace it.',
+  ],
+  [
     /^away-too-long$/,
     'A node was away for longer than --away-max-seconds, and is being removed.',
     'Add a node with an empty data directory in its place.',

@@ -1,5 +1,5 @@
 import { countText } from '../../number-text.js'
-import { nodeNames } from '../cluster-summary.js'
+import { nodeNames } from '../node-names.js'
 import type { GiveUpReport } from './member-schema.js'
 
 /** What is lost with nodes that are given up, in sentences. */

@@ -9,7 +9,7 @@ import {
 import { slotCount, wallMsOf } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../../routing/partitions.js'
-import { nodeNames } from '../cluster-summary.js'
+import { nodeNames } from '../node-names.js'
 import { giveUpSummary } from './give-up-summary.js'
 import type { GiveUpReport } from './member-schema.js'
 

@@ -7,7 +7,7 @@ const Replaces = Type.Optional(Type.Integer({ minimum: 1, description: 'The node
 
 export const ChangeBody = Type.Object(
   {
-    add: Nodes('Drained nodes that get their share of the partitions again.'),
+    add: Nodes('Nodes that were drained, or dead for long, and get their share of the partitions again.'),
     drain: Nodes('Nodes that give away all partitions, but stay and pass requests on.'),
     remove: Nodes('Nodes, dead or alive, whose partitions go to others. Then they leave the cluster for good.'),
     dryRun: Type.Optional(Type.Boolean({ description: 'Only tell what would move.' })),
@@ -32,6 +32,21 @@ export const PlanAnswer = Type.Object({
   ),
 })
 export type Plan = Static<typeof PlanAnswer>
+
+export const MaintenanceBody = Type.Object(
+  {
+    nodes: Type.Array(Type.Integer({ minimum: 1 })),
+    forMs: Type.Integer({ minimum: 0, description: 'From now on, at most 30 days. 0 ends it.' }),
+  },
+  closed,
+)
+export type Maintenance = Static<typeof MaintenanceBody>
+
+export const MaintenanceAnswer = Type.Object({
+  summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
+  until: Type.Integer({ description: 'Milliseconds since the epoch. 0: it has ended.' }),
+})
+export type MaintenanceReport = Static<typeof MaintenanceAnswer>
 
 export const MovesAnswer = Type.Object({
   done: Type.Boolean({ description: 'Every partition is on the nodes where it should be.' }),

@@ -6,10 +6,12 @@ import { bytesText, countText } from '../../number-text.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { type SortingQuestion, whenSorted } from '../../routing/sorting-question.js'
 import { pairSentences } from '../cluster-summary.js'
-import type { Join, MemberChange, Moves, Plan } from './member-schema.js'
+import { maintenanceSentence } from '../recopy-summary.js'
+import type { Join, Maintenance, MaintenanceReport, MemberChange, Moves, Plan } from './member-schema.js'
 import { Upgrade } from './upgrade.js'
 
 const changeMs = 15_000
+const maintenanceMaxMs = 30 * 86_400_000
 const sampledRecords = 200
 
 interface SizeQuestion extends SortingQuestion {
@@ -70,12 +72,21 @@ export class Members {
     return { summary, copies, bytes, nodes: plan.members.map(({ number, ...counts }) => ({ node: number, ...counts })) }
   }
 
+  async maintenance({ nodes, forMs }: Maintenance): Promise<MaintenanceReport> {
+    if (this.#partitions.node.isAlone) throw refusal('this node is alone, so no other makes copies in its place')
+    if (nodes.length === 0) throw refusal('name at least one node')
+    if (forMs > maintenanceMaxMs) throw refusal('maintenance lasts at most 30 days: for longer, drain the node')
+    const until = forMs === 0 ? 0 : Math.floor(this.#partitions.clock()) + forMs
+    await this.#make({ type: 'maintenance', members: nodes, untilMs: until })
+    return { summary: [maintenanceSentence(nodes, until)], until }
+  }
+
   async #make(change: TopologyChange): Promise<void> {
     const result = await this.#partitions.node.change(change, changeMs)
     if (result.status === 'ok') return
     const { code, message } = result
     const mayWorkLater = code === 'CASKADE_UNCERTAIN' || code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_OVERLOADED'
-    throw mayWorkLater ? new RequestError(code, message) : refusal(message)
+    throw mayWorkLater || code === 'CASKADE_UPGRADE_NEEDED' ? new RequestError(code, message) : refusal(message)
   }
 
   async #bytesPerPartition(): Promise<number> {

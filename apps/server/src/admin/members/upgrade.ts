@@ -90,7 +90,11 @@ export class Upgrade {
     }
     // Whoever asks another node next should get the same answer. A node that misses this learns it with its next message.
     await Promise.all(ready.map((node) => this.#poll(node, {}, spreadMs, ({ uses }) => uses === highestProtocol)))
-    const summary = [`The cluster now uses protocol ${highestProtocol}. No node can go back to an older release.`]
+    const summary = [
+      `The cluster now uses protocol ${highestProtocol}. No node can go back to an older release.`,
+      'From now on:',
+      ...before.waiting.map((text) => `- ${text}`),
+    ]
     return { ...before, summary, protocol: highestProtocol, done: true, waiting: [] }
   }
 

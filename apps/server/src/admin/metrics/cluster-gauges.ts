@@ -1,5 +1,12 @@
 import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
 
+const recopiesOf = ({ members }: ClusterOverview) => members.flatMap(({ recopy }) => recopy ?? [])
+
+/** One for each node that is dead or has not got its share back. */
+export function recopyLabels(overview: ClusterOverview | undefined): { phase: string; brake: string }[] {
+  return overview === undefined ? [] : recopiesOf(overview).map(({ phase, brake = '' }) => ({ phase, brake }))
+}
+
 /** What a node knows of its cluster. */
 export const clusterGauges: [name: string, help: string, read: (overview: ClusterOverview) => number][] = [
   [
@@ -23,6 +30,19 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
     'partitions_with_fewer_copies',
     'Partitions with fewer copies on living nodes than there should be.',
     ({ withFewerCopies }) => withFewerCopies,
+  ],
+  [
+    'recopy_wait_seconds',
+    'Until the partitions of a dead node get new copies. 0: none is waited for.',
+    (overview) => {
+      const waits = recopiesOf(overview).flatMap(({ phase, inMs }) => (phase === 'returning' ? [] : (inMs ?? [])))
+      return waits.length === 0 ? 0 : Math.min(...waits) / 1000
+    },
+  ],
+  [
+    'recopy_progress_ratio',
+    'How far the new copies in place of dead nodes are. 1: none are being made.',
+    (overview) => Math.min(1, ...recopiesOf(overview).map(({ progress = 1 }) => progress)),
   ],
 ]
 

@@ -6,7 +6,7 @@ import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/resp-counters.js'
 import type { HistoryFigures } from '../../routing/node-history.js'
 import type { CommandFigures, HttpFigures, RespFigures } from '../port-figures.js'
-import { clusterGauges, damageGauges } from './cluster-gauges.js'
+import { clusterGauges, damageGauges, recopyLabels } from './cluster-gauges.js'
 import { histogramText, type Series } from './histogram-text.js'
 import { type HttpCounters, requestSecondsBounds } from './http-counters.js'
 import type { LoopDelay } from './loop-delay.js'
@@ -186,6 +186,17 @@ export function createMetrics(sources: MetricSources): Metrics {
       const overview = sources.cluster()
       return overview === undefined ? 0 : read(overview)
     })
+  new Gauge({
+    name: 'caskade_cluster_recopy_nodes',
+    help: 'Nodes that are dead or have not got their share back, by what the cluster does about it.',
+    labelNames: ['phase', 'brake'],
+    registers,
+    collect() {
+      this.reset()
+      this.set({ phase: 'copying', brake: '' }, 0)
+      for (const labels of recopyLabels(sources.cluster())) this.inc(labels)
+    },
+  })
   gauge(
     'caskade_cluster_partitions_stalled',
     'Partitions that commit nothing although writes wait, as this node sees them.',

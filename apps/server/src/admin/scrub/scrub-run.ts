@@ -5,7 +5,7 @@ import type { ScrubReport } from './scrub-schema.js'
 import { scrubSummary } from './scrub-summary.js'
 
 export interface ScrubRunOptions extends CopyCheckOptions {
-  /** All members, dead ones too. */
+  /** All members, dead ones too, unless they are out. */
   readonly nodes: () => readonly number[]
   /** In the background: it takes little of the processors, and waits for nodes that do not answer. */
   readonly isPaced: boolean

@@ -1,5 +1,5 @@
 import { bytesText, countOf, countText } from '../../number-text.js'
-import { nodeNames } from '../cluster-summary.js'
+import { nodeNames } from '../node-names.js'
 import type { ScrubReport } from './scrub-schema.js'
 
 type Figures = Omit<ScrubReport, 'summary'>

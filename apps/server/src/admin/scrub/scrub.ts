@@ -1,3 +1,4 @@
+import type { Topology } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
 import { type AddedTask, type Cancel, every, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
@@ -97,7 +98,13 @@ export class Scrub {
     const { clock, log, intervalMs, tasks } = this.#options
     const cluster = this.#cluster
     const topology = () => cluster?.node.topology
-    const nodes = () => topology()?.members.flatMap(({ number, state }) => (state === 'removed' ? [] : [number])) ?? [1]
+    // A dead node that is out has no records that count.
+    const isAsked = ({ number, state }: Topology['members'][number]) =>
+      state !== 'removed' && (state !== 'out' || cluster!.node.strong?.dead.includes(number) !== true)
+    const nodes = () =>
+      topology()
+        ?.members.filter(isAsked)
+        .map(({ number }) => number) ?? [1]
     const run = new ScrubRun(
       {
         ...options,

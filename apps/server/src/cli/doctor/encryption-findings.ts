@@ -1,5 +1,5 @@
 import type { Checkup } from '../../admin/checkup.js'
-import { nodeNames } from '../../admin/cluster-summary.js'
+import { nodeNames } from '../../admin/node-names.js'
 import type { Finding } from './findings.js'
 
 /** Every node has copies of records, so one with plain files shows what the others hide. */

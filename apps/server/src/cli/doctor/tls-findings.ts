@@ -1,5 +1,5 @@
 import type { Checkup } from '../../admin/checkup.js'
-import { nodeNames } from '../../admin/cluster-summary.js'
+import { nodeNames } from '../../admin/node-names.js'
 import type { TransitWarning } from '../../tls/transit-warnings.js'
 
 /** What the nodes say of their connections. What several say is one finding. */

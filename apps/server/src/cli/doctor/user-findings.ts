@@ -1,5 +1,5 @@
 import type { Checkup } from '../../admin/checkup.js'
-import { nodeNames } from '../../admin/cluster-summary.js'
+import { nodeNames } from '../../admin/node-names.js'
 import type { UserRisk } from '../../redis/users/users.js'
 import type { Finding } from './findings.js'
 

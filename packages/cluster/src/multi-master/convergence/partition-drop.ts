@@ -3,6 +3,7 @@ import { storeErrorOf } from '../../store/store-error.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { SharedParts } from '../replication/shared-parts.js'
 import { keyPrefix } from '../replication/stored-key.js'
+import type { LeftWrites } from './left-writes.js'
 import type { PartitionTrees } from './partition-trees.js'
 
 const retryMs = 1000
@@ -10,7 +11,8 @@ const partitionsPerTurn = 32
 
 /**
  * Removes the records that this node does not own: after a move has finished or was aborted, after the `n` of a bucket
- * was lowered, and after a start, if an earlier process did not get to it. The owners have pulled them before.
+ * was lowered, and after a start, if an earlier process did not get to it. The owners have pulled them before,
+ * or get them from `LeftWrites`.
  */
 export class PartitionDrop {
   wakeAtMs = 0
@@ -19,9 +21,11 @@ export class PartitionDrop {
   readonly #parts: SharedParts
   readonly #trees: PartitionTrees
   readonly #epoch: MintingEpoch
+  readonly #left: LeftWrites
   #adopted = 0
 
-  constructor(parts: SharedParts, trees: PartitionTrees, epoch: MintingEpoch) {
+  constructor(parts: SharedParts, trees: PartitionTrees, epoch: MintingEpoch, left: LeftWrites) {
+    this.#left = left
     this.#parts = parts
     this.#trees = trees
     this.#epoch = epoch
@@ -39,26 +43,32 @@ export class PartitionDrop {
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
     const error = storeErrorOf(() => {
-      for (const partition of [...this.unchecked].slice(0, partitionsPerTurn)) this.#check(partition)
+      for (const partition of [...this.unchecked].slice(0, partitionsPerTurn)) if (!this.#check(partition, now)) break
     })
     if (error !== undefined) this.wakeAtMs = now.monotonicMs + retryMs
     else if (this.unchecked.size === 0) this.wakeAtMs = Number.POSITIVE_INFINITY
   }
 
-  #check(partition: number): void {
+  /** False: it needs more turns. */
+  #check(partition: number, now: Now): boolean {
     const { routes, self, store, sink } = this.#parts
-    for (const { number, n } of routes.topology.buckets) {
+    for (const bucket of routes.topology.buckets) {
+      const { number, n } = bucket
       if (routes.route(partition, n).members.includes(self)) continue
       let isEmpty = false
       storeErrorOf(() => {
         isEmpty = store.scan(partition, undefined, 1, keyPrefix(number)).length === 0
       })
       if (isEmpty) continue
+      const left = this.#left.step(partition, bucket)
+      if (left === 'no room') this.wakeAtMs = now.monotonicMs + retryMs
+      if (left !== 'done') return false
       this.#epoch.raise()
       this.#trees.forget(partition)
       store.dropPartition(partition, keyPrefix(number))
       sink.event('partition-dropped', { partition, bucket: number })
     }
     this.unchecked.delete(partition)
+    return true
   }
 }

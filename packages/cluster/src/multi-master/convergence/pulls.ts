@@ -57,6 +57,8 @@ export class Pulls {
   /** Completed passes, and bytes of the answers received. */
   passes = 0
   bytes = 0
+  /** Multiplies the limit. */
+  boost = (): number => 1
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #parts: SharedParts
   readonly #trees: PartitionTrees
@@ -114,7 +116,7 @@ export class Pulls {
   /** @throws MalformedFrameError, RecordError */
   onAnswer(from: MemberNumber, body: Uint8Array, now: Now): void {
     const answer = decodePulled(body)
-    const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond
+    const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond / this.boost()
     this.#allowedAtMs = Math.max(this.#allowedAtMs, now.monotonicMs - burstMs) + costMs
     this.bytes += body.length
     this.#answerBytes = Math.max(body.length, 0.95 * this.#answerBytes)

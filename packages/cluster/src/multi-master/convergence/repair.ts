@@ -5,6 +5,7 @@ import { messageType } from '../../wire/message-type.js'
 import type { HintStore } from '../replication/hint-store.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { SharedParts } from '../replication/shared-parts.js'
+import { LeftWrites } from './left-writes.js'
 import { PartitionDrop } from './partition-drop.js'
 import { PartitionTrees } from './partition-trees.js'
 import { answerPull } from './pull-source.js'
@@ -39,7 +40,7 @@ export class Repair implements ColdReceiver {
     this.pulls = new Pulls(parts, this.trees, send)
     this.collection = new TombstoneCollection(parts, this.trees)
     this.#refetch = new Refetch(parts, this.trees, this.pulls, epoch)
-    this.#drop = new PartitionDrop(parts, this.trees, epoch)
+    this.#drop = new PartitionDrop(parts, this.trees, epoch, new LeftWrites(parts, hints))
     this.#rounds = new RepairRounds(parts, {
       pulls: this.pulls,
       send,

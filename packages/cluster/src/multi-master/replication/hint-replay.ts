@@ -45,14 +45,18 @@ export class HintReplay {
     this.wakeAtMs = this.#hints.targets.size === 0 ? Number.POSITIVE_INFINITY : Math.min(this.wakeAtMs, nextMs)
     if (now.monotonicMs < this.wakeAtMs) return
     this.wakeAtMs = nextMs
-    const { config, peers } = this.#parts
+    const { config, peers, routes } = this.#parts
     const perInterval = (config.hintReplayBytesPerSecond * intervalMs) / 1000
     // The allowance may become negative: a hint larger than the allowance of one interval delays the next ones.
     this.#bytesLeft = Math.min(perInterval, this.#bytesLeft + perInterval)
     for (const sent of this.#sent.due(now.monotonicMs)) this.#sent.remove(sent)
     const underWay = new Set([...this.#sent.open.values()].map(({ name }) => name))
     for (const target of [...this.#hints.targets.keys()])
-      if (peers.of(target) === undefined || peers.doubtOf(target) === doubt.none)
+      if (
+        peers.of(target) === undefined ||
+        peers.doubtOf(target) === doubt.none ||
+        routes.member(target)!.state === 'out'
+      )
         storeErrorOf(() => this.#replay(target, underWay, now))
   }
 
@@ -72,7 +76,7 @@ export class HintReplay {
   }
 
   #send(hint: Hint, now: Now): void {
-    const { routes, self, local } = this.#parts
+    const { routes, self, local, peers } = this.#parts
     const { partition, key, record } = hint
     const bucket = routes.bucketNumbered(bucketOfKey(key))
     if (bucket === undefined) {
@@ -83,7 +87,7 @@ export class HintReplay {
     const to = receiverOf(hint, route)
     this.#bytesLeft -= fixedBytesMax + key.length + record.length
     if (to === self && local.absorbCopy(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
-    if (to === self || to === undefined) return
+    if (to === self || to === undefined || peers.doubtOf(to) === doubt.dead) return
     const deadlineMs = now.monotonicMs + ackTimeoutMs
     const sent = { ...hint, asker: asker.hints, id: -1, since: route.since, wakeAtMs: deadlineMs, deadlineMs }
     this.#sent.add(sent)

@@ -20,6 +20,7 @@ import {
   learnersOf,
   ledBy,
   nextRows,
+  postponedBy,
   type RowView,
   works,
 } from '../../rebalance/row-policy.js'
@@ -88,6 +89,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
   /** See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
   readonly propose: Propose
+  /** Whether the cluster makes new copies in place of a member that is out. */
+  readonly isRecopying?: () => boolean
   readonly event: NodeSink['event']
   readonly now: Now
 }
@@ -162,6 +165,8 @@ export class StrongPartitions implements ColdReceiver {
   readonly #absent = new Set<MemberNumber>()
   /** Partitions that this node leads, and whose new learners have to wait. */
   readonly #unadopted = new Set<number>()
+  /** See `postponedBy`. */
+  #postponed: ReadonlySet<number> = new Set()
   /** Partitions in which writes may be lost. */
   readonly #losses = new Set<number>()
   readonly #silence: SilenceWatch
@@ -346,9 +351,21 @@ export class StrongPartitions implements ColdReceiver {
     const { self } = this.#options
     const rows = this.#topology.rows[partition]!
     this.#unadopted.delete(partition)
-    const learners = learnersOf(this.#topology, partition, this.#view)
+    const learners = this.#postponed.has(partition) ? [] : learnersOf(this.#topology, partition, this.#view)
     if (isOwnerIn(rows, self) || learners.includes(self) || this.#node.status(partition) !== undefined)
       this.#node.adopt(partition, rows, learners, now)
+  }
+
+  get #isRecopying(): boolean {
+    return this.#options.isRecopying?.() === true
+  }
+
+  #postpone(now: Now): void {
+    const before = this.#postponed
+    if (!this.#isRecopying && before.size === 0) return
+    this.#postponed = this.#isRecopying ? postponedBy(this.#topology, this.#view) : new Set()
+    for (const partition of before) if (!this.#postponed.has(partition)) this.#unadopted.add(partition)
+    for (const partition of this.#postponed) if (!before.has(partition)) this.#adoptPartition(partition, now)
   }
 
   #changed({ monotonicMs }: Now): void {
@@ -395,6 +412,7 @@ export class StrongPartitions implements ColdReceiver {
       this.#adoptRows(now)
       this.#changed(now)
     }
+    this.#postpone(now)
     for (const partition of [...this.#unadopted].slice(0, learnersPerLook)) this.#adoptPartition(partition, now)
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
@@ -430,8 +448,9 @@ export class StrongPartitions implements ColdReceiver {
     const { commands, visited } = this.#node
     const { beats, beatsMs } = this.#node.heartbeats
     const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
-    this.#pace.note(activity, this.#node.isRepairing || lacksCopies(this.#topology, this.#view), monotonicMs)
-    this.#node.passShare = this.#pace.share
+    const isUrgent = this.#isRecopying || this.#node.isRepairing || lacksCopies(this.#topology, this.#view)
+    this.#pace.note(activity, isUrgent, monotonicMs)
+    this.#node.passShare = this.#isRecopying ? this.#pace.boost() : this.#pace.share
     this.#node.gatherErasers(this.#pace.share < 1 && monotonicMs - this.#adoptedAtMs < soonMs)
   }
 
@@ -673,6 +692,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#pace.stretch
   }
 
+  /** For multi-master buckets, whose clients the pace does not count. */
+  get pullBoost(): number {
+    return this.#isRecopying ? this.#pace.boost(true) : 1
+  }
+
   get self(): MemberNumber {
     return this.#options.self
   }
@@ -741,9 +765,9 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /** How far this node is with the copies that it makes for learners, if its store has so many records. */
-  copying(records: number): Copying {
+  copying(records: number, partitions = ledBy(this.#topology, this.self)): Copying {
     const copied: Copying['copied'] = {}
-    for (const partition of ledBy(this.#topology, this.self))
+    for (const partition of partitions)
       for (const learner of learnersOf(this.#topology, partition, this.#view))
         copied[learner] = (copied[learner] ?? 0) + this.#node.copiedPart(partition, learner, records)
     return { copied, sentBytes: this.#snapshotBytes }

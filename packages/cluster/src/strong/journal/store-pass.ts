@@ -55,7 +55,7 @@ function* withPauses(scan: BorrowingScan): Generator<BorrowedEntry | Uint8Array>
 export class StorePass {
   /** Records, since the start. */
   visited = 0
-  /** The part of its limit that the pass uses. With less, its steps are both shorter and more seldom. */
+  /** The part of its limit that the pass uses. Below 1, its steps are both shorter and more seldom. Above 1, they are more frequent. */
   share = 1
   /** More erasers are expected. The pass does not run for erasers alone, so that one round will serve them all. */
   gathersErasers = false
@@ -125,8 +125,8 @@ export class StorePass {
       this.#pausesUntilMs = nowMs + 1
       return
     }
-    const share = this.#owedBytes > 0 ? 1 : this.share
-    const slowStepMs = stepMs * Math.sqrt(this.share)
+    const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
+    const slowStepMs = stepMs * Math.sqrt(Math.min(1, this.share))
     const { round } = this.#place
     const after = this.#skip(this.#place.after)
     let next: Place = { round: round + 1, after: beginning }

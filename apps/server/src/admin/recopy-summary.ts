@@ -1,0 +1,60 @@
+import { countOf, durationText } from '../number-text.js'
+import type { ClusterReport, Recopy } from './cluster-schema.js'
+import { nodeNames } from './node-names.js'
+
+const reasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) => string> = {
+  upgrade: () => 'that begins with "caskade upgrade finish"',
+  off: () => '--recopy-after-seconds is 0',
+  majority: () => 'no majority of the voters agrees',
+  'many-away': () => 'more than a third of the machines are away',
+  machines: () => 'no living machine is left without a copy',
+  zones: () => 'too many copies would be in one zone',
+  disk: (node) => `the disk of node ${node} would be fuller than --recopy-disk-percent`,
+  'no-report': (node) => `node ${node} has not told how full its disk is`,
+  'lost-majority': () => 'most of their owners are dead. Start them, or see "caskade node give-up"',
+  'new-owner-dead': (node) => `node ${node}, which is to get them, is dead`,
+  bucket: () =>
+    'a multi-master bucket needs the dead owners for its quorum. If they are lost, see "caskade node remove"',
+}
+
+function sentence(
+  { phase, inMs = 0, brake, brakeNode, partitionsLeft, progress = 0 }: Recopy,
+  isDead: boolean,
+  who: string,
+) {
+  const when = inMs < 1000 ? 'now' : `in ${durationText(inMs)}`
+  if (phase === 'waiting') return `The partitions of ${who} get new copies on the others ${when}.`
+  if (phase === 'maintenance') return `Because of maintenance, the partitions of ${who} get new copies only ${when}.`
+  if (phase === 'copying')
+    return `The partitions of ${who} are getting new copies: ${Math.floor(100 * progress)} % are done.`
+  if (phase === 'copied')
+    return `Others have taken over the partitions of ${who}. A node that returns gets its share again.`
+  if (phase === 'returning') return `A share of the partitions goes back to ${who} ${when}.`
+  const reason = reasons[brake!](brakeNode)
+  if (!isDead) return `No partitions go back to ${who}: ${reason}.`
+  const which = partitionsLeft === undefined ? 'the partitions' : countOf(partitionsLeft, 'partition')
+  return `No new copies are made for ${which} of ${who}: ${reason}.`
+}
+
+/** What the cluster does about dead nodes. Those of which the same is to say share a sentence, as the nodes of a machine do. */
+export function recopySentences(nodes: ClusterReport['nodes']): string[] {
+  const groups = new Map<string, ClusterReport['nodes']>()
+  for (const each of nodes) {
+    if (each.recopy === undefined) continue
+    const text = sentence(each.recopy, each.state === 'dead', '')
+    groups.set(text, [...(groups.get(text) ?? []), each])
+  }
+  const planned = nodes.filter(({ state, maintenanceUntil }) => state === 'alive' && maintenanceUntil !== undefined)
+  return [
+    ...Array.from(groups.values(), (same) =>
+      sentence(same[0]!.recopy!, same[0]!.state === 'dead', nodeNames(same.map(({ node }) => node))),
+    ),
+    ...planned.map(({ node, maintenanceUntil }) => maintenanceSentence([node], maintenanceUntil!)),
+  ]
+}
+
+export function maintenanceSentence(nodes: readonly number[], untilMs: number): string {
+  if (untilMs === 0) return `The maintenance of ${nodeNames(nodes)} has ended.`
+  const until = new Date(untilMs).toISOString().replace(/\.\d+/, '')
+  return `Maintenance until ${until}: the partitions of ${nodeNames(nodes)} get no new copies before then.`
+}

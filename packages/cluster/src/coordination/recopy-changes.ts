@@ -1,0 +1,101 @@
+import { targetWithout } from '../placement/replacement-policy.js'
+import { buildRing, membersFrom, pointOf } from '../placement/ring.js'
+import type { MemberNumber } from '../port/identity.js'
+import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { heldBy, isPlaced, type Member, type Outages, type Topology } from '../port/topology.js'
+import { ChangeRefusal } from './change-outcome.js'
+import { giveShares, memberOf, withTarget } from './member-changes.js'
+import { candidates, chooseVoters } from './voter-policy.js'
+
+/* docs/cluster/placement.md#new-copies-without-an-operator */
+
+/** The partitions of these dead members get new copies. */
+export interface MarkOut {
+  readonly type: 'markOut'
+  readonly members: readonly MemberNumber[]
+  /** All that are dead. They get no copies. */
+  readonly dead: readonly MemberNumber[]
+  /** Milliseconds since 1970. */
+  readonly atMs: number
+}
+
+export interface TakeBack {
+  readonly type: 'takeBack'
+  readonly members: readonly MemberNumber[]
+}
+
+export interface Maintenance {
+  readonly type: 'maintenance'
+  readonly members: readonly MemberNumber[]
+  /** Milliseconds since 1970. 0 ends it. */
+  readonly untilMs: number
+}
+
+/** After so long without being marked out, the count of a member begins again. */
+const forgottenMs = 7 * 24 * 3600 * 1000
+const timesMax = 255
+const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 0 }
+
+/** Another change may have come first. Members that no longer qualify are left as they are. */
+export function markOut(topology: Topology, { members, dead, atMs }: MarkOut): Topology {
+  needProtocol(topology)
+  let next = topology
+  for (const number of members) {
+    const member = memberOf(topology, number)
+    const before = member.outages ?? noOutages
+    if (!isPlaced(member) || before.maintenanceUntilMs > atMs) continue
+    const target = targetWithout(next, number, dead)
+    if (typeof target === 'string') continue
+    const times = atMs - before.lastAtMs > forgottenMs ? 1 : Math.min(before.times + 1, timesMax)
+    const outages = { times, lastAtMs: atMs, partitions: heldBy(topology, number).length, maintenanceUntilMs: 0 }
+    next = withMember({ ...next, target }, { ...member, state: 'out', outages })
+  }
+  if (next === topology) return topology
+  const ring = buildRing(next.members.filter(isPlaced))
+  const inRingOrder = next.target.map((owners, partition) =>
+    owners === topology.target[partition]
+      ? owners
+      : membersFrom(ring, pointOf(partition, next.partitions))
+          .map(({ number }) => number)
+          .filter((number) => owners.includes(number)),
+  )
+  return withLivingVoters(withTarget(next, inRingOrder), dead)
+}
+
+function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): Topology {
+  const eligible = candidates(topology).filter(
+    ({ number }) => topology.voters.includes(number) || !dead.includes(number),
+  )
+  const voters = chooseVoters(eligible, topology.voters)
+  // `renewVoters` has the rule for too few.
+  return voters.length < 3 ? topology : { ...topology, voters }
+}
+
+/** Not those that an operator has drained or removed meanwhile. */
+export function takeBack(topology: Topology, { members }: TakeBack): Topology {
+  const out = members.filter((number) => memberOf(topology, number).state === 'out')
+  return out.length === 0 ? topology : giveShares(topology, out)
+}
+
+export function setMaintenance(topology: Topology, { members, untilMs }: Maintenance): Topology {
+  needProtocol(topology)
+  return members.reduce((next, number) => {
+    const member = memberOf(next, number)
+    if (untilMs > 0 && !isPlaced(member))
+      throw new ChangeRefusal('CASKADE_BAD_REQUEST', `the partitions of member ${number} were given to others already`)
+    return withMember(next, { ...member, outages: { ...(member.outages ?? noOutages), maintenanceUntilMs: untilMs } })
+  }, topology)
+}
+
+function needProtocol(topology: Topology): void {
+  if (protocolOf(topology) < recopyProtocol)
+    throw new ChangeRefusal(
+      'CASKADE_UPGRADE_NEEDED',
+      'until "caskade upgrade finish" this cluster makes no new copies by itself',
+    )
+}
+
+const withMember = (topology: Topology, member: Member): Topology => ({
+  ...topology,
+  members: topology.members.map((each) => (each.number === member.number ? member : each)),
+})

@@ -1,0 +1,52 @@
+import type { Bucket } from '../../port/topology.js'
+import type { KeyedRecord } from '../../store/replica-store.js'
+import { storeErrorOf } from '../../store/store-error.js'
+import type { HintStore } from '../replication/hint-store.js'
+import { replyStatus } from '../replication/reply-status.js'
+import { isAlive, type SharedParts } from '../replication/shared-parts.js'
+import { keyPrefix } from '../replication/stored-key.js'
+
+const pageSize = 64
+
+/**
+ * The moves away from a member that is out do not pull from it, so it may have the only copy of a write at the level `one` or
+ * `eventual`. Before it drops a partition, it makes a hint for an owner of each record that no repair round has covered.
+ * No tombstone is collected meanwhile, so that brings no deleted value back.
+ */
+export class LeftWrites {
+  readonly #parts: SharedParts
+  readonly #hints: HintStore
+  /** Which records are being read, and the last key of them that is done. */
+  #of = ''
+  #after: Uint8Array | undefined
+
+  constructor(parts: SharedParts, hints: HintStore) {
+    this.#parts = parts
+    this.#hints = hints
+  }
+
+  /** Reads one page. The store makes writes durable in order, so after `done` the records may be dropped. */
+  step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
+    const { routes, self, store, local, config, sink } = this.#parts
+    // The node may have missed epochs, so it cannot tell which moves have left it out.
+    if (!routes.member(self)?.outages?.times) return 'done'
+    const { since, members } = routes.route(partition, bucket.n)
+    const of = `${partition} ${bucket.number} ${since}`
+    if (of !== this.#of) this.#after = undefined
+    this.#of = of
+    let page: readonly KeyedRecord[] = []
+    const error = storeErrorOf(() => {
+      page = store.scan(partition, this.#after, pageSize, keyPrefix(bucket.number))
+    })
+    if (error !== undefined) sink.event('records-discarded', { partition, ranges: 1 })
+    const owner = members.find((member) => isAlive(this.#parts, member)) ?? members[0]!
+    for (const { key, record } of page) {
+      // The other half of the room is for the writes of clients.
+      if (this.#hints.bytes > config.hintBytesMax / 2) return 'no room'
+      const isKnown = local.isRepaired(partition, record, bucket)
+      if (!isKnown && this.#hints.keep(owner, partition, key, record, bucket) !== replyStatus.ok) return 'no room'
+      this.#after = key
+    }
+    return page.length < pageSize ? 'done' : 'more'
+  }
+}

@@ -1,0 +1,151 @@
+import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { NodeConfig } from '../port/node-config.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
+import type { Propose } from './rebalance.js'
+import {
+  type DiskUse,
+  decodeRecopyReport,
+  encodeRecopyReport,
+  type Finding,
+  type RecopyReport,
+  recopyType,
+} from './recopy-format.js'
+import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus, seesMajority } from './recopy-policy.js'
+
+const lookEveryMs = 1000
+/** A report counts for so long. */
+const reportMs = 3500
+/** After each further so many milliseconds, one more member proposes a change that is due. */
+const turnMs = 2000
+const proposalMs = 3000
+/** A brake is logged when it has held for so long. While verdicts and reports spread, one may hold for a moment. */
+const heldMs = 5000
+
+export interface RecopyParts {
+  readonly self: MemberNumber
+  readonly config: NodeConfig
+  readonly topology: () => Topology
+  readonly dead: () => readonly MemberNumber[]
+  readonly disk: () => DiskUse
+  /** How much of these partitions this node has given to learners, in partitions. */
+  readonly copied: (partitions: readonly number[]) => number
+  readonly send: SendCold
+  readonly propose: Propose
+  readonly event: NodeSink['event']
+}
+
+/**
+ * This node's part in `planRecopy`: it counts for how long members are dead or back, exchanges reports with all others, and
+ * proposes what is due. All members do the same, so none is needed. While all is well, nothing is sent.
+ */
+export class Recopy implements ColdReceiver {
+  statuses: readonly RecopyStatus[] = []
+  readonly #parts: RecopyParts
+  readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
+  /** By member and what is found of it. */
+  #sinceMs = new Map<string, number>()
+  /** By member, phase and brake. Infinity: it is logged. */
+  #logsAtMs = new Map<string, number>()
+  #dueSinceMs = Number.POSITIVE_INFINITY
+  #looksAtMs = 0
+  #isProposing = false
+
+  constructor(parts: RecopyParts) {
+    this.#parts = parts
+  }
+
+  /** While there is nothing to report, the turns for the probes of membership are enough. */
+  get wakeAtMs(): number {
+    return this.#reports.size > 0 ? this.#looksAtMs : Number.POSITIVE_INFINITY
+  }
+
+  get isCopying(): boolean {
+    return this.statuses.some(({ phase }) => phase === 'copying')
+  }
+
+  receive(_from: NodeId, _type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
+    if (member !== 0) this.#reports.set(member, { ...decodeRecopyReport(body), atMs: now.monotonicMs })
+  }
+
+  onTimer(now: Now): void {
+    const nowMs = now.monotonicMs
+    if (nowMs < this.#looksAtMs) return
+    this.#looksAtMs = nowMs + lookEveryMs
+    const { self, config } = this.#parts
+    const [topology, dead] = [this.#parts.topology(), this.#parts.dead()]
+    const living = topology.members.filter(({ number, state }) => state !== 'removed' && !dead.includes(number))
+    for (const [member, { atMs }] of this.#reports)
+      if (member === self || nowMs - atMs > reportMs || dead.includes(member)) this.#reports.delete(member)
+    if (protocolOf(topology) >= recopyProtocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
+    const wallMs = Math.floor(now.wallMs)
+    const view = { self, dead, reports: this.#reports, wallMs, diskShareMax: config.recopyDiskShareMax }
+    const { statuses, change } = planRecopy(topology, view)
+    this.statuses = statuses
+    this.#log(nowMs)
+    this.#dueSinceMs = change === undefined ? Number.POSITIVE_INFINITY : Math.min(this.#dueSinceMs, nowMs)
+    const rank = living.findIndex(({ number }) => number === self)
+    if (change !== undefined && nowMs - this.#dueSinceMs >= rank * turnMs) this.#propose(change, now)
+  }
+
+  #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): Finding[] {
+    const { recopyAfterMs } = this.#parts.config
+    // Without a majority, this node may be the one that is away. That time does not count.
+    const before = seesMajority(topology, dead) ? this.#sinceMs : new Map<string, number>()
+    this.#sinceMs = new Map()
+    const after = ({ number, outages }: Member, kind: Finding['kind'], ms: number, leastMs = 0): Finding => {
+      const name = `${number} ${kind} ${outages?.lastAtMs ?? 0}`
+      const sinceMs = before.get(name) ?? now.monotonicMs
+      this.#sinceMs.set(name, sinceMs)
+      return { member: number, kind, value: Math.round(Math.max(0, leastMs, sinceMs + ms - now.monotonicMs)) }
+    }
+    return topology.members.flatMap((member): Finding | [] => {
+      const isDead = dead.includes(member.number)
+      if (isDead && isPlaced(member) && recopyAfterMs < Number.POSITIVE_INFINITY)
+        return after(member, 'dead', recopyAfterMs, (member.outages?.maintenanceUntilMs ?? 0) - now.wallMs)
+      if (member.state !== 'out') return []
+      if (!isDead) return after(member, 'back', probationMs(member, recopyAfterMs))
+      const left = heldBy(topology, member.number)
+      return left.length === 0 ? [] : { member: member.number, kind: 'copied', value: 1000 * this.#parts.copied(left) }
+    })
+  }
+
+  /** Also if only others have findings: they need to know this node's disk. */
+  #report(findings: readonly Finding[], living: readonly Member[], nowMs: number): void {
+    if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return
+    const { self, send, disk } = this.#parts
+    const report = { disk: disk(), findings, atMs: nowMs }
+    this.#reports.set(self, report)
+    const body = encodeRecopyReport(report)
+    for (const { number, id } of living) if (number !== self) send(id, recopyType.report, body)
+  }
+
+  /** Each phase once, and each tenth of the copying. */
+  #log(nowMs: number): void {
+    const before = this.#logsAtMs
+    this.#logsAtMs = new Map()
+    for (const { phase, inMs, progress, ...details } of this.statuses) {
+      const name = `${details.member} ${phase} ${details.brake} ${Math.floor(10 * (progress ?? 0))}`
+      const atMs = before.get(name) ?? nowMs + (phase === 'held' ? heldMs : 0)
+      this.#logsAtMs.set(name, nowMs < atMs ? atMs : Number.POSITIVE_INFINITY)
+      if (nowMs < atMs) continue
+      this.#parts.event(`recopy-${phase}`, {
+        ...details,
+        ...(inMs !== undefined && { inSeconds: Math.round(inMs / 1000) }),
+        ...(progress !== undefined && { percent: Math.floor(100 * progress) }),
+      })
+    }
+  }
+
+  #propose(change: NonNullable<RecopyPlan['change']>, now: Now): void {
+    if (this.#isProposing) return
+    this.#isProposing = true
+    const ended = () => {
+      this.#isProposing = false
+    }
+    this.#parts.propose(change, now.monotonicMs + proposalMs, ended, now)
+  }
+}
