@@ -141,7 +141,11 @@ export class CollectionLoad {
   /** After all faults have ended. */
   async check(): Promise<string[]> {
     const world = this.#world
-    await world.run(world.nowMs + 20_000, () => this.#running === 0)
+    // Large commands of one key take turns. With small pages and a slow network, each needs many seconds.
+    for (let before = Number.POSITIVE_INFINITY; this.#running > 0 && this.#running < before; ) {
+      before = this.#running
+      await world.run(world.nowMs + 20_000, () => this.#running < before)
+    }
     if (this.#running > 0) return [`${this.#running} commands over collections have no answer`]
     if (this.#problem !== undefined) return [this.#problem]
     // A damaged record may be a page, and a transaction may be lost in one of its partitions.

@@ -79,6 +79,7 @@ const Recopy = Type.Object(
           Type.Literal('lost-majority'),
           Type.Literal('new-owner-dead'),
           Type.Literal('bucket'),
+          Type.Literal('damage'),
         ],
         { description: 'Why the phase is "held".' },
       ),

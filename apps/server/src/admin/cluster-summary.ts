@@ -32,8 +32,10 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
       fewestCopies === copiesWanted - 1
         ? `only ${copies(fewestCopies)}`
         : `fewer than ${copies(copiesWanted)}, some only ${fewestCopies}`
+    const begun = nodes.flatMap(({ recopy }) => (recopy?.partitionsLeft === undefined ? [] : recopy.phase))
+    const isHeld = begun.includes('held') && !begun.includes('copying')
     const reason =
-      copyingTo.length > 0
+      copyingTo.length > 0 && !isHeld
         ? `: they are being copied to ${nodeNames(copyingTo)}`
         : dead.length > 0
           ? `, because ${nodeNames(dead)} ${dead.length === 1 ? 'is' : 'are'} dead`

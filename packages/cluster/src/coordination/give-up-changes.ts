@@ -1,9 +1,9 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { PartitionCopy } from '../port/partition-copy.js'
 import { majorityOf, type Row } from '../port/row.js'
-import type { Topology } from '../port/topology.js'
+import { isDeparting, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
-import { retarget } from './member-changes.js'
+import { giveShares, retarget } from './member-changes.js'
 import { ascending } from './row-changes.js'
 
 /**
@@ -66,7 +66,7 @@ const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
   Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number
 
 export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber[]): string | undefined {
-  const mayOwn = members.some(({ number, state }) => !lost.includes(number) && (state === 'up' || state === 'joining'))
+  const mayOwn = members.some((each) => !lost.includes(each.number) && !isDeparting(each))
   return mayOwn ? undefined : 'no node would be left that may own partitions'
 }
 
@@ -78,7 +78,8 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
   const members = topology.members.map((each) =>
     lost.includes(each.number) && each.state !== 'removed' ? { ...each, state: 'leaving' as const } : each,
   )
-  const next = retarget({ ...topology, members })
+  const out = members.filter(({ state }) => state === 'out').map(({ number }) => number)
+  const next = out.length > 0 ? giveShares({ ...topology, members }, out) : retarget({ ...topology, members })
   const rows = [...next.rows]
   for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstRow(next, blocked, lost)]
   return { ...next, rows, ...claimWithout(next, lost) }

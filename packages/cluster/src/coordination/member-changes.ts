@@ -154,6 +154,10 @@ export function promote(topology: Topology): Topology {
  */
 export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const all = candidates(topology)
+  // `markOut` has chosen them, and knew who is alive.
+  const areFit =
+    topology.voters.length >= 3 && topology.voters.every((voter) => all.some(({ number }) => number === voter))
+  if (areFit && topology.members.some(({ state }) => state === 'out')) return topology
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, topology.voters)
   // Of three voters one may end. So one that is replaced goes on voting until its successor can.

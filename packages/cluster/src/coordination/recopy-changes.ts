@@ -1,3 +1,4 @@
+import { hostOf } from '../placement/quota-policy.js'
 import { targetWithout } from '../placement/replacement-policy.js'
 import { buildRing, membersFrom, pointOf } from '../placement/ring.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -15,6 +16,8 @@ export interface MarkOut {
   readonly members: readonly MemberNumber[]
   /** All that are dead. They get no copies. */
   readonly dead: readonly MemberNumber[]
+  /** Nor do these, whose disks have no room. */
+  readonly full?: readonly MemberNumber[]
   /** Milliseconds since 1970. */
   readonly atMs: number
 }
@@ -37,14 +40,14 @@ const timesMax = 255
 const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 0 }
 
 /** Another change may have come first. Members that no longer qualify are left as they are. */
-export function markOut(topology: Topology, { members, dead, atMs }: MarkOut): Topology {
+export function markOut(topology: Topology, { members, dead, full = [], atMs }: MarkOut): Topology {
   needProtocol(topology)
   let next = topology
   for (const number of members) {
     const member = memberOf(topology, number)
     const before = member.outages ?? noOutages
     if (!isPlaced(member) || before.maintenanceUntilMs > atMs) continue
-    const target = targetWithout(next, number, dead)
+    const target = targetWithout(next, number, [...dead, ...full])
     if (typeof target === 'string') continue
     const times = atMs - before.lastAtMs > forgottenMs ? 1 : Math.min(before.times + 1, timesMax)
     const outages = { times, lastAtMs: atMs, partitions: heldBy(topology, number).length, maintenanceUntilMs: 0 }
@@ -68,7 +71,14 @@ function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): To
   )
   const voters = chooseVoters(eligible, topology.voters)
   // `renewVoters` has the rule for too few.
-  return voters.length < 3 ? topology : { ...topology, voters }
+  if (voters.length < 3) return topology
+  const hostAt = (voter: MemberNumber) => hostOf(memberOf(topology, voter))
+  const hosts = voters.map(hostAt)
+  const isCrowded = hosts.some((host) => 2 * hosts.filter((each) => each === host).length >= hosts.length)
+  const living = voters.filter((voter) => !dead.includes(voter))
+  const apart = [...new Map(living.map((voter) => [hostAt(voter), voter])).values()].sort((a, b) => a - b)
+  // Otherwise no leader could be appointed after that machine fails.
+  return { ...topology, voters: isCrowded && apart.length >= 3 ? apart : voters }
 }
 
 /** Not those that an operator has drained or removed meanwhile. */

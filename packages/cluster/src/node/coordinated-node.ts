@@ -425,6 +425,7 @@ export class CoordinatedNode {
       topology: () => node.topology,
       dead: () => this.#strong?.dead ?? node.dead,
       disk: diskUse ?? (() => ({ device: 0, totalBytes: 0, usedBytes: 0, dataBytes: 0 })),
+      isDamaged: (partition) => node.repair.isDamaged(partition),
       copied: (partitions) =>
         Object.values(this.#strong?.copying(recordCount?.() ?? 0, partitions).copied ?? {}).reduce((a, b) => a + b, 0),
       send: node.send,

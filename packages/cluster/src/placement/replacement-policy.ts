@@ -7,22 +7,26 @@ import { hostOf, spreadOf } from './quota-policy.js'
 export type NoPlace = 'machines' | 'zones'
 
 /**
- * The target without the member `gone`. Each of its copies goes to the living member with the fewest, and no other copy moves.
+ * The target without the member `gone`. Each of its copies goes to the member with the fewest that is not `avoided`, and no other copy moves.
  * A member that still has the partition is preferred, since it needs no copy. The new owner takes the place of the old one
  * in the list.
  */
-export function targetWithout(topology: Topology, gone: MemberNumber, dead: readonly MemberNumber[]): Claim | NoPlace {
+export function targetWithout(
+  topology: Topology,
+  gone: MemberNumber,
+  avoided: readonly MemberNumber[],
+): Claim | NoPlace {
   const placed = topology.members.filter(isPlaced)
   const byNumber = new Map(placed.map((member) => [member.number, member]))
   const hosts = new Map(placed.map((member) => [member, hostOf(member)]))
-  const living = placed.filter(({ number }) => number !== gone && !dead.includes(number))
+  const takers = placed.filter(({ number }) => number !== gone && !avoided.includes(number))
   const { perZone } = spreadOf(placed, topology.settings.replicas)
   const loads = loadsOf(topology.target)
   const target = [...topology.target]
   for (const [partition, owners] of target.entries()) {
     if (!owners.includes(gone)) continue
     const others = owners.filter((owner) => owner !== gone).map((owner) => byNumber.get(owner)!)
-    const apart = living.filter((member) => others.every((other) => hosts.get(other) !== hosts.get(member)))
+    const apart = takers.filter((member) => others.every((other) => hosts.get(other) !== hosts.get(member)))
     const allowed = apart.filter(({ zone }) => others.filter((other) => other.zone === zone).length < perZone)
     if (allowed.length === 0) return apart.length === 0 ? 'machines' : 'zones'
     const holders = holdersOf(topology, partition)

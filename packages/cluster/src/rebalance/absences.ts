@@ -36,9 +36,8 @@ export class Absences {
     for (const { number: member, state, outages } of away) {
       const isNew = !this.sinceMs.has(member)
       if (isNew) sink.event('collection-stopped', { member })
-      if (isNew || !mayJudge) this.sinceMs.set(member, nowMs)
-      const mayStay = state === 'leaving' || now.wallMs < (outages?.maintenanceUntilMs ?? 0)
-      const isOverdue = !mayStay && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
+      if (isNew || !mayJudge || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
+      const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (isOverdue && propose !== undefined && !this.#isProposing) this.#remove(member, propose, now)
     }
   }

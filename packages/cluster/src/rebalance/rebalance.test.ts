@@ -344,3 +344,76 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
   run(3000)
   expect(steps).toEqual(['start', 'advance', 'finish'])
 })
+
+/** Member 1 is cut off and marked out. The returned function brings it back. */
+function markFirstOut({ of, propose }: ReturnType<typeof cluster>) {
+  of.link = (from, to) => from !== 1 && to !== 1
+  of.verdicts.set(1, 'dead')
+  of.topology = { ...of.topology, protocol: 7 }
+  propose({ type: 'markOut', members: [1], dead: [1], atMs: 1 })
+  return () => {
+    of.link = () => true
+    of.verdicts.delete(1)
+  }
+}
+
+test('a member that was out passes on more writes than it has room for hints, and brings no deleted value back', () => {
+  const all = cluster({ config: { hintBytesMax: 8000, repairIntervalMs: 300, tombstoneGraceMs: 0 } })
+  const { of, run } = all
+  of.put(1, 'deleted', 'old', { level: 'all' })
+  const bringBack = markFirstOut(all)
+  for (let i = 0; i < 200; i++) of.put(1, `key${i}`, 'alone', { level: 'one' })
+  run(4000, [2, 3, 4])
+  of.answer(of.ask(2, { type: 'delete', key: text('deleted') }))
+  run(3000, [2, 3, 4])
+  expect([of.topology.claim[0]!.includes(1), records(of, 4)]).toEqual([false, 1])
+  bringBack()
+  run(15_000)
+  expect([1, 2, 3, 4].map((member) => records(of, member))).toEqual([0, 200, 200, 200])
+})
+
+test('hints for a member that is out go to a present owner', () => {
+  const all = cluster({ config: { hintBytesMax: 8000 } })
+  const { of, run } = all
+  const hintBytes = () => [2, 3, 4].reduce((sum, member) => sum + of.nodes[member]!.hints.bytes, 0)
+  markFirstOut(all)
+  of.put(2, 'key', 'value')
+  of.run(3000)
+  expect(hintBytes()).toBeGreaterThan(0)
+  run(5000, [2, 3, 4])
+  expect(hintBytes()).toBe(0)
+})
+
+test.for([false, true])(
+  'a move waits for a member that is out if another owner has damage, discarded: %s',
+  (isDiscarded) => {
+    const all = cluster()
+    const { of, run, steps } = all
+    of.link = (from, to) => from !== 3 && to !== 3
+    of.put(1, 'key', 'value')
+    of.run(3000)
+    of.link = () => false
+    damage(of, 2, 'key')
+    if (isDiscarded) {
+      of.nodes[2]!.repair.findDamage()
+      of.run(1000)
+    }
+    const bringBack = markFirstOut(all)
+    run(15_000, [2, 3, 4])
+    expect([steps, of.nodes[2]!.repair.isDamaged(0)]).toEqual([['start'], true])
+    bringBack()
+    run(15_000)
+    expect([steps.at(-1), valuesOf(of.get(4, 'key'))]).toEqual(['finish', ['value']])
+  },
+)
+
+test('the time of a maintenance does not count for the removal', () => {
+  const { of, run, propose } = cluster({ config: { awayMaxMs: 4000 } })
+  of.topology = { ...of.topology, protocol: 7 }
+  propose({ type: 'maintenance', members: [3], untilMs: of.now().wallMs + 6000 })
+  of.verdicts.set(3, 'dead')
+  run(8000)
+  expect(of.topology.members[2]!.state).toBe('up')
+  run(4000)
+  expect(of.topology.members[2]!.state).not.toBe('up')
+})

@@ -13,7 +13,7 @@ test('the encoding is unchanged', () => {
 })
 
 test('a report that is cut, too long or of an unknown kind is refused', () => {
-  for (const bytes of [golden.subarray(0, -1), Buffer.concat([golden, golden]), golden.with(38, 3)])
+  for (const bytes of [golden.subarray(0, -1), Buffer.concat([golden, golden]), golden.with(38, 4)])
     expect(() => decodeRecopyReport(bytes)).toThrow(MalformedFrameError)
 })
 

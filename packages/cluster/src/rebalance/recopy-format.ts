@@ -24,10 +24,11 @@ export interface DiskUse {
  * - `dead`: it should be marked out in `value` milliseconds.
  * - `back`: it should get its share again in `value` milliseconds.
  * - `copied`: this node has copied so many thousandths of a partition in its place, for nodes that are no owners yet.
+ * - `damaged`: this node needs it to mend its multi-master records of partition `value`.
  */
 export interface Finding {
   readonly member: MemberNumber
-  readonly kind: 'dead' | 'back' | 'copied'
+  readonly kind: 'dead' | 'back' | 'copied' | 'damaged'
   readonly value: number
 }
 
@@ -36,7 +37,7 @@ export interface RecopyReport {
   readonly findings: readonly Finding[]
 }
 
-const kinds: readonly Finding['kind'][] = ['dead', 'back', 'copied']
+const kinds: readonly Finding['kind'][] = ['dead', 'back', 'copied', 'damaged']
 
 export function encodeRecopyReport({ disk, findings }: RecopyReport): Uint8Array {
   return written((writer) => {

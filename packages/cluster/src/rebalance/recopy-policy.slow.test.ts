@@ -12,7 +12,7 @@ import { withRecopyBug } from '../testing/with-bug.js'
 import { nextMoveStep } from './move-policy.js'
 import type { Finding } from './recopy-format.js'
 import { planRecopy, probationMs, type RecopyView } from './recopy-policy.js'
-import { postponedBy } from './row-policy.js'
+import { nextRows, postponedBy } from './row-policy.js'
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
 const wallMs = 1_800_000_000_000
@@ -85,7 +85,7 @@ describe('brakes', () => {
     ['machines', clusterOf('a a a a a'), [3]],
     ['zones', clusterOf('a/x b/x c/y d/y e/z'), [5]],
     ['zones', clusterOf('a/x b/x c/x d/x e/y'), [5]],
-    ['disk', five, [5], { used: (member) => (member === 2 ? 8450 : 0) }],
+    ['disk', five, [5], { used: (member) => (member === 2 ? 8450 : 8390) }],
   ])('%s', ([brake, topology, dead, facts]) => {
     const { change, statuses } = plan(topology, dead, facts)
     expect(change).toBeUndefined()
@@ -98,6 +98,7 @@ describe('brakes', () => {
     ['all nodes of a machine', clusterOf('a b c d a b c d'), [4, 8]],
     ['one machine of a zone', clusterOf('a/x b/x c/y d/y e/z'), [1]],
     ['a disk that stays just below', five, [5], { used: () => 8390 }],
+    ['a full disk that the others can do without', five, [5], { used: (member) => (member === 2 ? 9000 : 0) }],
     ['a voter that has restarted', five, [5], { wait: (reporter) => (reporter === 1 ? 600_000 : 0) }],
   ])('none for %s', ([, topology, dead, facts]) => {
     expect(plan(topology, dead, facts).change).toMatchObject({ type: 'markOut', members: dead })
@@ -134,12 +135,31 @@ describe('brakes', () => {
     })
   })
 
+  test('the rest of the copying waits for a dead new owner, or for damage', () => {
+    const out = decided(ten, [5])
+    const partition = heldBy(out, 5)[0]!
+    const rest = { ...out, rows: copied(out).rows.with(partition, ten.rows[partition]!) }
+    const [learner] = copiesBetween(rest, rest)
+    expect(plan(rest, [5, learner!]).statuses).toContainEqual(
+      expect.objectContaining({ brake: 'new-owner-dead', brakeNode: learner }),
+    )
+
+    const buckets = [{ name: 'a', number: 1, n: 3, r: 2, w: 2, resolution: lww }]
+    const moving = { ...copied(out), buckets, claim: out.claim.with(partition, [1, 2, 5]) }
+    const view = viewOf(moving, [5])
+    const findings = [{ member: 5, kind: 'damaged', value: partition }] as const
+    const reports = new Map(view.reports).set(2, { ...view.reports.get(2)!, findings })
+    expect(planRecopy(moving, view).statuses).toMatchObject([{ phase: 'copying', partitionsLeft: 1 }])
+    expect(planRecopy(moving, { ...view, reports }).statuses).toMatchObject([{ brake: 'damage', brakeNode: 2 }])
+  })
+
   test('a bucket in which one owner is a quorum waits for it, unless the bucket is deleted', () => {
     const options = { n: 3, r: 3, w: 1, resolution: lww }
     const out = copied(decided(changed(five, { type: 'prefix', step: 'create', prefix: 'a', ttlMs: 0, options }), [5]))
     const view = { isAlive: (member: number) => member !== 5, ready: () => new Set<number>() }
     expect(plan(out, [5]).statuses).toMatchObject([{ phase: 'held', brake: 'bucket' }])
     expect(nextMoveStep(out, view)).toBeUndefined()
+    expect(plan(out, [4, 5]).change).toMatchObject({ members: [4] })
     expect(nextMoveStep({ ...out, prefixes: [] }, view)).toMatchObject({ step: 'start' })
     expect(nextMoveStep(changed(out, { type: 'remove', member: 5 }), view)).toMatchObject({ step: 'start' })
   })
@@ -149,6 +169,36 @@ test('the copies are spread evenly, and the vote goes to a living node', () => {
   const out = changed(ten, plan(ten, [2, 6], { wait: (_, member) => member - 2 }).change)
   expect(out.voters).toEqual([1, 3, 4, 5, 7])
   expect(Math.max(...loadsOf(decided(ten, [2]).target).values())).toBeLessThan((1.05 * 3072) / 9)
+})
+
+test('a full disk gets nothing', () => {
+  const { change } = plan(ten, [5], { used: (member) => (member === 2 ? 9000 : 0) })
+  expect([...new Set(copiesBetween(ten, changed(ten, change)))].sort((a, b) => a - b)).toEqual([
+    1, 3, 4, 6, 7, 8, 9, 10,
+  ])
+})
+
+test.for(['a a a a b c d', 'a a b c d'])('no machine of %s gets half of the votes', (places) => {
+  const before = clusterOf(places)
+  const { voters, members } = changed(decided(before, [before.members.length]), { type: 'setSettings', settings: {} })
+  expect(voters.map((voter) => members[voter - 1]!.host)).toEqual(['a', 'b', 'c'])
+})
+
+test('the new owner is added before the dead one goes, so that no single owner can be left', () => {
+  const settled = { ...five, rows: five.rows.map(([row]) => [{ ...row!, settled: true }]) }
+  const [no, yes] = [() => false, () => true]
+  const deadForMs = (member: number) => (member === 5 ? 0 : undefined)
+  const view = {
+    self: 2,
+    deadForMs,
+    isSettled: yes,
+    isLevel: yes,
+    better: () => undefined,
+    hasRestarted: no,
+    refuses: no,
+  }
+  const counts = nextRows(decided(settled, [5]), view).map((step) => 'owners' in step && step.owners!.length)
+  expect(new Set(counts)).toEqual(new Set([4]))
 })
 
 test('partitions with the fewest copies go first', () => {
@@ -187,6 +237,19 @@ describe('a node that returns', () => {
     expect(plan(out, [], { used: () => 8200 }).statuses).toMatchObject([{ brake: 'disk', brakeNode: 5 }])
     const drained = changed(out, { type: 'drain', member: 5 })
     expect(changed(drained, plan(out, []).change)).toBe(drained)
+  })
+
+  test('needs room for all that its zone gives it', () => {
+    const out = copied(decided(clusterOf('a/x b/x c/x d/x e/y f/y g/y h/y i/z j/z'), [10]))
+    expect([8170, 8190].map((used) => plan(out, [], { used: () => used }).statuses[0]!.phase)).toEqual([
+      'returning',
+      'held',
+    ])
+  })
+
+  test('can be the survivor when all others are given up', () => {
+    const { target } = changed(decided(five, [5]), { type: 'giveUp', members: [1, 2, 3, 4], copies: [] })
+    expect([...loadsOf(target)]).toEqual([[5, 64]])
   })
 
   test('must stay longer each time, until it has not been out for a week', () => {
@@ -262,10 +325,10 @@ test.for(
   Object.entries({
     'one voter is enough': policy('waits[majorityOf(voters) - 1]', 'waits[0]'),
     'half of the machines may be away': policy('3 * (machines.size', '2 * (machines.size'),
-    'the nodes of a machine have a disk each': policy('(added.get(name) ?? 0) + more', 'more'),
+    'the nodes of a machine have a disk each': inFile('disk-room.js')('(added.get(diskName) ?? 0) + more', 'more'),
     'a machine gets two copies': placement('hosts.get(other) !== hosts.get(member)', 'other !== member'),
     'a zone gets a copy too many': placement('< perZone', '<= perZone'),
-    'a dead node gets copies': placement(' && !dead.includes(number)', ''),
+    'a dead node gets copies': placement(' && !avoided.includes(number)', ''),
   }),
 )('that test finds the bug that %s', async ([, bug]) => {
   const modules = await withRecopyBug(bug)

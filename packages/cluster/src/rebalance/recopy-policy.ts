@@ -1,11 +1,11 @@
 import type { MarkOut, TakeBack } from '../coordination/recopy-changes.js'
-import { hostOf } from '../placement/quota-policy.js'
+import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
-import { loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { protocolOf, recopyProtocol } from '../port/protocol.js'
-import { isOwnerIn, majorityOf } from '../port/row.js'
-import { hasAll, heldBy, holdersOf, isPlaced, type Member, type Topology } from '../port/topology.js'
+import { isOwnerIn, majorityOf, ownsAny } from '../port/row.js'
+import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
+import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
 import { awaitsOutOwner } from './move-policy.js'
 import type { Finding, RecopyReport } from './recopy-format.js'
 
@@ -34,6 +34,7 @@ export type Brake =
   | 'lost-majority'
   | 'new-owner-dead'
   | 'bucket'
+  | 'damage'
 
 /** What happens about a member that is dead or out. */
 export interface RecopyStatus {
@@ -42,7 +43,7 @@ export interface RecopyStatus {
   /** Until it is marked out, or gets its share again. */
   readonly inMs?: number
   readonly brake?: Brake
-  /** With `disk`, `no-report` and `new-owner-dead`: whose. */
+  /** With `disk`, `no-report`, `new-owner-dead` and `damage`: whose. */
   readonly brakeNode?: MemberNumber
   /** Of a member that is out: the partitions that lack their new copy, and how far all copying is, from 0 to 1. */
   readonly partitionsLeft?: number
@@ -72,50 +73,83 @@ export const seesMajority = ({ voters }: Topology, dead: readonly MemberNumber[]
 export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   const isDead = ({ number }: Member) => view.dead.includes(number)
   const out = topology.members.filter(({ state }) => state === 'out')
-  const missed = planMissed(topology, view, topology.members.filter(isPlaced).filter(isDead))
   const returned = planReturned(
     topology,
     view,
     out.filter((member) => !isDead(member)),
   )
   const copying = out.filter(isDead).map((member) => copyStatus(topology, view, member))
+  const { statuses: missed, full } = planMissed(topology, view, copying)
   const statuses = [...missed, ...returned, ...copying].sort((a, b) => a.member - b.member)
   const due = (those: RecopyStatus[]) => those.filter(({ inMs }) => inMs === 0).map(({ member }) => member)
   if (due(missed).length > 0)
-    return { statuses, change: { type: 'markOut', members: due(missed), dead: view.dead, atMs: view.wallMs } }
+    return { statuses, change: { type: 'markOut', members: due(missed), dead: view.dead, full, atMs: view.wallMs } }
   return due(returned).length > 0 ? { statuses, change: { type: 'takeBack', members: due(returned) } } : { statuses }
 }
 
 // Dead members that are not out
 
-/** In the order in which they are due. Each is planned as if those before it were out, so that the disks have room for all. */
-function planMissed(topology: Topology, view: RecopyView, members: readonly Member[]): RecopyStatus[] {
-  if (members.length === 0) return []
-  const general = generalBrake(topology, view)
+interface MissedPlan {
+  readonly statuses: RecopyStatus[]
+  /** See `MarkOut.full`. */
+  readonly full: readonly MemberNumber[]
+}
+
+/** Nodes without room are left out if the others can then take all copies. */
+function planMissed(topology: Topology, view: RecopyView, out: readonly RecopyStatus[]): MissedPlan {
+  const members = topology.members.filter((member) => isPlaced(member) && view.dead.includes(member.number))
+  const brake = members.length === 0 ? undefined : generalBrake(topology, view, out)
+  if (brake !== undefined)
+    return { statuses: members.map(({ number }) => ({ member: number, phase: 'held', brake })), full: [] }
+  const heldIn = ({ statuses }: MissedPlan) => statuses.filter(({ phase }) => phase === 'held').length
+  let best: MissedPlan | undefined
+  for (const lackRoom = new Set<MemberNumber>(); ; ) {
+    const full = [...lackRoom]
+    const plan = { statuses: planInOrder(topology, view, members, lackRoom), full }
+    if (best === undefined || heldIn(plan) < heldIn(best)) best = plan
+    if (lackRoom.size === full.length) return best
+  }
+}
+
+/**
+ * In the order in which they are due. Each is planned as if those before it were out, so that the disks have room for all.
+ * `lackRoom` get no copies. Nodes that turn out to lack room too are added, for the next attempt.
+ */
+function planInOrder(
+  topology: Topology,
+  view: RecopyView,
+  members: readonly Member[],
+  lackRoom: Set<MemberNumber>,
+): RecopyStatus[] {
+  const avoided = [...view.dead, ...lackRoom]
   const waits = members.map((member) => ({ ...member, wait: agreedWait(topology, view, member.number, 'dead') }))
   const order = (wait: number | Brake) => (typeof wait === 'number' ? wait : Number.MAX_VALUE)
   let planned = topology
   return waits
     .sort((a, b) => order(a.wait) - order(b.wait))
     .map(({ number: member, wait, outages }): RecopyStatus => {
-      if (general !== undefined) return { member, phase: 'held', brake: general }
       if (typeof wait === 'string') return { member, phase: 'held', brake: wait }
-      const target = targetWithout(planned, member, view.dead)
+      const target = targetWithout(planned, member, avoided)
       if (typeof target === 'string') return { member, phase: 'held', brake: target }
-      const obstacle = diskBrake(topology, view, gainsOf({ ...topology, target }))
+      const gains = gainsOf({ ...topology, target })
+      const full = withoutRoom(topology, view.reports, gains, view.diskShareMax)
+      for (const each of full) lackRoom.add(each)
+      if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
       // The first reports take a moment.
-      if (obstacle !== undefined && (obstacle.brake === 'disk' || wait === 0))
-        return { member, phase: 'held', ...obstacle }
+      const silent = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
+      if (silent !== undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: silent }
       planned = { ...planned, target }
       const maintenanceMs = (outages?.maintenanceUntilMs ?? 0) - view.wallMs
       return { member, phase: maintenanceMs > 0 ? 'maintenance' : 'waiting', inMs: Math.max(wait, maintenanceMs) }
     })
 }
 
-function generalBrake(topology: Topology, { dead }: RecopyView): Brake | undefined {
+function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly RecopyStatus[]): Brake | undefined {
   if (protocolOf(topology) < recopyProtocol) return 'upgrade'
   if (!seesMajority(topology, dead)) return 'majority'
   const loads = holdingsOf(topology)
+  // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.
+  for (const { member, phase } of out) if (phase === 'held' && !ownsAny(topology.rows, member)) loads.delete(member)
   const owners = topology.members.filter(({ number }) => loads.has(number))
   const machines = new Set(owners.map(hostOf))
   const living = new Set(owners.filter(({ number }) => !dead.includes(number)).map(hostOf))
@@ -140,60 +174,24 @@ function agreedWait(
   return waits[majorityOf(voters) - 1] ?? (own === undefined ? 'off' : own || 'majority')
 }
 
-// Disks
-
-const holdingsOf = (topology: Topology) =>
-  loadsOf(topology.target.map((_, partition) => holdersOf(topology, partition)))
-
-/** By member: how many partitions it has yet to get. */
-const gainsOf = (topology: Topology) =>
-  loadsOf(topology.target.map((wanted, partition) => wanted.filter((owner) => !hasAll(topology, partition, owner))))
-
-/** Each partition is taken to have the average size. */
-function diskBrake(
-  topology: Topology,
-  view: RecopyView,
-  gains: ReadonlyMap<MemberNumber, number>,
-): Obstacle | undefined {
-  const holdings = holdingsOf(topology)
-  let [bytes, partitions] = [0, 0]
-  for (const [member, { disk }] of view.reports) {
-    if (!holdings.has(member)) continue
-    bytes += disk.dataBytes
-    partitions += holdings.get(member)!
-  }
-  const added = new Map<string, number>()
-  for (const member of topology.members) {
-    const { number } = member
-    if (!gains.get(number) || view.dead.includes(number)) continue
-    const disk = view.reports.get(number)?.disk
-    if (disk === undefined) return { brake: 'no-report', brakeNode: number }
-    const name = `${hostOf(member)} ${disk.device}`
-    // What a returned member still has on its disk is kept in place of a copy, or removed.
-    const more = (gains.get(number)! * bytes) / Math.max(1, partitions) - (member.state === 'out' ? disk.dataBytes : 0)
-    added.set(name, (added.get(name) ?? 0) + more)
-    if (disk.totalBytes > 0 && disk.usedBytes + added.get(name)! > view.diskShareMax * disk.totalBytes)
-      return { brake: 'disk', brakeNode: number }
-  }
-  return undefined
-}
-
 // Members that are out
 
 function planReturned(topology: Topology, view: RecopyView, members: readonly Member[]): RecopyStatus[] {
-  const sharing = topology.members.filter(isPlaced).length + members.length
-  const share = topology.partitions * Math.min(1, topology.settings.replicas / sharing)
-  const reporting = members.filter(({ number }) => view.reports.has(number))
-  return members.map((each): RecopyStatus => {
-    const member = each.number
+  if (members.length === 0) return []
+  const shares = fairShares(
+    [...topology.members.filter(isPlaced), ...members],
+    topology.partitions,
+    topology.settings.replicas,
+  )
+  const gains = new Map(members.map(({ number }) => [number, shares.get(number)!]))
+  const full = withoutRoom(topology, view.reports, gains, view.diskShareMax)
+  return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
     // Its own finding shows that it knows that it is out, and has not restarted meanwhile.
     const own = valueIn(view.reports.get(member), member, 'back')
     if (own === undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: member }
-    const beside = reporting.filter((other) => hostOf(other) === hostOf(each))
-    const obstacle = diskBrake(topology, view, new Map(beside.map(({ number }) => [number, share])))
-    if (obstacle !== undefined) return { member, phase: 'held', ...obstacle }
+    if (full.includes(member)) return { member, phase: 'held', brake: 'disk', brakeNode: member }
     return { member, phase: 'returning', inMs: Math.max(wait, own ?? 0) }
   })
 }
@@ -208,7 +206,7 @@ function copyStatus(topology: Topology, view: RecopyView, { number: member, outa
   const progress = 1 - Math.max(strongLeft, multiMasterLeft) / Math.max(outages!.partitions, left.length)
   const figures = { member, partitionsLeft: left.length, progress }
   if (!seesMajority(topology, view.dead)) return { ...figures, phase: 'held', brake: 'majority' }
-  const obstacleOf = (partition: number) => copyBrake(topology, view.dead, member, partition)
+  const obstacleOf = (partition: number) => copyBrake(topology, view, member, partition)
   return left.every(obstacleOf)
     ? { ...figures, phase: 'held', ...obstacleOf(left[0]!) }
     : { ...figures, phase: 'copying' }
@@ -216,7 +214,7 @@ function copyStatus(topology: Topology, view: RecopyView, { number: member, outa
 
 function copyBrake(
   topology: Topology,
-  dead: readonly MemberNumber[],
+  { dead, reports }: RecopyView,
   member: MemberNumber,
   partition: number,
 ): Obstacle | undefined {
@@ -226,5 +224,10 @@ function copyBrake(
   if (2 * owners.filter(isAlive).length < owners.length) return { brake: 'lost-majority' }
   const awaited = topology.target[partition]!.find((each) => !isAlive(each) && !owners.includes(each))
   if (awaited !== undefined) return { brake: 'new-owner-dead', brakeNode: awaited }
-  return !isOwnerIn(rows, member) && awaitsOutOwner(topology, partition, isAlive) ? { brake: 'bucket' } : undefined
+  if (isOwnerIn(rows, member)) return undefined
+  if (awaitsOutOwner(topology, partition, isAlive)) return { brake: 'bucket' }
+  const damaged = owners.find((owner) =>
+    reports.get(owner)?.findings.some(({ kind, value }) => kind === 'damaged' && value === partition),
+  )
+  return damaged === undefined ? undefined : { brake: 'damage', brakeNode: damaged }
 }

@@ -33,6 +33,8 @@ export interface RecopyParts {
   readonly disk: () => DiskUse
   /** How much of these partitions this node has given to learners, in partitions. */
   readonly copied: (partitions: readonly number[]) => number
+  /** Of its multi-master records. */
+  readonly isDamaged: (partition: number) => boolean
   readonly send: SendCold
   readonly propose: Propose
   readonly event: NodeSink['event']
@@ -102,15 +104,20 @@ export class Recopy implements ColdReceiver {
       this.#sinceMs.set(name, sinceMs)
       return { member: number, kind, value: Math.round(Math.max(0, leastMs, sinceMs + ms - now.monotonicMs)) }
     }
-    return topology.members.flatMap((member): Finding | [] => {
+    return topology.members.flatMap((member): Finding | Finding[] => {
       const isDead = dead.includes(member.number)
       if (isDead && isPlaced(member) && recopyAfterMs < Number.POSITIVE_INFINITY)
         return after(member, 'dead', recopyAfterMs, (member.outages?.maintenanceUntilMs ?? 0) - now.wallMs)
       if (member.state !== 'out') return []
       if (!isDead) return after(member, 'back', probationMs(member, recopyAfterMs))
-      const left = heldBy(topology, member.number)
-      return left.length === 0 ? [] : { member: member.number, kind: 'copied', value: 1000 * this.#parts.copied(left) }
+      return this.#copyFindings(member.number, heldBy(topology, member.number))
     })
+  }
+
+  #copyFindings(member: MemberNumber, left: readonly number[]): Finding[] {
+    if (left.length === 0) return []
+    const damaged = left.filter(this.#parts.isDamaged).map((value): Finding => ({ member, kind: 'damaged', value }))
+    return [{ member, kind: 'copied', value: 1000 * this.#parts.copied(left) }, ...damaged]
   }
 
   /** Also if only others have findings: they need to know this node's disk. */

@@ -90,6 +90,10 @@ export class Repair implements ColdReceiver {
     return this.#refetch.partitions
   }
 
+  isDamaged(partition: number): boolean {
+    return this.trees.unreadable.has(partition) || this.#parts.local.stamps.incomplete.has(partition)
+  }
+
   get isHealing(): boolean {
     return this.#unread.length > 0 || this.trees.isBuilding || this.damagedPartitions > 0
   }

@@ -1,0 +1,44 @@
+import { hostOf } from '../placement/quota-policy.js'
+import { loadsOf } from '../port/claim.js'
+import type { MemberNumber } from '../port/identity.js'
+import { hasAll, holdersOf, type Topology } from '../port/topology.js'
+import type { DiskUse } from './recopy-format.js'
+
+/** By member: how many partitions it has. */
+export const holdingsOf = (topology: Topology): Map<MemberNumber, number> =>
+  loadsOf(topology.target.map((_, partition) => holdersOf(topology, partition)))
+
+/** By member: how many partitions it has yet to get. */
+export const gainsOf = (topology: Topology): Map<MemberNumber, number> =>
+  loadsOf(topology.target.map((wanted, partition) => wanted.filter((owner) => !hasAll(topology, partition, owner))))
+
+/** Of the members that have reported, those whose disks would be too full after `gains`. Each partition has the average size. */
+export function withoutRoom(
+  topology: Topology,
+  reports: ReadonlyMap<MemberNumber, { readonly disk: DiskUse }>,
+  gains: ReadonlyMap<MemberNumber, number>,
+  shareMax: number,
+): MemberNumber[] {
+  const nodes = topology.members.flatMap((member) => {
+    const disk = reports.get(member.number)?.disk
+    return disk === undefined ? [] : { ...member, ...disk, diskName: `${hostOf(member)} ${disk.device}` }
+  })
+  const holdings = holdingsOf(topology)
+  let [bytes, partitions] = [0, 0]
+  for (const { number, state, dataBytes } of nodes) {
+    if (state === 'out' || !holdings.has(number)) continue
+    bytes += dataBytes
+    partitions += holdings.get(number)!
+  }
+  const added = new Map<string, number>()
+  for (const { number, state, dataBytes, diskName } of nodes) {
+    if (!gains.has(number)) continue
+    // What a returned member still has on its disk is kept in place of a copy, or removed.
+    const more = (gains.get(number)! * bytes) / Math.max(1, partitions) - (state === 'out' ? dataBytes : 0)
+    added.set(diskName, (added.get(diskName) ?? 0) + more)
+  }
+  return nodes
+    .filter(({ diskName, totalBytes }) => added.has(diskName) && totalBytes > 0)
+    .filter(({ diskName, totalBytes, usedBytes }) => usedBytes + added.get(diskName)! > shareMax * totalBytes)
+    .map(({ number }) => number)
+}
