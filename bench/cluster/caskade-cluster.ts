@@ -71,6 +71,18 @@ export async function settled(ask: CaskadeCluster['facts'], quietMs = 2000): Pro
   }
 }
 
+/** Runs a scrub at full speed, and returns its seconds. Throws unless all is sound. */
+export async function checkCluster({ processes }: CaskadeCluster): Promise<number> {
+  const url = `http://127.0.0.1:${processes[0]!.ports.http}/api/v1/cluster/check`
+  const beganMs = performance.now()
+  for (let method = 'POST'; ; method = 'GET') {
+    const { step, summary } = (await (await fetch(url, { method })).json()) as { step: string; summary: string[] }
+    if (step === 'ended' && summary.at(-1) !== 'All is sound.') throw new Error(summary.join(' '))
+    if (step === 'ended') return (performance.now() - beganMs) / 1000
+    await delay(50)
+  }
+}
+
 export type BucketKind = 'strong' | 'multi-master'
 
 /** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */

@@ -29,6 +29,8 @@ export interface NodeFacts {
   /** Each partition has all its copies, and no change is under way. */
   isSettled: boolean
   framesSent: number
+  bytesSent: number
+  damagedPartitions: number
   member: number
   /** By partition: the member that leads it. */
   leaders: readonly number[]
@@ -50,6 +52,9 @@ export interface Order {
   remove?: number
   /** Begins a flush, and then a compaction of all tables. */
   compact?: boolean
+  flush?: boolean
+  /** Verifies the files of the store, up to the first damaged one. */
+  findDamage?: boolean
 }
 
 let session: Session | undefined
@@ -85,6 +90,8 @@ function facts(): NodeFacts {
     anonymousBytes: residentBytes().anonymous,
     isSettled: isSettled === true && topology!.moves.length === 0,
     framesSent: node.partitions?.node.framesSent ?? 0,
+    bytesSent: node.partitions?.node.bytesSent ?? 0,
+    damagedPartitions: node.partitions?.node.files?.damage.partitions ?? 0,
     leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
     member: node.partitions?.node.strong?.self ?? 0,
     leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
@@ -106,7 +113,9 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, write, remove, compact }: Order) => {
+process.on('message', async ({ profile, fill, write, remove, compact, flush, findDamage }: Order) => {
+  if (flush) await node.store.flush()
+  if (findDamage) for await (const { damage } of node.store.healing!.checkFiles()) if (damage !== undefined) break
   if (compact) void node.store.flush().then(() => node.store.compactRange())
   if (fill !== undefined) await fillStore(fill.keys, fill.version)
   if (write !== undefined) await (await import('./direct-writes.js')).writeDirectly(node.store, write)

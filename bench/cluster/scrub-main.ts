@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { option, rounded, startBench } from '../runner/index.js'
-import { type CaskadeCluster, startCaskadeCluster } from './caskade-cluster.js'
+import { type CaskadeCluster, checkCluster, startCaskadeCluster } from './caskade-cluster.js'
 
 const { options, report, save } = startBench('scrub', {
   keys: option.count(1_000_000, 'of each cluster'),
@@ -18,17 +18,6 @@ async function sharesOf(cluster: CaskadeCluster): Promise<number[]> {
   return (await cluster.facts()).map(({ cpuUs }, i) => (cpuUs - before[i]!.cpuUs) / 1e6 / seconds)
 }
 
-async function checkSeconds({ processes }: CaskadeCluster): Promise<number> {
-  const url = `http://127.0.0.1:${processes[0]!.ports.http}/api/v1/cluster/check`
-  const beganMs = performance.now()
-  for (let method = 'POST'; ; method = 'GET') {
-    const { step, summary } = (await (await fetch(url, { method })).json()) as { step: string; summary: string[] }
-    if (step === 'ended' && summary.at(-1) !== 'All is sound.') throw new Error(summary.join(' '))
-    if (step === 'ended') return (performance.now() - beganMs) / 1000
-    await delay(50)
-  }
-}
-
 await using without = await startCaskadeCluster(3, keys, { scrubIntervalSeconds: 0 })
 await using scrubbing = await startCaskadeCluster(3, keys, { scrubIntervalSeconds: 1 })
 await delay(settleMs)
@@ -40,6 +29,6 @@ report({
   idlePercent: idle.map(percent),
   scrubbingPercent: busy.map(percent),
   scrubPercentMax: percent(Math.max(...busy.map((share, i) => share - idle[i]!))),
-  fullSpeedSeconds: rounded(await checkSeconds(without), 1),
+  fullSpeedSeconds: rounded(await checkCluster(without), 1),
 })
 save({ nodes: 3 })

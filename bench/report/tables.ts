@@ -119,6 +119,16 @@ export const tables: Record<string, Table[]> = {
       'during.p99Us': 'meanwhile',
     },
   ],
+  heal: [
+    {
+      damaged: 'damaged',
+      storeBytes: 'tables of the node',
+      movedBytes: 'sent',
+      movedPercent: '% of the tables',
+      recordsWritten: 'records erased or written',
+      seconds: 'until healed',
+    },
+  ],
   scrub: [{ keys: 'keys', scrubPercentMax: '% of a core at a node', fullSpeedSeconds: 'at full speed' }],
   page: [{ opsPerSec: 'requests a second of the main thread', lossPercent: '% lost to the page' }],
   backup: [

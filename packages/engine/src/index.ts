@@ -115,7 +115,7 @@ export { isChangeUnder, isDerivedChange, isWithinDerived, keysWithin, scanRange 
 export { prepareScan, scanSteps } from './slice-iterator.js'
 export { isOfCollection, isPageKey, pageKeys } from './spaces.js'
 export * from './store.js'
-export type { CheckedFile, StoreHealing } from './store-healing.js'
+export type { CheckedFile, LostKeys, StoreHealing } from './store-healing.js'
 export type * from './store-history.js'
 export type * from './store-indexes.js'
 export { valueTag } from './value-tag.js'

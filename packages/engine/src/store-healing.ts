@@ -8,6 +8,12 @@ export interface CheckedFile {
   readonly damage: string | undefined
 }
 
+/** The keys that discarded blocks can have held. */
+export interface LostKeys {
+  readonly gte: Uint8Array
+  readonly lte: Uint8Array
+}
+
 /**
  * For a program that has other copies of its records: it hears of damage, has it removed while the store stays open, and
  * then writes the records again.
@@ -35,6 +41,11 @@ export interface StoreHealing {
   discardDamaged(): Promise<void>
   /** The same for the log alone. Damaged tables stay. */
   discardDamagedLog(): Promise<void>
+  /**
+   * The same for the tables of which `onDamage` has heard. It reads no other file. Only records with the returned keys have
+   * changed. `undefined`: the damage is not in data blocks alone, so any record may have. Then call `discardDamaged`.
+   */
+  discardDamagedBlocks(): Promise<LostKeys | undefined>
   /** A repair has changed the store, so the same may be true of its records. It stays true until `forgetRepair`. */
   readonly wasRepaired: boolean
   forgetRepair(): Promise<void>

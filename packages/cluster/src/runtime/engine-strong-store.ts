@@ -1,4 +1,4 @@
-import { type Store, slotOfKey, wallMsOf } from '@caskade/engine'
+import { type LostKeys, type Store, slotOfKey, wallMsOf } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
@@ -222,18 +222,25 @@ export class EngineStrongStore implements StrongStore {
     this.syncedSequence = Math.max(this.syncedSequence, sequence)
   }
 
-  discardDamaged(): void {
+  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
     if (this.#isDiscarding) return
     this.#isDiscarding = true
-    const discarded = () => {
+    const discarded = (lost: LostKeys | undefined): void => {
       this.damage = undefined
+      done(lost)
     }
-    this.records
-      .healing!.discardDamaged()
+    this.#discard(checksAll)
       .then(discarded, this.#options.onDiscardFailed ?? (() => {}))
       .finally(() => {
         this.#isDiscarding = false
         this.#options.onDurable()
       })
+  }
+
+  async #discard(checksAll: boolean): Promise<LostKeys | undefined> {
+    const healing = this.records.healing!
+    const lost = checksAll ? undefined : await healing.discardDamagedBlocks()
+    if (lost === undefined) await healing.discardDamaged()
+    return lost
   }
 }

@@ -65,6 +65,8 @@ const isNoMember =
 export class RunningNode extends NodeRequests {
   /** To all other nodes. */
   framesSent = 0
+  /** The same in bytes, with the copies of partitions. */
+  bytesSent = 0
   readonly requests: MultiMasterRequests = new MultiMasterRequests(() => this.wake())
   readonly formats: FormatGate = new FormatGate(
     (reason) => this.#options.sink.event('format-not-raised', { reason }),
@@ -410,9 +412,11 @@ export class RunningNode extends NodeRequests {
       sink: {
         send: (to, frame) => {
           this.framesSent++
+          this.bytesSent += frame.length
           transport.send(to, frame)
         },
         sendBulk: (to, frame) => {
+          this.bytesSent += frame.length
           if (frame.length <= frameBytesMaxOf(protocolOf(this.topology ?? {}))) transport.sendBulk(to, frame)
           else this.#longRecords.report((reason) => sink.event('record-not-copied', { reason }))
         },

@@ -3,6 +3,7 @@ import {
   type BorrowedRecord,
   collectionTypeOf,
   isHiddenKey,
+  type LostKeys,
   type ScanOptions,
   type Entry as StoredEntry,
   slotOfKey,
@@ -280,7 +281,8 @@ export class ModelStrongStore implements StrongStore {
   wasDamaged = false
   /** Keys whose records cannot be read. */
   readonly #rotten = new Set<string>()
-  #isDiscarding = false
+  /** Ends the `discardDamaged` that is under way. */
+  #endDiscarding: (() => void) | undefined
   /** What `borrowRange` has read: records, and bytes of all values but the last. */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
@@ -352,9 +354,19 @@ export class ModelStrongStore implements StrongStore {
     if (this.#rotten.size > 0) this.damage ??= 'a record'
   }
 
-  discardDamaged(): void {
-    this.#isDiscarding = true
-    if (this.#storage.isQuick) this.#discard()
+  /** If the key has no record, its deletion becomes unreadable. Without that, an older record shows. */
+  rotKey(key: Uint8Array): void {
+    this.#rotten.add(textOf(key))
+    this.wasDamaged = true
+  }
+
+  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
+    this.#endDiscarding = () => {
+      const keys = [...this.#rotten].sort().map((key) => Buffer.from(key, 'latin1'))
+      this.#discard()
+      done(checksAll || keys.length === 0 ? undefined : { gte: keys[0]!, lte: keys.at(-1)! })
+    }
+    if (this.#storage.isQuick) this.#endDiscarding()
   }
 
   /** Between two processes: as `repairStore`, and the next start. */
@@ -368,15 +380,18 @@ export class ModelStrongStore implements StrongStore {
   #discard(): void {
     for (const [i, key] of [...this.#rotten].entries()) {
       const stored = this.#records.get(key)
-      const isGone = stored === undefined || stored.tag >= valueTag.derived || (i + this.ticket) % 2 === 0
-      this.#replace(key, isGone ? undefined : { ...stored, value: Buffer.from('an old value'), version: 1 })
+      const isGone = stored !== undefined && (stored.tag >= valueTag.derived || (i + this.ticket) % 2 === 0)
+      this.#replace(
+        key,
+        isGone ? undefined : { expiresAt: 0, tag: 0, ...stored, value: Buffer.from('an old value'), version: 1 },
+      )
     }
     this.#rotten.clear()
     this.endProcess()
   }
 
   endProcess(): void {
-    this.#isDiscarding = false
+    this.#endDiscarding = undefined
     this.damage = undefined
   }
 
@@ -453,13 +468,13 @@ export class ModelStrongStore implements StrongStore {
   }
 
   get isSyncing(): boolean {
-    return this.#syncing > this.durableTicket || this.#isDiscarding
+    return this.#syncing > this.durableTicket || this.#endDiscarding !== undefined
   }
 
   /** Records reach the disk after the journal. */
   becomeSynced(): void {
     this.#storage.becomeSynced()
-    if (this.#isDiscarding) this.#discard()
+    this.#endDiscarding?.()
     this.#undo.splice(0, this.#syncing - this.durableTicket)
     this.durableTicket = Math.max(this.durableTicket, this.#syncing)
   }

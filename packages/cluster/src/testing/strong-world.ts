@@ -272,8 +272,12 @@ export class StrongWorld extends StrongCluster {
     const random = this.#storeRandom
     const member = random.pick(this.members)
     const kind = random.pick(storeFaults)
-    if (kind === 'rot') member.store.rot(random.next())
-    else if (kind === 'entry') member.storage.rot(random.next())
+    if (kind === 'rot') {
+      const at = random.next()
+      member.store.rot(at)
+      const hasRecords = Object.keys(member.store.contents(this.partition.number)).length > 0
+      if (hasRecords && at > 0.5) member.store.rotKey(this.partition.keyOf('deleted'))
+    } else if (kind === 'entry') member.storage.rot(random.next())
     else if (kind === 'scrub') member.store.scrub()
     else {
       if (kind === 'repair') member.store.repair()

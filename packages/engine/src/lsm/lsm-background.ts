@@ -21,7 +21,7 @@ import type { CompactionChoice } from './compaction/policy-tables.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
 import { chooseDropped } from './lsm-changes.js'
-import type { CompactJob, FlushJob, OutputFile, SalvageJob, WrittenTable } from './lsm-jobs.js'
+import type { CompactJob, FlushJob, OutputFile, Salvaged, SalvageJob, WrittenTable } from './lsm-jobs.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
@@ -283,25 +283,26 @@ export class LsmBackground extends BackgroundWork {
     return true
   }
 
-  /** Replaces a damaged table with what is readable of it, unless it is gone by then. */
-  async salvage(number: number): Promise<void> {
+  /** Replaces a damaged table with what is readable of it, unless it is gone by then. Returns `Salvaged.lost`. */
+  async salvage(number: number): Promise<Salvaged['lost']> {
     const { directory, tables } = this.#options
     const metaOf = () => this.#levels.flat().find((meta) => meta.number === number)
     while (this.#compacting) await this.progress()
     this.throwIfHalted()
     const meta = metaOf()
-    if (meta === undefined) return
+    if (meta === undefined) return undefined
     const input = { number, path: tablePath(directory, number), sequenceShift: meta.sequenceShift ?? 0 }
     const job: SalvageJob = { type: 'salvage', input, output: this.#outputFile(), tables }
-    await new Promise<void>((resolve, reject) => {
-      this.#compactor.run(job, (error, written = []) => {
+    return new Promise((resolve, reject) => {
+      this.#compactor.run(job, (error, salvaged) => {
+        const written = salvaged?.written ?? []
         try {
           if (error !== undefined) throw error
           const addTables = written.map((table) => ({ ...table, level: meta.level }))
           if (metaOf() === undefined) this.#discard(written)
           else this.#tree.apply({ dropTables: [number], addTables })
           this.#aside.clear()
-          resolve()
+          resolve(salvaged!.lost)
         } catch (failure) {
           this.#discard(written)
           reject(failure)

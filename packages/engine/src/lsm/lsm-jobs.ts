@@ -2,6 +2,7 @@ import type { Job } from '../jobs/job-runner.js'
 import type { SegmentPlace } from '../log/segment-jobs.js'
 import type { TableExpiry, TableSummary } from '../manifest/manifest-state.js'
 import type { VerifyReport } from '../store.js'
+import type { LostKeys } from '../store-healing.js'
 import type { RangeFragment } from './range/range-tombstones.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableOptions } from './table/table-format.js'
@@ -65,11 +66,18 @@ export interface VerifyJob extends Job<VerifyReport> {
 }
 
 /** Writes what is readable of a damaged table as a new one. */
-export interface SalvageJob extends Job<WrittenTable[]> {
+export interface SalvageJob extends Job<Salvaged> {
   type: 'salvage'
   input: InputTable
   output: OutputFile
   tables: TableOptions
+}
+
+export interface Salvaged {
+  /** None if nothing is readable. */
+  written: WrittenTable[]
+  /** See `SalvagedTable.lostKeys`. */
+  lost: LostKeys | undefined
 }
 
 /** Writes sorted records as one table. */

@@ -20,8 +20,8 @@ async function filled() {
   return { disk, store }
 }
 
-function flipBlock(disk: PowerCutStorage): void {
-  const content = disk.contentOf(pathsOf(disk, '.sst')[2]!)
+function flipBlock(disk: PowerCutStorage, table = 2): void {
+  const content = disk.contentOf(pathsOf(disk, '.sst')[table]!)
   content[tableDataEnd(content) >>> 1]! ^= 1
 }
 
@@ -139,6 +139,73 @@ test('a flush that meets damage waits, and then leaves only the damaged write ou
   expect(heard).toHaveLength(1)
   expect(await expectHealed(store)).toBe(1000)
   expect(['first', 'second', 'third'].filter((name) => store.getSync(Buffer.from(name)))).toEqual(['first', 'third'])
+})
+
+describe('discardDamagedBlocks', () => {
+  const valuesOf = (store: LsmStore) => keys.map((key) => String(store.getSync(key)))
+
+  test('tells all keys that are missing, old or back, whichever byte is flipped', async () => {
+    const { disk: clean, store: older } = await filled()
+    await older.close()
+    const first = await openInline(clean, { memtableBytes: 1 << 20 })
+    for (const [i, key] of keys.slice(300, 400).entries())
+      if (i % 2 === 0) first.deleteSync(key)
+      else first.putSync(key, Buffer.from(`the newer value of ${key}`.repeat(7)))
+    first.deleteRangeSync({ gte: keys[900]!, lt: keys[910]! })
+    await first.flush()
+    const before = valuesOf(first)
+    await first.close()
+    const path = pathsOf(clean, '.sst').sort().at(-1)!
+    const outcomes = new Set<string>()
+    for (let at = 0; at < clean.contentOf(path).length; at += 101) {
+      const disk = clean.crashClone(1, 1)
+      const store = await openInline(disk)
+      listen(store)
+      disk.contentOf(path)[at]! ^= 1
+      expect(await damageOf(store)).toHaveLength(1)
+      const lost = await store.healing.discardDamagedBlocks()
+      outcomes.add(lost === undefined ? 'unknown' : String(lost.gte))
+      if (lost === undefined) continue
+      const told = keys.filter((key) => key.compare(lost.gte) >= 0 && key.compare(lost.lte) <= 0)
+      const after = valuesOf(store)
+      const changed = keys.filter((_, i) => after[i] !== before[i])
+      expect(told.slice(0, changed.length)).toEqual(changed)
+      expect(told.length).toBeLessThanOrEqual(changed.length + 1)
+      expect(await damageOf(store)).toEqual([])
+    }
+    expect(outcomes).toContain('unknown')
+    expect(outcomes.size).toBeGreaterThan(3)
+  })
+
+  test('covers the blocks of two tables', async () => {
+    const { disk, store } = await filled()
+    listen(store)
+    flipBlock(disk)
+    flipBlock(disk, 0)
+    expect(await damageOf(store)).toHaveLength(2)
+    const { gte, lte } = (await store.healing.discardDamagedBlocks())!
+    const missing = keys.filter((key) => store.getSync(key) === undefined)
+    expect(missing[0]!.compare(gte)).toBeGreaterThanOrEqual(0)
+    expect(missing.at(-1)!.compare(lte)).toBeLessThanOrEqual(0)
+  })
+
+  test('tells no keys if the log is damaged too, also when it is asked again', async () => {
+    const { disk, store } = await filled()
+    listen(store)
+    flipBlock(disk)
+    await damageOf(store)
+    store.putSync(Buffer.from('new'), Buffer.from('in the log'))
+    for (const content of pathsOf(disk, '.log').map((path) => disk.contentOf(path))) {
+      const at = Buffer.from(content).indexOf('in the log')
+      if (at >= 0) content[at]! ^= 1
+    }
+    expect(await damageOf(store)).toHaveLength(2)
+    for (let times = 0; times < 2; times++) expect(await store.healing.discardDamagedBlocks()).toBeUndefined()
+    await expectHealed(store)
+    flipBlock(disk)
+    await damageOf(store)
+    expect(await store.healing.discardDamagedBlocks()).toBeDefined()
+  })
 })
 
 test('if nobody will heal it, a compaction that meets damage stops the store', async () => {

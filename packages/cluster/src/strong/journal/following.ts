@@ -2,14 +2,14 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
-import { samePoint } from './resume-point.js'
+import { type KeptKeys, type ResumePoint, samePoint } from './resume-point.js'
 import { Eraser, type StorePass } from './store-pass.js'
 import type { Append, Piece } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
 /** A snapshot that replaces the records of an owner. */
 export interface Receipt {
-  /** 0: an earlier process has begun it. */
+  /** 0: an earlier process has begun it, or damage has left its records. */
   readonly leader: MemberNumber
   readonly snapshot: number
   /** The index of the next piece. */
@@ -58,6 +58,8 @@ export class Following {
     // An earlier leader has left a snapshot unfinished, and this one sends all entries instead.
     const { receipt } = owner
     if (before === 0 && receipt !== undefined && receipt.leader !== from && !receipt.complete) this.erase(owner)
+    // An answer without the resume point would bring all records.
+    if (owner.eraser?.kept !== undefined) return
     // What was applied was committed, so the leader has it too.
     if (owner.partial || (before >= owner.commit && journal.termAt(before) !== beforeTerm)) {
       const { commit: applied, resume } = owner
@@ -97,7 +99,7 @@ export class Following {
   #compare(owner: Owner, before: number, beforeTerm: number, entries: readonly Entry[]): boolean {
     const { journal, commit, appliedBefore, promised, row } = owner
     if (owner.damaged) {
-      this.giveUp(owner)
+      this.#giveUpDamaged(owner)
       return true
     }
     const end = before + entries.length
@@ -153,22 +155,40 @@ export class Following {
 
   giveUp(owner: Owner): void {
     const isEmpty = owner.journal.last === 0 && !owner.partial && !owner.damaged
+    // Without entries, it has only records that the damage has brought back.
+    const kept = owner.journal.last === 0 ? owner.soundKeys : undefined
     this.#data.giveUp(owner)
-    if (!isEmpty) this.erase(owner)
+    if (!isEmpty) this.erase(owner, kept)
   }
 
-  /** Removes what the store has of the partition. */
-  erase(owner: Owner): void {
+  /** Rules 31 and 38: once the other keys are erased, sound records are the same as a part of a snapshot. */
+  #giveUpDamaged(owner: Owner): void {
+    const { soundKeys, commit, appliedBefore, journal } = owner
+    if (soundKeys === undefined || commit === 0) {
+      this.giveUp(owner)
+      return
+    }
+    const number = Math.max(appliedBefore, commit)
+    const resume = { ...soundKeys, added: commit, newest: { number, term: journal.termAt(number)! } }
+    this.#data.giveUp(owner)
+    this.erase(owner, soundKeys, resume)
+    owner.receipt = { leader: 0, snapshot: 0, next: 0, complete: undefined }
+  }
+
+  /** Removes what the store has of the partition, but for the `kept` keys. Then it notes `resume`. */
+  erase(owner: Owner, kept?: KeptKeys, resume?: ResumePoint): void {
     const { store } = this.#parts
     this.#data.setResume(owner, undefined)
     owner.receipt = undefined
     if (owner.eraser !== undefined) this.#pass.leave(owner.eraser)
-    owner.eraser = new Eraser(owner.partition, store, () => {
+    const ended = (): void => {
       owner.eraser = undefined
       owner.storeTicket = store.ticket
       this.#touch(owner)
       store.sync()
-    })
+      this.#data.setResume(owner, resume)
+    }
+    owner.eraser = new Eraser(owner.partition, store, ended, kept)
     this.#pass.join(owner.eraser)
   }
 

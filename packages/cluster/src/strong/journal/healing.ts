@@ -1,8 +1,10 @@
+import type { LostKeys } from '@caskade/engine'
 import type { Following } from './following.js'
 import type { StrongStore } from './journal-storage.js'
 import type { Leading } from './leading.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
+import { keysBesides } from './resume-point.js'
 import { staysWhole } from './store-loss.js'
 import type { StrongParts } from './strong-parts.js'
 
@@ -21,11 +23,11 @@ export interface HealingNode {
 }
 
 /**
- * What a node does about damage in its store (rule 29).
+ * What a node does about damage in its store (rules 29 and 38).
  *
- * A block of the store has keys of all partitions, and nobody can tell which ones a damaged block had. So the node first
- * notes in its journal that all of its partitions are damaged. When that is synced, the store removes the damage. Then each
- * partition is learned again from its leader.
+ * A block of the store has keys of all partitions. So the node first notes in its journal that all of its partitions are
+ * damaged. When that is synced, the store removes the damage. Then each partition is learned again from its leader: only
+ * the keys that were lost, if the store can tell them. They are not noted on disk, so a crash makes the node learn all.
  */
 export class Healing {
   readonly #parts: StrongParts
@@ -37,6 +39,8 @@ export class Healing {
   readonly #alone = new Set<number>()
   /** Partitions that were damaged, until they are whole again. */
   readonly #learning = new Set<Owner>()
+  /** Partitions with nothing wrong but the damage that the store is removing. */
+  #otherwiseSound = new Set<Owner>()
   /** The partitions are noted as damaged once the journal has synced up to it. `undefined`: they are not noted yet. */
   #ticket: number | undefined
   #discardsAtMs = 0
@@ -74,6 +78,8 @@ export class Healing {
   /** The records of the partition cannot be trusted. `isJournalSound`: its entries can. */
   distrust(owner: Owner, isJournalSound = true): void {
     const { office, partial, whole } = owner
+    owner.soundKeys = undefined
+    this.#otherwiseSound.delete(owner)
     if (partial) this.#following.erase(owner)
     else this.#data.save(owner, { damaged: true, whole: whole && isJournalSound && staysWhole(this.#parts.storage) })
     owner.storeTicket = 0
@@ -116,32 +122,34 @@ export class Healing {
   }
 
   get hasWork(): boolean {
-    return this.#parts.store.damage !== undefined || this.#ticket !== undefined || this.#following.isForked
+    return this.#parts.store.damage !== undefined || this.#following.isForked
   }
 
   /** Call it in each turn while there is work. If the storage throws, the next call goes on. */
   work(): void {
     const { store, storage, sink, now } = this.#parts
     if (this.#following.isForked) this.distrustJournal()
-    if (store.damage === undefined) {
-      if (this.#ticket !== undefined) this.#discarded()
-      return
-    }
+    if (store.damage === undefined) return
     if (!this.#isReported) sink.damaged(store.damage, store.willHeal)
     this.#isReported = true
     if (!store.willHeal) return
     if (this.#ticket === undefined) {
+      // Earlier damage has other keys. And a disk that fails twice should have all its files checked.
+      const sound = this.#learning.size > 0 ? [] : [...this.#node.owners()].filter(({ partial }) => !partial)
       for (const owner of this.#node.owners()) this.distrust(owner)
+      this.#otherwiseSound = new Set(sound)
       storage.sync()
       this.#ticket = storage.ticket
       this.#discardsAtMs = 0
     }
     if (storage.syncedTicket < this.#ticket || now.monotonicMs < this.#discardsAtMs) return
     this.#discardsAtMs = now.monotonicMs + discardAgainMs
-    store.discardDamaged()
+    store.discardDamaged(this.#otherwiseSound.size === 0, (lost) => this.#discarded(lost))
   }
 
-  #discarded(): void {
+  #discarded(lost: LostKeys | undefined): void {
+    const soundKeys = lost && keysBesides(lost)
+    for (const owner of this.#otherwiseSound) owner.soundKeys = soundKeys
     this.#ticket = undefined
     this.#isReported = false
     this.#parts.store.willHeal = this.#alone.size === 0

@@ -1,4 +1,4 @@
-import type { BorrowedEntry, Scan, Store } from '@caskade/engine'
+import type { BorrowedEntry, LostKeys, Scan, Store } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { PartitionJournal } from './partition-journal.js'
 import type { ResumePoint } from './resume-point.js'
@@ -137,6 +137,9 @@ export interface StrongStore {
   readonly damage: string | undefined
   /** Whether `discardDamaged` will follow damage. The node sets it. */
   willHeal: boolean
-  /** Removes all damage, at once or later, and then clears `damage`. Records may be missing or old afterwards. */
-  discardDamaged(): void
+  /**
+   * Removes the damage that it has met, or with `checksAll` all that there is, at once or later. Then it clears `damage` and
+   * calls `done` in one step. Records with the `lost` keys may be missing or old, and deleted ones may be back. `undefined`: any may.
+   */
+  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void
 }

@@ -277,7 +277,9 @@ export class Leading {
       else progress.next = asks ? Math.max(journal.last, journal.base + 1) : progress.has + 1
     }
     const isNewLearner = progress.next === 1 && commit > learnedEntriesMax && !office.row.owners.includes(member)
-    if (progress.next <= journal.base || isNewLearner) {
+    // It would have to erase its records before it takes the first entry.
+    const resumes = progress.next === 1 && commit > 0 && progress.resume !== undefined
+    if (progress.next <= journal.base || isNewLearner || resumes) {
       this.#beginSnapshot(owner, office, progress)
       return false
     }

@@ -317,6 +317,7 @@ export class OwnerData {
     const { last } = owner.journal
     if (isHealing(store)) return false
     if (owner.storeTicket === 0) {
+      owner.soundKeys = undefined
       for (let number = owner.commit + 1; number <= last; number++) this.#restore(owner.journal.entry(number)!)
       owner.storeTicket = store.ticket
       store.sync()
@@ -345,6 +346,7 @@ export class OwnerData {
     owner.journal.reset(end)
     owner.locks = undefined
     owner.outdated = []
+    owner.soundKeys = undefined
     owner.appliedBefore = 0
     owner.committedBefore = 0
     owner.appliedTime = 0

@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Following } from './following.js'
+import { isHealing } from './healing.js'
 import type { Leading } from './leading.js'
 import type { Office } from './office.js'
 import type { Owner } from './owner.js'
@@ -204,7 +205,8 @@ export class OwnerTurns {
 
   /** Rule 8: gives up what this node neither owns nor learns any more. The promise stays. */
   #dropOthers(owner: Owner): void {
-    if (owner.isOwner) return
+    // A store that heals may soon tell that few keys need erasing.
+    if (owner.isOwner || isHealing(this.#parts.store)) return
     const { row, learners, promised, journal } = owner
     const isDropped = journal.last === 0 && !owner.damaged && owner.whole
     if (row === undefined || !row.settled || row.term < promised || isDropped) return

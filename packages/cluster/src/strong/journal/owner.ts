@@ -8,7 +8,7 @@ import type { Locks } from './locks.js'
 import type { Office } from './office.js'
 import type { PartitionJournal } from './partition-journal.js'
 import { column, PartitionTable } from './partition-table.js'
-import type { ResumePoint } from './resume-point.js'
+import type { KeptKeys, ResumePoint } from './resume-point.js'
 import type { Eraser } from './store-pass.js'
 
 /** What a node knows of one strong partition that it owns, owned or learns. */
@@ -41,6 +41,8 @@ export class Owner {
   resume: ResumePoint | undefined
   /** The records cannot be trusted, and unless it is whole, nor can the journal. Both go as soon as another node leads. */
   damaged = false
+  /** While it is damaged: the keys whose records are as its entries have left them, if this process knows any. */
+  soundKeys: KeptKeys | undefined
   /** While it is damaged: owners that are too far behind to take over its entries. */
   outdated: readonly MemberNumber[] = []
   rows: Rows = []

@@ -1,16 +1,19 @@
-import { compareBytes } from '@caskade/engine'
+import { compareBytes, type LostKeys } from '@caskade/engine'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { EntryId } from './entry.js'
+
+/** The keys after `after`, up to `upTo`, whose records an owner has: see `isWithin`. */
+export interface KeptKeys {
+  readonly after: Uint8Array
+  readonly upTo: Uint8Array
+}
 
 /**
  * How much of an unfinished snapshot its receiver has. Any leader that has the entries from `added` to `newest` can go on
  * from there: it sends the records of all other keys, and all entries after `added`.
  */
-export interface ResumePoint {
-  /** It has the records with keys after `after`, up to `upTo`: see `isWithin`. */
-  readonly after: Uint8Array
-  readonly upTo: Uint8Array
+export interface ResumePoint extends KeptKeys {
   /** It has the writes of all entries up to this one. */
   readonly added: number
   /** It has nothing of later entries than this one, which is committed. */
@@ -24,6 +27,13 @@ export interface ResumePoint {
 export function isWithin(key: Uint8Array, after: Uint8Array, upTo: Uint8Array): boolean {
   const [isAfter, isUpTo] = [compareBytes(key, after) > 0, compareBytes(key, upTo) <= 0]
   return compareBytes(after, upTo) <= 0 ? isAfter && isUpTo : isAfter || isUpTo
+}
+
+/** All other keys, but for a few just before the lost ones: most keys have no greatest key before them. */
+export function keysBesides({ gte, lte }: LostKeys): KeptKeys {
+  const last = gte.at(-1) ?? 0
+  const end = last === 0 ? [] : [last - 1, 0xff, 0xff, 0xff, 0xff]
+  return { after: lte, upTo: Uint8Array.from([...gte.subarray(0, -1), ...end]) }
 }
 
 export function samePoint(a: ResumePoint | undefined, b: ResumePoint | undefined): boolean {

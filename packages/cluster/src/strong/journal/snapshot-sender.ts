@@ -1,7 +1,7 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
-import { isWithin, type ResumePoint } from './resume-point.js'
+import { isWithin, type KeptKeys, type ResumePoint } from './resume-point.js'
 import type { PassReader, StorePass } from './store-pass.js'
 import { WriteListBuilder } from './write-list.js'
 
@@ -112,11 +112,8 @@ export class SnapshotSender implements PassReader {
     this.wake()
   }
 
-  skipsTo(place: Uint8Array): Uint8Array | undefined {
-    if (this.#resumed === undefined) return undefined
-    const { after, upTo } = this.#resumed
-    const hasNext = compareBytes(place, upTo) < 0 && (compareBytes(place, after) === 0 || isWithin(place, after, upTo))
-    return hasNext ? upTo : undefined
+  get kept(): KeptKeys | undefined {
+    return this.#resumed
   }
 
   /** `key`: of its last record, if it ends with one that was read. */

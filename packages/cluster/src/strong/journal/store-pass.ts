@@ -1,5 +1,6 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import { type BorrowingScan, prepareScanMs, type StrongStore } from './journal-storage.js'
+import { isWithin, type KeptKeys } from './resume-point.js'
 
 /** Somebody who needs all records of a partition. */
 export interface PassReader {
@@ -8,8 +9,8 @@ export interface PassReader {
   readonly isReady: boolean
   /** The record is borrowed: copy what is needed. The store must not be changed now, but in `rest`. */
   visit(record: BorrowedEntry): void
-  /** A later key, if it needs no record after `after` up to that one. */
-  skipsTo?(after: Uint8Array): Uint8Array | undefined
+  /** It needs no records with these keys. They may still be visited. */
+  readonly kept?: KeptKeys | undefined
   /** The pass stops for this turn. */
   rest?(): void
   /** All records have been visited. */
@@ -133,7 +134,8 @@ export class StorePass {
     let visited = 0
     let bytes = 0
     let spentMs = 0
-    const scan = this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })
+    const scan =
+      after === undefined ? [] : this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })
     for (const record of withPauses(scan[Symbol.iterator]())) {
       if (record instanceof Uint8Array) {
         next = { round, after: record }
@@ -164,15 +166,17 @@ export class StorePass {
     }
   }
 
-  /** Leaves out records that no reader needs. */
-  #skip(after: Uint8Array): Uint8Array {
+  /** Leaves out records that no reader needs. `undefined`: that is the rest of the round. */
+  #skip(place: Uint8Array): Uint8Array | undefined {
     let first: Uint8Array | undefined
-    for (const reader of this.#readers.keys()) {
-      const key = reader.skipsTo?.(after)
-      if (key === undefined) return after
-      if (first === undefined || compareBytes(key, first) < 0) first = key
+    for (const { kept } of this.#readers.keys()) {
+      if (kept === undefined) return place
+      const { after, upTo } = kept
+      const order = compareBytes(place, upTo)
+      if (order === 0 || !(compareBytes(place, after) === 0 || isWithin(place, after, upTo))) return place
+      if (order < 0 && (first === undefined || compareBytes(upTo, first) < 0)) first = upTo
     }
-    return first ?? after
+    return first
   }
 }
 
@@ -180,17 +184,21 @@ export class StorePass {
 export class Eraser implements PassReader {
   readonly partition: number
   readonly isReady = true
+  readonly kept: KeptKeys | undefined
   readonly #store: StrongStore
   readonly #ended: () => void
   readonly #keys: Uint8Array[] = []
 
-  constructor(partition: number, store: StrongStore, ended: () => void) {
+  constructor(partition: number, store: StrongStore, ended: () => void, kept?: KeptKeys) {
+    this.kept = kept
     this.partition = partition
     this.#store = store
     this.#ended = ended
   }
 
   visit({ keyBytes, keyStart, keyEnd }: BorrowedEntry): void {
+    const { kept } = this
+    if (kept !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), kept.after, kept.upTo)) return
     this.#keys.push(Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd))
   }
 

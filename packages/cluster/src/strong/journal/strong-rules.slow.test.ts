@@ -2,18 +2,24 @@ import { cells } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { Violation } from '../../testing/checked-partition.js'
+import { healingBugs, healingHistories } from '../../testing/healing-bugs.js'
 import { strongBugs } from '../../testing/strong-bugs.js'
 import { strongHistories } from '../../testing/strong-histories.js'
 import { runStrongHistory } from '../../testing/strong-world.js'
 import { withStrongBug } from '../../testing/with-bug.js'
 
-const bugs = { ...strongBugs, ...blockBugs }
-const histories = { ...strongHistories, ...blockHistories }
+const bugs = { ...strongBugs, ...blockBugs, ...healingBugs }
+const histories = { ...strongHistories, ...blockHistories, ...healingHistories }
 
 test.each(Object.entries(histories))('an exact history finds that %s, and only that', async (name, run) => {
   run()
   const modules = await withStrongBug(bugs[name]!)
   expect(() => run(modules)).toThrow(Violation)
+})
+
+test('a damaged owner also heals if its leader sends all entries in place of a snapshot, as those of protocol 6 may', async () => {
+  const modules = await withStrongBug({ file: 'leading.js', text: ' || resumes', instead: '' })
+  for (const run of Object.values(healingHistories)) expect(() => run(modules)).not.toThrow()
 })
 
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))

@@ -1,9 +1,10 @@
+import { compareBytes } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
 import { type JobRunner, resultOf } from '../../jobs/job-runner.js'
 import { tablePath } from '../../manifest/file-names.js'
 import type { LiveFiles } from '../../manifest/live-files.js'
 import type { VerifyReport } from '../../store.js'
-import type { CheckedFile, StoreHealing } from '../../store-healing.js'
+import type { CheckedFile, LostKeys, StoreHealing } from '../../store-healing.js'
 import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
@@ -34,7 +35,13 @@ interface LiveFile {
 export class LsmHealing implements StoreHealing {
   onDamage: StoreHealing['onDamage']
   readonly #parts: LsmHealingParts
-  readonly #report = (error: Error, isInLog = false): boolean => this.onDamage?.(error, isInLog) === true
+  /** Messages of the damage that `onDamage` has heard of, until it is discarded. Each names its file. */
+  readonly #heard = new Set<string>()
+  readonly #report = (error: Error, isInLog = false): boolean => {
+    if (this.onDamage === undefined) return false
+    this.#heard.add(error.message)
+    return this.onDamage(error, isInLog) === true
+  }
 
   constructor(parts: LsmHealingParts) {
     this.#parts = parts
@@ -67,7 +74,8 @@ export class LsmHealing implements StoreHealing {
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
       const damage = await this.#damageOf(file)
-      if (damage !== undefined) {
+      // A read may have met the same damage, and had the table replaced meanwhile.
+      if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
         // The open table has checked its mapped blocks only once.
         for (const { meta, reader } of this.#parts.tree.version.tables())
           if (meta.number === file.number) reader.distrust()
@@ -85,6 +93,32 @@ export class LsmHealing implements StoreHealing {
       if (file.job.tables.length > 0 && (await this.#damageOf(file)) !== undefined)
         await background.salvage(file.number)
     await this.discardDamagedLog()
+    this.#heard.clear()
+  }
+
+  async discardDamagedBlocks(): Promise<LostKeys | undefined> {
+    const { directory, tree, background, live, checkOpen, mayLoseRecords } = this.#parts
+    checkOpen()
+    const salvaged: number[] = []
+    const bounds: Uint8Array[] = []
+    // The loop also gets what is heard meanwhile.
+    for (const message of this.#heard) {
+      const isNamed = (number: number): boolean => message.includes(tablePath(directory, number))
+      if (salvaged.some(isNamed)) continue
+      const number = Array.from(tree.version.tables(), ({ meta }) => meta.number).find(isNamed)
+      // It is in the log. Or an earlier call has replaced the table, and has failed before it could tell the keys.
+      if (number === undefined) return undefined
+      mayLoseRecords()
+      const lost = await background.salvage(number)
+      mayLoseRecords()
+      if (lost === undefined) return undefined
+      salvaged.push(number)
+      bounds.push(lost.gte, lost.lte)
+      await live.drain()
+    }
+    this.#heard.clear()
+    bounds.sort(compareBytes)
+    return bounds.length === 0 ? undefined : { gte: bounds[0]!, lte: bounds.at(-1)! }
   }
 
   async discardDamagedLog(): Promise<void> {

@@ -173,7 +173,7 @@ class Repair {
   #salvage(number: number, sequenceShift: number): TableMeta | undefined {
     const input = { number, path: tablePath(this.#directory, number), sequenceShift }
     const { tables } = this.#options
-    const [written] = runSalvage(this.#storage, { type: 'salvage', input, output: this.#newTable(), tables })
+    const [written] = runSalvage(this.#storage, { type: 'salvage', input, output: this.#newTable(), tables }).written
     this.#report.recordsSalvaged += written?.entries ?? 0
     return written && { ...written, level: this.#state.tables.get(number)?.level ?? 0 }
   }

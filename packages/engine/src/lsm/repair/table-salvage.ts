@@ -1,6 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import type { ReadFile } from '../../io/storage.js'
 import { FoundRecord } from '../../log/record.js'
+import type { LostKeys } from '../../store-healing.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { blockHeaderBytes, checkBlock, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
 import { PartChecksum } from '../table/checksum.js'
@@ -17,6 +18,7 @@ import {
   partDictionary,
   partIndex,
   partProperties,
+  type TableProperties,
 } from '../table/table-format.js'
 import { readPart, readSection } from '../table/table-sections.js'
 import { ValueDecoder } from '../table/value-decoder.js'
@@ -27,6 +29,14 @@ export interface SalvagedTable {
   /** Range tombstones; none if the properties are damaged. */
   ranges: RangeTombstones
   records: Iterable<FoundRecord>
+  /** Call it after `records` have been read. `undefined`: no block was skipped, or other records may be lost too. */
+  lostKeys(): LostKeys | undefined
+}
+
+/** What a reading has left out. */
+interface Skipped {
+  readonly blocks: number[]
+  values: number
 }
 
 /**
@@ -44,14 +54,34 @@ export function salvageTable(file: ReadFile, number: number, sequenceShift: numb
   const dictionaryBytes = properties?.dictionaryBytes ?? findDictionary(bytes, checksum)
   const start = blocksStart(dictionaryBytes)
   const index = footer && attempt(() => readIndex(file, footer, checksum, start))
-  const blocks = index === undefined ? walkBlocks(bytes, checksum, start) : indexedBlocks(bytes, checksum, index)
+  const skipped: Skipped = { blocks: [], values: 0 }
+  const blocks =
+    index === undefined ? walkBlocks(bytes, checksum, start) : indexedBlocks(bytes, checksum, index, skipped)
   const dictionary =
     dictionaryBytes === 0 || checksumHolds(bytes, checksum, partDictionary, headerBytes, dictionaryBytes)
       ? bytes.subarray(headerBytes, headerBytes + dictionaryBytes)
       : undefined
   return {
     ranges: properties?.ranges ?? noRanges,
-    records: recordsOf(blocks, dictionary, properties?.baseStamp, sequenceShift),
+    records: recordsOf(blocks, dictionary, properties?.baseStamp, sequenceShift, skipped),
+    lostKeys: () => index && properties && lostKeysOf(skipped, index, properties),
+  }
+}
+
+function lostKeysOf(
+  { blocks, values }: Skipped,
+  index: IndexColumns,
+  { smallestKey, largestKey }: TableProperties,
+): LostKeys | undefined {
+  if (blocks.length === 0 || values > 0) return undefined
+  const { bytes, commonPrefix, separatorStarts, separatorEnds, flags } = index
+  const separator = (block: number): Uint8Array =>
+    Buffer.concat([commonPrefix, bytes.subarray(separatorStarts[block], separatorEnds[block])])
+  const [first, next] = [blocks[0]!, blocks.at(-1)! + 1]
+  // The next separator is included: the versions of one key may lie on both sides of it.
+  return {
+    gte: new Uint8Array(first === 0 ? smallestKey : separator(first)),
+    lte: new Uint8Array(next === flags.length ? largestKey : separator(next)),
   }
 }
 
@@ -61,6 +91,7 @@ function* recordsOf(
   dictionary: Uint8Array | undefined,
   baseStamp: number | undefined,
   sequenceShift: number,
+  skipped: Skipped,
 ): Generator<FoundRecord> {
   const record = new FoundRecord()
   const decoder = dictionary && new ValueDecoder(dictionary)
@@ -72,6 +103,7 @@ function* recordsOf(
       const size = decodeRecord(block, at, getUint48(block, 4) + sequenceShift, baseStamp ?? 0, record)
       if (baseStamp === undefined) record.stamp = 0
       if (size === 0 || decoder?.lend(record, view, size)) yield record
+      else skipped.values++
     }
   }
 }
@@ -90,12 +122,18 @@ const readIndex = (file: ReadFile, footer: Footer, checksum: PartChecksum, start
 const readProperties = (file: ReadFile, footer: Footer, checksum: PartChecksum) =>
   decodeProperties(readSection(file, footer.properties, partProperties, checksum, 'properties'), file.size)
 
-function* indexedBlocks(bytes: Uint8Array, checksum: PartChecksum, index: IndexColumns): Generator<Uint8Array> {
+function* indexedBlocks(
+  bytes: Uint8Array,
+  checksum: PartChecksum,
+  index: IndexColumns,
+  skipped: Skipped,
+): Generator<Uint8Array> {
   for (let i = 0; i < index.flags.length; i++) {
     const start = index.offsets[i]!
     const length = index.offsets[i + 1]! - checksumBytes - start
     const block = start + length + checksumBytes <= bytes.length && openBlock(bytes, checksum, start, length)
     if (block) yield block
+    else skipped.blocks.push(i)
   }
 }
 
