@@ -126,7 +126,7 @@ export const tables: Record<string, Table[]> = {
       movedBytes: 'sent',
       movedPercent: '% of the tables',
       recordsWritten: 'records erased or written',
-      seconds: 'until healed',
+      seconds: 'seconds',
     },
   ],
   scrub: [{ keys: 'keys', scrubPercentMax: '% of a core at a node', fullSpeedSeconds: 'at full speed' }],
