@@ -21,6 +21,7 @@ export async function unattended(cluster: LoadedCluster): Promise<void> {
       return stages.includes(recopy?.brake ?? recopy?.phase ?? '') ? undefined : JSON.stringify({ recopy })
     })
 
+  if (clients.multiMaster) clients.multiMaster.faults.wasAnyOut = true
   const stages = ['waiting', 'copying', 'copied']
   for (const [i, stage] of stages.entries()) {
     const node = ranked[i + 1]!

@@ -205,8 +205,10 @@ class SimulationRun {
       looked = topology
       return isAtRest
     }
-    await world.run(world.nowMs + movesMs, hasEnded)
-    if (!hasEnded()) world.failures.push(`moves have not ended ${movesMs} ms after the faults`)
+    // A large collection may need a round trip for each of its thousands of small pages.
+    const limitMs = this.#collections === undefined ? movesMs : 3 * movesMs
+    await world.run(world.nowMs + limitMs, hasEnded)
+    if (!hasEnded()) world.failures.push(`moves have not ended ${limitMs} ms after the faults`)
     await world.run(world.nowMs + 3000)
   }
 
@@ -296,6 +298,7 @@ class SimulationRun {
       finalTopologies: world.finalTopologies(),
       clockErrorMaxMs: Math.max(...world.nodes.map(({ clockErrorMaxMs }) => clockErrorMaxMs)),
       damagedNodes: nemesis.damagedNodes,
+      wasAnyOut: world.topology?.members.some(({ outages }) => outages !== undefined) === true,
       // Plans lose a second disk only when the first has been made up for.
       lostDisks: Number(world.nodes.some(({ hasLostDisk }) => hasLostDisk)),
     }

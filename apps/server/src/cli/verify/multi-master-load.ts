@@ -27,7 +27,7 @@ const convergenceMsMax = ({ repairIntervalSeconds = 600 }: Target) => 1000 * rep
 /** Clients that use the same few keys of multi-master buckets, at all levels and through all nodes. */
 export class MultiMasterLoad implements Load {
   /** What the checkers must know of the faults: see `History`. */
-  readonly faults = { clockErrorMaxMs: 0, damagedNodes: 0, lostDisks: 0 }
+  readonly faults = { clockErrorMaxMs: 0, damagedNodes: 0, lostDisks: 0, wasAnyOut: false }
   /** How long `check` has waited until all owners had the same records. */
   convergedAfterMs: number | undefined
   readonly #context: LoadContext

@@ -35,7 +35,11 @@ const checkers = [
 
 /** Runs all checkers on a history. */
 export function check(history: History): Required<Finding> {
-  const findings = checkers.map((checker) => checker(history))
+  const operations = history.operations.map((each) => {
+    const asksOne = each.level === 'one' || (each.level === 'session' && each.kind === 'get')
+    return history.wasAnyOut && asksOne ? { ...each, strict: false } : each
+  })
+  const findings = checkers.map((checker) => checker({ ...history, operations }))
   return {
     violations: findings.flatMap(({ violations }) => violations),
     counts: Object.assign({}, ...findings.map(({ counts }) => counts)),

@@ -125,6 +125,11 @@ export interface History {
    * member and is no owner at first, so reads do not ask it.
    */
   readonly lostDisks: number
+  /**
+   * Partitions may have moved without an owner that was out. No write may be lost by that. But a request to a single owner may
+   * have gone to that one, so it need not meet one to all owners.
+   */
+  readonly wasAnyOut?: boolean
 }
 
 export interface Violation {
