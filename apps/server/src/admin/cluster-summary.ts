@@ -20,7 +20,9 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
       ...lacks,
       ...losses,
     ]
-  const dead = nodes.filter(({ state }) => state === 'dead').map(({ node }) => node)
+  const dead = nodes
+    .filter(({ state, recopy }) => state === 'dead' && recopy?.phase !== 'copied')
+    .map(({ node }) => node)
   const some = (count: number) =>
     `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
   const sentences: string[] = []

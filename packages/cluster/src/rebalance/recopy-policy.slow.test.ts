@@ -171,6 +171,19 @@ test('the copies are spread evenly, and the vote goes to a living node', () => {
   expect(Math.max(...loadsOf(decided(ten, [2]).target).values())).toBeLessThan((1.05 * 3072) / 9)
 })
 
+test('the progress counts what learners have, and new owners beside the dead one', () => {
+  const out = decided(ten, [5])
+  const [first, ...others] = heldBy(out, 5)
+  const row = { ...out.rows[first!]![0]!, owners: [...out.target[first!]!, 5] }
+  const view = viewOf(out, [5])
+  const reports = new Map(view.reports).set(1, {
+    ...view.reports.get(1)!,
+    findings: [{ member: 5, kind: 'copied', value: 2500 }],
+  })
+  const [status] = planRecopy({ ...out, rows: out.rows.with(first!, [row]) }, { ...view, reports }).statuses
+  expect(status!.progress! * (others.length + 1)).toBeCloseTo(3.5)
+})
+
 test('a full disk gets nothing', () => {
   const { change } = plan(ten, [5], { used: (member) => (member === 2 ? 9000 : 0) })
   expect([...new Set(copiesBetween(ten, changed(ten, change)))].sort((a, b) => a - b)).toEqual([

@@ -199,8 +199,9 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
 function copyStatus(topology: Topology, view: RecopyView, { number: member, outages }: Member): RecopyStatus {
   const left = heldBy(topology, member)
   if (left.length === 0) return { member, phase: 'copied' }
-  const { rows, claim } = topology
-  let strongLeft = left.filter((partition) => isOwnerIn(rows[partition] ?? [], member)).length
+  const { rows, claim, target } = topology
+  const hasLearner = (i: number) => rows.length > 0 && !target[i]!.every((owner) => isOwnerIn(rows[i]!, owner))
+  let strongLeft = left.filter(hasLearner).length
   for (const report of view.reports.values()) strongLeft -= (valueIn(report, member, 'copied') ?? 0) / 1000
   const multiMasterLeft = left.filter((partition) => claim[partition]!.includes(member)).length
   const progress = 1 - Math.max(strongLeft, multiMasterLeft) / Math.max(outages!.partitions, left.length)

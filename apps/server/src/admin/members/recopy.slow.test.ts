@@ -62,6 +62,7 @@ test('five machines lose two, one after the other, with all features on. One ret
   // Two of five members are left, but they are a majority of those that own partitions.
   await nodes[3]!.halt()
   await says('No new copies are made for the partitions of node 3: no living machine is left without a copy.')
+  await says('only 2 copies, because node 3 is dead.')
   await ok('index list')
   expect((await ok('query by-round 3 -o ndjson')).trim().split('\n')).toHaveLength(40)
   await start(3)
