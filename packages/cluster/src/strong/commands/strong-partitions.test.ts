@@ -12,7 +12,7 @@ import { strongType } from './command-format.js'
 import { StrongPartitions } from './strong-partitions.js'
 
 /** A member, by default with one partition. What it sends to others is lost. */
-function member(nodes: number, leader: number, self = 1, count = 1) {
+function member(nodes: number, leader: number, self = 1, count = 1, isRecopying = () => false) {
   const now = { monotonicMs: 1000, wallMs: 1_800_000_000_000 }
   const events: string[] = []
   /** Who was to propose changes of the topology. */
@@ -50,6 +50,7 @@ function member(nodes: number, leader: number, self = 1, count = 1) {
       ended({ status: 'ok', epoch: 1 }, now)
     },
     event: () => {},
+    isRecopying,
     now,
   })
   return {
@@ -196,4 +197,21 @@ test('a member whose node has come back without its data counts as dead', () => 
   const { partitions, created, now } = member(3, 2)
   partitions.adopt(join(created, created.members[2]!, 'another life'), now)
   expect(partitions.dead).toEqual([3])
+})
+
+test('while new copies are made, a leader serves the learners of whole partitions later', () => {
+  let isRecopying = true
+  const { created, partitions, now, turn } = member(5, 1, 1, 2, () => isRecopying)
+  const adopt = vi.spyOn(StrongNode.prototype, 'adopt')
+  onTestFinished(() => adopt.mockRestore())
+  const learners = () => [0, 1].map((partition) => adopt.mock.calls.findLast(([each]) => each === partition)![2])
+  const rows = [5, 3].map((third) => [{ term: 2, leader: 1, owners: [1, 2, third], settled: true }])
+  partitions.absent('node5')
+  partitions.adopt({ ...created, epoch: 2, rows, target: rows.map(() => [1, 2, 4]) }, now)
+  turn()
+  expect(learners()).toEqual([[4], []])
+  isRecopying = false
+  now.monotonicMs += 1000
+  turn()
+  expect(learners()).toEqual([[4], [4]])
 })
