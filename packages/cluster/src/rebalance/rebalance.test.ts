@@ -417,3 +417,16 @@ test('the time of a maintenance does not count for the removal', () => {
   run(4000)
   expect(of.topology.members[2]!.state).not.toBe('up')
 })
+
+test('a new owner gets each record once, although it pulls from all old owners', () => {
+  const all = cluster()
+  const { of, run } = all
+  for (let i = 0; i < 2000; i++) of.put(1, `key${i}`, 'x'.repeat(100), { level: 'all' })
+  markFirstOut(all)
+  run(4000, [2, 3, 4])
+  const stored = of.stores[4]!.scan(0, undefined, 10_000)
+  const needed = stored.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
+  const pulled = [2, 3, 4].reduce((sum, member) => sum + of.nodes[member]!.repair.pulls.bytes, 0)
+  expect(stored).toHaveLength(2000)
+  expect(pulled / needed).toBeLessThan(1.1)
+})

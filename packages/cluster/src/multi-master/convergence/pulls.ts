@@ -81,12 +81,14 @@ export class Pulls {
   /** Pulls everything that the given members have now. Calls `done` once, with whether all of it was received. */
   pull(partition: number, from: readonly PullFrom[], purpose: Purpose, done: (isComplete: boolean) => void): void {
     const outcomes: boolean[] = []
-    const ended = (isComplete: boolean) => {
+    const ended = (isComplete: boolean): void => {
       if (outcomes.push(isComplete) === from.length) done(!outcomes.includes(false))
+      else if (purpose === 'fill') this.#queued.fill.unshift({ ...from[outcomes.length]!, ...pass })
     }
     const since = this.#parts.routes.sinceOf(partition)
     const pass = { partition, since, purpose, ended, ask: undefined, wakeAtMs: 0, failsAtMs: undefined }
-    for (const each of from) this.#queued[purpose].push({ ...each, ...pass })
+    // One source after the other, so that the later ones send only what is still lacking.
+    for (const each of purpose === 'fill' ? from.slice(0, 1) : from) this.#queued[purpose].push({ ...each, ...pass })
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
   }
