@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { PartitionCopy } from '../port/partition-copy.js'
-import { majorityOf, type Row } from '../port/row.js'
+import { keepsMajority, type Row } from '../port/row.js'
 import { isDeparting, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { giveShares, retarget } from './member-changes.js'
@@ -28,9 +28,6 @@ export interface BlockedPartition {
 
 const without = (members: readonly MemberNumber[], lost: readonly MemberNumber[]) =>
   members.filter((member) => !lost.includes(member))
-
-const keepsMajority = (members: readonly MemberNumber[], lost: readonly MemberNumber[]) =>
-  without(members, lost).length >= majorityOf(members)
 
 export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]): MemberNumber[] =>
   members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)

@@ -1,5 +1,6 @@
 import type { NewNode } from '../coordination/create-topology.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
+import { keepsMajority } from '../port/row.js'
 import type { MemberState, Topology } from '../port/topology.js'
 
 /** What a node tells another one that knows the secret, outside of any cluster: docs/cluster/topology.md#founding. */
@@ -112,6 +113,5 @@ export function membersInCard(
       state,
       isDead: dead?.includes(number) === true,
     }))
-  const living = dead === undefined ? [] : voters.filter((voter) => !dead.includes(voter))
-  return { epoch, members, hasMajority: 2 * living.length > voters.length }
+  return { epoch, members, hasMajority: dead !== undefined && keepsMajority(voters, dead) }
 }

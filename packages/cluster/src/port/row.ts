@@ -21,6 +21,9 @@ export const sameRows = (a: Rows, b: Rows): boolean =>
 
 export const majorityOf = (owners: readonly MemberNumber[]): number => (owners.length >> 1) + 1
 
+export const keepsMajority = (members: readonly MemberNumber[], lost: readonly MemberNumber[]): boolean =>
+  members.filter((member) => !lost.includes(member)).length >= majorityOf(members)
+
 /** Whether any row of any partition names the member. */
 export const ownsAny = (partitions: readonly Rows[], member: MemberNumber): boolean =>
   partitions.some((rows) => isOwnerIn(rows, member))

@@ -63,7 +63,7 @@ function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, 
 /** Whether moves are under way or wanted. */
 export const hasMoves = (topology: Topology) => topology.moves.length > 0 || movesWanted(topology).length > 0
 
-/** The members that moves do not wait for: they give their partitions away, and considered dead. */
+/** The members that moves do not wait for: they give their partitions away, and are considered dead. */
 export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive']): Set<MemberNumber> {
   return new Set(members.filter((member) => !isPlaced(member) && !isAlive(member.number)).map(({ number }) => number))
 }

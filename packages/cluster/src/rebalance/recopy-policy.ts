@@ -3,7 +3,7 @@ import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { protocolOf, recopyProtocol } from '../port/protocol.js'
-import { isOwnerIn, majorityOf, ownsAny } from '../port/row.js'
+import { isOwnerIn, keepsMajority, majorityOf, ownsAny } from '../port/row.js'
 import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
 import { awaitsOutOwner } from './move-policy.js'
@@ -66,9 +66,6 @@ export function probationMs({ outages }: Member, afterMs: number): number {
   const times = outages?.times ?? 1
   return Math.min(times === 1 ? afterMs / 20 : afterMs * 2 ** (times - 1), probationMaxMs)
 }
-
-export const seesMajority = ({ voters }: Topology, dead: readonly MemberNumber[]): boolean =>
-  voters.filter((voter) => !dead.includes(voter)).length >= majorityOf(voters)
 
 export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   const isDead = ({ number }: Member) => view.dead.includes(number)
@@ -146,7 +143,7 @@ function planInOrder(
 
 function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly RecopyStatus[]): Brake | undefined {
   if (protocolOf(topology) < recopyProtocol) return 'upgrade'
-  if (!seesMajority(topology, dead)) return 'majority'
+  if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = holdingsOf(topology)
   // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.
   for (const { member, phase } of out) if (phase === 'held' && !ownsAny(topology.rows, member)) loads.delete(member)
@@ -206,7 +203,7 @@ function copyStatus(topology: Topology, view: RecopyView, { number: member, outa
   const multiMasterLeft = left.filter((partition) => claim[partition]!.includes(member)).length
   const progress = 1 - Math.max(strongLeft, multiMasterLeft) / Math.max(outages!.partitions, left.length)
   const figures = { member, partitionsLeft: left.length, progress }
-  if (!seesMajority(topology, view.dead)) return { ...figures, phase: 'held', brake: 'majority' }
+  if (!keepsMajority(topology.voters, view.dead)) return { ...figures, phase: 'held', brake: 'majority' }
   const obstacleOf = (partition: number) => copyBrake(topology, view, member, partition)
   return left.every(obstacleOf)
     ? { ...figures, phase: 'held', ...obstacleOf(left[0]!) }

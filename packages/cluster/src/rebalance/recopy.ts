@@ -4,6 +4,7 @@ import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
 import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { keepsMajority } from '../port/row.js'
 import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import type { Propose } from './rebalance.js'
 import {
@@ -14,7 +15,7 @@ import {
   type RecopyReport,
   recopyType,
 } from './recopy-format.js'
-import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus, seesMajority } from './recopy-policy.js'
+import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus } from './recopy-policy.js'
 
 const lookEveryMs = 1000
 /** A report counts for so long. */
@@ -42,7 +43,7 @@ export interface RecopyParts {
 
 /**
  * This node's part in `planRecopy`: it counts for how long members are dead or back, exchanges reports with all others, and
- * proposes what is due. All members do the same, so none is needed. While all is well, nothing is sent.
+ * proposes what is due. All members do the same, so any of them may die. While all is well, nothing is sent.
  */
 export class Recopy implements ColdReceiver {
   statuses: readonly RecopyStatus[] = []
@@ -96,7 +97,7 @@ export class Recopy implements ColdReceiver {
   #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): Finding[] {
     const { recopyAfterMs } = this.#parts.config
     // Without a majority, this node may be the one that is away. That time does not count.
-    const before = seesMajority(topology, dead) ? this.#sinceMs : new Map<string, number>()
+    const before = keepsMajority(topology.voters, dead) ? this.#sinceMs : new Map<string, number>()
     this.#sinceMs = new Map()
     const after = ({ number, outages }: Member, kind: Finding['kind'], ms: number, leastMs = 0): Finding => {
       const name = `${number} ${kind} ${outages?.lastAtMs ?? 0}`

@@ -11,5 +11,5 @@ export const recopyBugs = {
   ),
   'only the first member decides': inFile('recopy.js')('nowMs - this.#dueSinceMs >= rank * turnMs', 'self === 1'),
   'a node that comes and goes is taken back at once': inFile('recopy-policy.js')('times === 1 ?', 'true ?'),
-  'time without a majority counts': inFile('recopy.js')('seesMajority(topology, dead) ?', 'true ?'),
+  'time without a majority counts': inFile('recopy.js')('keepsMajority(topology.voters, dead) ?', 'true ?'),
 }
