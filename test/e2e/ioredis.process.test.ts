@@ -85,7 +85,7 @@ describe.each(places)('ioredis $where', ({ start }) => {
   })
 
   test('unknown commands have the errors of Redis', async () => {
-    await expect(client.call('pfadd', 'seen', '1')).rejects.toThrow('ERR unknown command')
+    await expect(client.call('geopos', 'seen', '1')).rejects.toThrow('ERR unknown command')
     await expect(client.call('get')).rejects.toThrow("ERR wrong number of arguments for 'get' command")
   })
 

@@ -21,6 +21,7 @@ import { connectionCommands } from './connection-commands.js'
 import { flushCommands } from './databases/flush-commands.js'
 import { dumpCommands } from './dump-commands.js'
 import { expiryCommands } from './expiry-commands.js'
+import { hyperloglogCommands } from './hyperloglog/hyperloglog-commands.js'
 import { keyspaceCommands } from './keyspace-commands.js'
 import { notedInMulti } from './noted-in-multi.js'
 import { channelCommands } from './pubsub/channel-commands.js'
@@ -46,6 +47,7 @@ const categoryOrder = [
   'hash',
   'string',
   'bitmap',
+  'hyperloglog',
   'stream',
   'pubsub',
   'admin',
@@ -121,6 +123,7 @@ export class CommandTable extends CommandIndex {
     const families: [group: string, category: string, specs: readonly CommandSpec[]][] = [
       ['string', '@string', stringsCommands],
       ['bitmap', '@bitmap', [...bitsCommands, ...bitfieldCommands]],
+      ['hyperloglog', '@hyperloglog', hyperloglogCommands],
       ['hash', '@hash', hashCommands.map(groupedCommand)],
       ['list', '@list', listCommands.map(groupedCommand)],
       ['set', '@set', setCommands.map(groupedCommand)],

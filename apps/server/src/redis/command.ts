@@ -119,6 +119,7 @@ export type PutEvent =
   | 'append'
   | 'setrange'
   | 'setbit'
+  | 'pfadd'
   | 'expire'
   | 'copy_to'
   | 'restore'

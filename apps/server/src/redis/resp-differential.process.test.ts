@@ -243,7 +243,7 @@ describe.skipIf(major !== 7).each(['memory store', 'lsm store', 'cluster'])(
       const ofLaterRedis = ['client|setinfo', 'client|no-touch', 'waitaof']
       // In Redis, their key specs have notes, or are about shard channels.
       const others = [...ofLaterRedis, 'set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
-      others.push('bitfield', 'xadd', 'sort', 'sort_ro')
+      others.push('bitfield', 'pfcount', 'xadd', 'sort', 'sort_ro')
       // Here the place of their keys is "unknown", so clients ask for them.
       others.push('xread', 'xreadgroup')
       // Redis has SENTINEL only in a process that serves no keys.

@@ -167,19 +167,24 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const node = await nodeWithCommands()
     const run = follow(url, node.url)
     await run.says('in step with the source')
-    await link.run('PFADD visitors ada', 'SET after 1')
+    await link.run(
+      'ZADD all 1 ada',
+      'GEOSEARCHSTORE visitors all FROMMEMBER ada BYRADIUS 1 km',
+      'DEL all',
+      'SET after 1',
+    )
     for (const ended of [await run.ended, await follow(url, node.url).ended])
       expect(ended).toMatchObject({
         code: 1,
-        err: expect.stringContaining('cannot keep PFADD "visitors": Caskade lacks this command'),
+        err: expect.stringContaining('cannot keep GEOSEARCHSTORE "visitors": Caskade lacks this command'),
       })
     expect(await node.caskade('import', '--from', url, '--dry-run', '--no-progress')).toEqual({
       code: 1,
-      out: 'would import 2 keys (2 string); 1 would not fit\n',
-      err: 'does not fit: the command PFADD: clients of the source have used it, and Caskade lacks it\n',
+      out: 'would import 2 keys (1 string, 1 zset); 1 would not fit\n',
+      err: 'does not fit: the command GEOSEARCHSTORE: clients of the source have used it, and Caskade lacks it\n',
     })
     const skipping = follow(url, node.url, '--skip')
-    await skipping.says('left out: PFADD "visitors"')
+    await skipping.says('left out: GEOSEARCHSTORE "visitors"')
     expect((await skipping.stop()).code).toBe(0)
     expect(Object.keys(await contentOf(node.respPort))).toEqual(['0 after'])
   })

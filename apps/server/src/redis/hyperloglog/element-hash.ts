@@ -1,0 +1,62 @@
+import { indexBits, rankMax, registerCount } from './hyperloglog-format.js'
+
+/* Austin Appleby's MurmurHash64A with the seed of Redis. Numbers of 64 bits are two halves, because a BigInt is allocated. */
+
+const seed = 0xadc83b19 | 0
+const factorHigh = 0xc6a4a793 | 0
+const factorLow = 0x5bd1e995
+
+/** Tells which register an element raises, and to what. One object serves all elements, one after another. */
+export class ElementHash {
+  #high = 0
+  #low = 0
+
+  of(bytes: Uint8Array, start: number, end: number): this {
+    this.#setProduct(0, end - start)
+    this.#low ^= seed
+    let at = start
+    for (; at + 8 <= end; at += 8) {
+      const high = this.#high
+      const low = this.#low
+      this.#setProduct(halfAt(bytes, at + 4, end), halfAt(bytes, at, end))
+      this.#setProduct(this.#high, this.#foldedLow)
+      this.#setProduct(this.#high ^ high, this.#low ^ low)
+    }
+    if (at < end) this.#setProduct(this.#high ^ halfAt(bytes, at + 4, end), this.#low ^ halfAt(bytes, at, end))
+    this.#setProduct(this.#high, this.#foldedLow)
+    this.#low = this.#foldedLow
+    return this
+  }
+
+  get index(): number {
+    return this.#low & (registerCount - 1)
+  }
+
+  /** The place of the lowest 1 above the bits of the index, counted from 1. */
+  get rank(): number {
+    const rest = this.#low >>> indexBits
+    if (rest !== 0) return lowestOne(rest)
+    return this.#high === 0 ? rankMax : 32 - indexBits + lowestOne(this.#high)
+  }
+
+  /** The low half of `x ^ (x >> 47)`. The high half is that of `x`. */
+  get #foldedLow(): number {
+    return this.#low ^ (this.#high >>> 15)
+  }
+
+  #setProduct(high: number, low: number): void {
+    this.#low = Math.imul(low, factorLow)
+    // The double is off by far less than 2 ** 31, so rounding gives the exact carry.
+    const carry = Math.round(((low >>> 0) * factorLow - (this.#low >>> 0)) / 2 ** 32)
+    this.#high = (carry + Math.imul(high, factorLow) + Math.imul(low, factorHigh)) | 0
+  }
+}
+
+const lowestOne = (half: number): number => 32 - Math.clz32(half & -half)
+
+/** Little-endian, with zeros from `end` on. */
+function halfAt(bytes: Uint8Array, start: number, end: number): number {
+  let half = 0
+  for (let at = Math.min(start + 4, end) - 1; at >= start; at--) half = (half << 8) | bytes[at]!
+  return half
+}
