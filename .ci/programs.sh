@@ -5,7 +5,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}
 PATH=$PATH:/usr/sbin:/sbin
 lacks=()
 
-# PROGRAM:PACKAGES of Debian 12. The tests compare replies with those of its Redis 7.0.
+# PROGRAM:PACKAGES of Debian 12.
 debian=(redis-server:redis-server redis-benchmark:redis-tools promtool:prometheus etcd:etcd-server etcdctl:etcd-client
   openssl:openssl haproxy:haproxy tclsh:tcl "${CHROMIUM:-/usr/bin/chromium}:chromium fonts-dejavu-core"
   systemd-analyze:systemd sqlite3:sqlite3 strace:strace script:bsdutils curl:curl)
@@ -24,7 +24,8 @@ fi
 
 # DIRECTORY:PROGRAMS:PACKAGES of conda-forge. Valkey's directory has a redis-server too, so these come last on the PATH.
 conda=()
-for each in 'object-stores:minio rclone:minio-server rclone' valkey:valkey-server:valkey-server=9.1 actionlint:actionlint:actionlint; do
+for each in 'object-stores:minio rclone:minio-server rclone' valkey:valkey-server:valkey-server=9.1 actionlint:actionlint:actionlint \
+  "redis-7.2:$cache/caskade-redis-7.2/bin/redis-server:redis-server=7.2.11"; do
   IFS=: read -r name programs specs <<<"$each"
   PATH=$PATH:$cache/caskade-$name/bin
   for program in $programs; do

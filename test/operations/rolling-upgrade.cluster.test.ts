@@ -113,6 +113,16 @@ async function toldTlsPorts(): Promise<Set<number>> {
   return new Set(Array.from(reply.matchAll(/:(\d+)@/g), ([, port]) => Number(port)))
 }
 
+/** The different replies of node 2 to the last command, for keys of all leaders. */
+async function repliesTo(...commands: string[]): Promise<string[]> {
+  const client = await RespClient.connect(at(2).ports.resp)
+  const replies: string[] = []
+  for (let i = 0; i < 30; i++)
+    for (const command of commands) replies[i] = await client.call(...command.replaceAll('KEY', `key:${i}`).split(' '))
+  client.close()
+  return [...new Set(replies)].sort()
+}
+
 const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
@@ -168,6 +178,17 @@ for (const { release, protocol } of cells(releases, -1)) {
         )
       }))
 
+    test('what old leaders do not know gets a clear error', async () => {
+      expect(await repliesTo('PFADD KEY a')).toEqual([expect.stringContaining("'PFADD': update all nodes"), ':1\r\n'])
+      expect(await repliesTo('MULTI', 'PFADD KEY a', 'EXEC')).toEqual([
+        expect.stringMatching(/^-EXECABORT.*upgrade finish/),
+      ])
+      expect(await repliesTo('MGET  KEY')).toEqual([expect.stringContaining('invalid key')])
+      if (features === undefined) return
+      const waiting = 'XREADGROUP GROUP g c BLOCK 20 STREAMS s:KEY >'
+      expect(await repliesTo('XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
+    })
+
     test('all nodes are upgraded', async () => {
       await underWrites(2, () => follow('Restart each node', 3))
       await underWrites(2, () => follow('Restart each node', 1))
@@ -203,6 +224,7 @@ for (const { release, protocol } of cells(releases, -1)) {
         await follow('Restart each node', 3)
         expect(await toldTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
         await follow('Finish')
+        await expect.poll(() => repliesTo('MULTI', 'PFMERGE KEY', 'EXEC'), patience).toEqual(['*1\r\n+OK\r\n'])
         await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
           'The cluster uses protocol 7. There is nothing to do.',

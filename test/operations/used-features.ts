@@ -29,7 +29,7 @@ export class UsedFeatures {
 
   async switchOn(ports: Ports): Promise<void> {
     await call(ports, 'CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-number order: number')
-    await call(ports, 'ACL SETUSER shop on >secret ~* +@all')
+    await call(ports, 'ACL SETUSER shop on >secret ~* +@all', 'XGROUP CREATE stream packers $ MKSTREAM')
     await vi.waitUntil(async () => (await call(ports, 'CASKADE.INDEX LIST')).includes('"isReady":true'), patience)
     this.#cursors = [[await newestCursor(ports.http), 0]]
   }
@@ -50,10 +50,12 @@ export class UsedFeatures {
     const key = `order:${String(number).padStart(3, '0')}`
     const additions = [`RPUSH list ${key}`, `HSET hash ${key} 1`, `SADD set ${key}`, `ZADD zset ${number} ${key}`]
     await asShop(ports, 'MULTI', ...additions, `XADD stream * key ${key}`, `SET ${key} {"number":${number}}`, 'EXEC')
+    expect(await asShop(ports, 'XREADGROUP GROUP packers ada STREAMS stream >')).toContain(key)
     this.#orders.push(key)
   }
 
   async #expectRecords(ports: Ports): Promise<void> {
+    expect(await asShop(ports, 'XINFO CONSUMERS stream packers')).toContain(`pending\r\n:${this.#orders.length}\r\n`)
     const listings = ['LRANGE list 0 -1', 'HKEYS hash', 'SMEMBERS set', 'ZRANGE zset 0 -1', 'XRANGE stream - +']
     for (const command of [...listings, 'CASKADE.QUERY by-number']) {
       const found = stringsIn(await asShop(ports, command)).filter((word) => word?.startsWith('order:'))

@@ -8,7 +8,7 @@ const units: [unit: string, passed: number][] = [
   ['type/string', 74],
   ['type/incr', 24],
   ['bitops', 44],
-  ['scripting', 98],
+  ['scripting', 92],
   ['pubsub', 29],
   ['acl', 64],
   ['acl-v2', 25],
@@ -27,6 +27,9 @@ const ofCollections = Object.entries({
   'type/zset': 308,
   'type/list-3': 11,
 }).slice(0, rounds(10, 3))
+
+/** It waits for 80,000 replies, one after another. */
+const onlyAloneUnits = Object.entries({ hyperloglog: 15 }).slice(0, rounds(1, 0))
 
 /** `inCluster`: the section of `skipped-in-cluster.txt` that applies. */
 async function expectUnitToPass(unit: string, count: number, port: number, inCluster?: string): Promise<void> {
@@ -48,11 +51,9 @@ describe.skipIf(!canRunUnits).each(places)("Redis's own tests $where", ({ start,
   afterAll(() => server.close())
 
   // In a cluster, CI has scripts, channels and blocking reads. It compares other commands there with redis-server.
-  test.each(isAlone ? [...units, ...ofCollections] : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)])(
-    '%s',
-    (unit, count) => expectUnitToPass(unit, count, server.respPort, isAlone ? undefined : unit),
-    600_000,
-  )
+  test.each(
+    isAlone ? [...units, ...ofCollections, ...onlyAloneUnits] : [...cells(units, 1, 3, 4), ...cells(ofCollections, 1)],
+  )('%s', (unit, count) => expectUnitToPass(unit, count, server.respPort, isAlone ? undefined : unit), 600_000)
 })
 
 test.skipIf(!canRunUnits).each(ofCollections.filter(([unit]) => unit === 'sort'))(

@@ -24,9 +24,9 @@ export interface UnitResult {
   failures: string
 }
 
-const collectionUnits = /^(type\/(list|hash|set|zset|stream)|sort|bitfield)/
+const collectionUnits = /^(type\/(list|hash|set|zset|stream)|sort|bitfield|hyperloglog)/
 /** For those. `skipped.txt` explains them. */
-const deniedTags = ['needs:debug', 'needs:repl']
+const deniedTags = ['needs:debug', 'needs:repl', 'needs:pfdebug']
 
 /** Two parts of this unit cannot be skipped by name. `skipped.txt` explains them. */
 function leaveOutScriptGroups(path: string): void {
@@ -38,6 +38,17 @@ function leaveOutScriptGroups(path: string): void {
 function keepFirstGroup(path: string): void {
   const [first] = readFileSync(path, 'utf8').split(/^set server_path /m)
   writeFileSync(path, first!.replace('"acl external:skip"', '"acl"'))
+}
+
+/** The tests are those of Redis 7.0. These errors have other words in 7.2, and scores have fewer digits. */
+function expectNewReplies(path: string): void {
+  const tests = readFileSync(path, 'latin1')
+    .replace(/(NOPERM\*(?:key|channel))s/g, '$1')
+    .replace(/This user(?= has no permissions.*DRYRUN (\S+))/g, 'User $1')
+    .replace(/(XREADGROUP: key type changed.*?)\*no longer exists\*/gs, '$1WRONGTYPE*')
+    .replaceAll('*no longer exists*', 'NOGROUP*')
+    .replace(/assert_equal (\[lindex \$aux \$i\]) (\[r zm?score .*)/g, 'assert {$1 == $2}')
+  writeFileSync(path, tests, 'latin1')
 }
 
 /** Some tests send a blocking read, and change its key at once. In a cluster the change could come first. */
@@ -54,6 +65,7 @@ export async function runUnit(unit: string, port: number, skipped: readonly stri
   leaveOutScriptGroups(`${directory.path}/tests/unit/scripting.tcl`)
   for (const name of ['acl', 'acl-v2']) keepFirstGroup(`${directory.path}/tests/unit/${name}.tcl`)
   waitUntilBlocked(`${directory.path}/tests/unit/type/stream-cgroups.tcl`)
+  expectNewReplies(`${directory.path}/tests/unit/${unit}.tcl`)
   const [basePort] = await freePorts(1)
   const args = [
     ...['tests/test_helper.tcl', '--host', '127.0.0.1', '--port', String(port), '--single', `unit/${unit}`],

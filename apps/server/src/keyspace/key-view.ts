@@ -50,6 +50,7 @@ class KeyView implements PartitionStore {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
+    if (start === end) return undefined
     if (this.database === 0) return this.#borrow(source, start, end)
     const key = storedKey(this.database, source, start, end)
     return this.#borrow(key, 0, key.length)
@@ -63,6 +64,7 @@ class KeyView implements PartitionStore {
   }
 
   getEntry(key: Uint8Array): Entry | undefined {
+    if (key.length === 0) return undefined
     const stored = this.database === 0 ? key : storedKey(this.database, key)
     this.#checkBucket(stored, 0, stored.length)
     const entry = this.store.getEntry(stored)
@@ -166,6 +168,9 @@ class KeyView implements PartitionStore {
 
 /** The store of a view, or the store itself. */
 export const storeBelow = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)
+
+/** Each view answers that the empty key has no record. A store would throw. */
+export const viewed = (store: CommandStore): CommandStore => (store instanceof KeyView ? store : new KeyView(store))
 
 /** Which database the store shows. */
 export const databaseOf = (store: CommandStore): number => (store instanceof KeyView ? store.database : 0)

@@ -6,7 +6,8 @@ function flagsOf(session: Session): string {
       (session.transaction === undefined ? '' : 'x') +
       (session.waiter === undefined ? '' : 'b') +
       (session.closeAfterReply ? 'c' : '') +
-      (session.noEvict ? 'e' : '') || 'N'
+      (session.noEvict ? 'e' : '') +
+      (session.noTouch ? 'T' : '') || 'N'
   )
 }
 

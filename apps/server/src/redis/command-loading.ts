@@ -18,6 +18,7 @@ export function loadCommand(
   const indexes = keyIndexes(command, args)
   return loadEach(indexes.length, (i) => {
     const index = indexes[i]!
+    if (args.length(index) === 0) return undefined
     const isIndexed = database === 0 && loader.isIndexed(args.bytes, args.start(index), args.end(index))
     if (!isIndexed && overwrites(command, args, index)) return undefined
     if (database === 0) return loader.load(args.bytes, args.start(index), args.end(index))

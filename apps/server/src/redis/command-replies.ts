@@ -49,7 +49,7 @@ export function helpReply(out: ReplyWriter, name: string, lines: readonly string
     `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...lines,
     'HELP',
-    '    Prints this help.',
+    '    Print this help.',
   ]
   out.array(all.length)
   for (const line of all) out.simple(line)

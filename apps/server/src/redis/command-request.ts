@@ -6,7 +6,8 @@ import { storedKey } from '../keyspace/keys.js'
 import type { Access } from '../routing/buckets/quorum-run.js'
 import type { Request } from '../routing/request.js'
 import { type Command, firstScriptKey, keyIndexes, scriptKeyCount } from './command.js'
-import type { QueuedCommand, Session } from './session.js'
+import { mayHaveOldLeaders } from './old-leaders.js'
+import type { QueuedCommand, RespNode, Session } from './session.js'
 
 /** A command with keys, as the router sees it. One object serves many commands, one after another. */
 export class CommandRequest implements Request {
@@ -14,6 +15,7 @@ export class CommandRequest implements Request {
   args!: CommandArguments
   database = 0
   keyCount = 0
+  #node!: RespNode
   #firstKey = 0
   #keyStep = 1
   /** In place of these two. */
@@ -22,8 +24,9 @@ export class CommandRequest implements Request {
   #isCalled = false
 
   /** From now on it is this command, which has the right number of arguments. */
-  of({ transaction, database, executing }: Session, command: Command, args: CommandArguments): this {
+  of({ node, transaction, database, executing }: Session, command: Command, args: CommandArguments): this {
     const { firstKey, lastKey, keyStep } = command
+    this.#node = node
     this.command = command
     this.args = args
     this.database = transaction === undefined ? database : transaction.database
@@ -69,6 +72,12 @@ export class CommandRequest implements Request {
     return mayUseOtherKeys(this)
   }
 
+  get takesEmptyKey(): boolean {
+    const { command } = this
+    if (command.runOnKeys === undefined || command.records !== undefined || mayHaveOldLeaders(this.#node)) return false
+    return command.script !== undefined || readsOrDeletes(command)
+  }
+
   get writes(): boolean {
     const { isWrite, records } = this.command
     return isWrite && (records === undefined || records.writes(this.args))
@@ -102,6 +111,9 @@ export class CommandRequest implements Request {
   }
 }
 
+/** Of the commands that write, only DEL and UNLINK sum up their parts. */
+export const readsOrDeletes = ({ isWrite, merge }: Command): boolean => !isWrite || merge === 'sum'
+
 export const mayUseOtherKeys = ({ command, args }: QueuedCommand): boolean =>
   command.script !== undefined || command.usesOtherKeys?.(args) === true
 
@@ -128,6 +140,8 @@ export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable
     const { command, args, database } = queued
     mayReadAny ||= mayUseOtherKeys(queued)
     for (const index of keyIndexes(command, args)) {
+      // It has no record, and a lock on it would cover its whole partition.
+      if (args.length(index) === 0) continue
       const key = storedKey(database, args.view(index)).toString('latin1')
       isRead.set(key, isRead.get(key) === true || !overwrites(command, args, index))
     }

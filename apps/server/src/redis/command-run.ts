@@ -2,7 +2,7 @@ import { notLent, type PartitionStore } from '@caskade/cluster'
 import type { RecordLoader } from '@caskade/engine'
 import { pageNotLoaded } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { inDatabase } from '../keyspace/key-view.js'
+import { inDatabase, viewed } from '../keyspace/key-view.js'
 import { blockingMs, isNothing } from './blocking/waiter.js'
 import { HandedOver } from './collections/leader-work.js'
 import {
@@ -16,7 +16,7 @@ import {
 } from './command.js'
 import { loadCommand, loadNext } from './command-loading.js'
 import { wrongArity } from './command-replies.js'
-import { CommandRequest } from './command-request.js'
+import { CommandRequest, readsOrDeletes } from './command-request.js'
 import { namedDatabase } from './databases/database-argument.js'
 import { errorReply, storeFailure } from './error-replies.js'
 import { execAbort, isOwnFailure } from './own-limits.js'
@@ -257,8 +257,15 @@ export function runInDatabase(
 ): void {
   if (node.waiters.countAlone !== 0 && command.isWrite) node.waiters.noteWrite(command, args, database)
   if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
-  if (database === 0 && !node.notifications.isOn) command.runOnKeys!(context, args, out)
+  if (database === 0 && !node.notifications.isOn && !mayReadEmptyKey(command, args))
+    command.runOnKeys!(context, args, out)
   else runInView(node, command, context, database, args, out)
+}
+
+function mayReadEmptyKey(command: Command, args: CommandArguments): boolean {
+  if (!readsOrDeletes(command) || command.records !== undefined) return false
+  for (let i = 1; i < args.count; i++) if (args.length(i) === 0) return true
+  return false
 }
 
 /** A function of its own, so that other commands allocate nothing for its closure. */
@@ -275,7 +282,7 @@ function runInView(
   const run = (whole: CommandContext['store']) =>
     command.runOnKeys!(
       {
-        store: inDatabase(whole, database),
+        store: viewed(inDatabase(whole, database)),
         clock,
         now,
         valueBytesMax,
@@ -449,7 +456,11 @@ export function account(
 function sampleKey({ traffic, random }: RespNode, command: Command, args: CommandArguments): void {
   const indexes = keyIndexes(command, args)
   const index = indexes[Math.floor(random() * indexes.length)]
-  traffic.sample(index === undefined ? undefined : args.bytes.subarray(args.start(index), args.end(index)))
+  traffic.sample(
+    index === undefined || args.length(index) === 0
+      ? undefined
+      : args.bytes.subarray(args.start(index), args.end(index)),
+  )
 }
 
 function logSlow(

@@ -70,15 +70,15 @@ function hello(session: Session, args: CommandArguments, out: ReplyWriter): Prom
 }
 
 function greeting(session: Session, version: number, name: string | undefined, out: ReplyWriter): void {
-  session.name = name ?? session.name
   if (!session.authenticated) {
     out.error(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the ' +
-        'HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version ' +
+        'HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version ' +
         'at the same time',
     )
     return
   }
+  session.name = name ?? session.name
   session.protocol = out.protocol = version === 3 ? 3 : 2
   out.map(7)
   out.bulkText('server')
@@ -116,7 +116,7 @@ function clientSetinfo(session: Session, args: CommandArguments, out: ReplyWrite
   if (!args.is(2, 'lib-name') && !args.is(2, 'lib-ver')) {
     out.error(`ERR Unrecognized option '${args.shown(2)}'`)
   } else if (!printable(value)) {
-    out.error(`ERR ${args.text(2).toLowerCase()} cannot contain spaces, newlines or special characters.`)
+    out.error(`ERR ${args.text(2)} cannot contain spaces, newlines or special characters.`)
   } else {
     if (args.is(2, 'lib-name')) session.libraryName = value
     else session.libraryVersion = value
@@ -331,6 +331,7 @@ const clientSubcommands: readonly CommandSpec[] = [
   },
   {
     name: 'setname',
+    tips: 'request_policy:all_nodes response_policy:all_succeeded',
     arity: 3,
     flags: ofClient,
     since: '2.6.9',
@@ -340,12 +341,12 @@ const clientSubcommands: readonly CommandSpec[] = [
   },
   {
     name: 'setinfo',
+    tips: 'request_policy:all_nodes response_policy:all_succeeded',
     arity: 4,
     flags: ofClient,
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Set the name or version of the client library',
-    differs: 'accepted, as in Redis 7.2',
     run: clientSetinfo,
   },
   {
@@ -367,7 +368,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of connections.',
     summary: 'List the connections',
     differs:
-      'has the fields of Redis 7.2, as has `CLIENT INFO`. `qbuf`, `multi-mem`, `omem` and `tot-mem` are the ' +
+      'as in `CLIENT INFO`, `qbuf`, `multi-mem`, `omem` and `tot-mem` are the ' +
       'memory used for the connection; `argv-mem`, `rbs`, `rbp` and `obl` are 0, because there is no such ' +
       'memory per connection. In a cluster it lists the clients of all nodes, those of others with ids from 10,000,000,000 ' +
       'that `CLIENT KILL` does not know; not with `ID`, inside `MULTI`, or for a cluster client',
@@ -421,8 +422,9 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Accepted without effect: access times are not stored',
-    differs: 'accepted, as in Redis 7.2',
-    run: clientSwitch(() => {}),
+    run: clientSwitch((session, on) => {
+      session.noTouch = on
+    }),
   },
   {
     name: 'help',

@@ -3,7 +3,7 @@ import { databaseSizes, mayHaveDatabases } from '../keyspace/database-sizes.js'
 import type { RespNode, Session } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
-export const redisVersion = '7.0.15'
+export const redisVersion = '7.2.11'
 
 const fewKeys = 1000
 /** Few keys may have had many writes, as those of a queue. After so many records, INFO takes the estimate. */

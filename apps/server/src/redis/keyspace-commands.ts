@@ -48,6 +48,8 @@ const scannedMax = 10_000
 const randomChoices = 64
 /** Estimated bytes of a record besides its key and value. */
 const recordOverheadBytes = 48
+/** MEMORY USAGE reads so many leaves of a tree, unless SAMPLES asks for more. */
+const sampledLeaves = 64
 
 function del(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const { store } = context
@@ -392,6 +394,7 @@ const object =
   }
 
 function memoryUsage(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  let leaves = sampledLeaves
   for (let i = 3; i < args.count; i += 2) {
     if (!args.is(i, 'samples') || i + 1 >= args.count) {
       out.error(syntaxError)
@@ -403,10 +406,14 @@ function memoryUsage(context: CommandContext, args: CommandArguments, out: Reply
       out.error(syntaxError)
       return
     }
+    leaves = Math.max(sampledLeaves, samples || Number.POSITIVE_INFINITY)
   }
   const record = context.store.borrow(args.bytes, args.start(2), args.end(2))
-  if (record === undefined) out.none()
-  else out.integer(args.length(2) + record.valueEnd - record.valueStart + recordOverheadBytes)
+  if (record === undefined) return void out.none()
+  const bytes = args.length(2) + record.valueEnd - record.valueStart + recordOverheadBytes
+  const type = collectionTypeOf(record.tag)
+  if (type === undefined) out.integer(bytes)
+  else new Call(context, args, out).run((call) => out.integer(bytes + call.open(2, type).estimatePageBytes(leaves)))
 }
 
 const objectHelp = [
@@ -528,7 +535,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     name: 'scan',
     arity: -2,
     flags: 'readonly',
-    tips: 'nondeterministic_output request_policy:special',
+    tips: 'nondeterministic_output request_policy:special response_policy:special',
     since: '2.8.0',
     complexity: 'O(COUNT) per call, O(N) for the whole iteration, where N is the number of keys.',
     summary: 'Iterate over the keys',
@@ -557,7 +564,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     name: 'randomkey',
     arity: 1,
     flags: 'readonly',
-    tips: `${allShards} nondeterministic_output`,
+    tips: `${allShards} response_policy:special nondeterministic_output`,
     since: '1.0.0',
     complexity: 'O(log N) where N is the number of keys.',
     summary: 'Get a random key',
@@ -671,7 +678,9 @@ export const keyspaceCommands: readonly CommandSpec[] = [
         since: '4.0.0',
         complexity: 'O(1)',
         summary: 'Estimate the bytes that a key and its value take',
-        differs: 'length of key and value, and 48 bytes',
+        differs:
+          'length of key and value, and 48 bytes for each record, before compression. A collection is estimated from 64 pages of each tree, or from `SAMPLES` pages if that is more; 0 reads all',
+        usesPages: true,
         runOnKeys: memoryUsage,
       },
       {

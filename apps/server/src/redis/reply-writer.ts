@@ -1,7 +1,7 @@
 // The global is a getter, and a fifth of the copy of a small value.
 import { Buffer } from 'node:buffer'
 import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
-import { numberText } from '../lua/c-numbers.js'
+import { doubleText } from './double-text.js'
 
 /** Initial size. After a large reply the buffer becomes this small again. */
 const bufferBytes = 128 * 1024
@@ -41,8 +41,6 @@ function writeDigits(bytes: Uint8Array, start: number, end: number, value: numbe
     rest = next
   }
 }
-
-export const doubleText = (value: number): string => numberText(value, 17)
 
 /** The reply would be larger than the limit. */
 export class ReplyTooLargeError extends Error {

@@ -332,7 +332,7 @@ const commandSubcommands: readonly CommandSpec[] = [
     name: 'getkeys',
     // They are the arguments of any command, also of AUTH.
     isSecret: (index) => index >= 3,
-    arity: -4,
+    arity: -3,
     flags: readable,
     since: '2.8.13',
     complexity: 'O(N) where N is the number of arguments.',
@@ -384,6 +384,7 @@ const configSubcommands: readonly CommandSpec[] = [
   },
   {
     name: 'resetstat',
+    tips: `${allNodes} response_policy:all_succeeded`,
     arity: 2,
     flags: adminNoScript,
     since: '2.0.0',
@@ -487,7 +488,7 @@ const latencySubcommands: readonly CommandSpec[] = [
     name: 'reset',
     arity: -2,
     flags: adminNoScript,
-    tips: `${allNodes} response_policy:all_succeeded`,
+    tips: `${allNodes} response_policy:agg_sum`,
     since: '2.8.13',
     complexity: 'O(1)',
     summary: 'Delete the slow events',
@@ -573,6 +574,26 @@ export const serverCommands: readonly CommandSpec[] = [
     complexity: 'Depends on subcommand.',
     summary: 'Show slow events',
     subcommands: latencySubcommands,
+  },
+  {
+    name: 'module',
+    arity: -2,
+    since: '4.0.0',
+    complexity: 'Depends on subcommand.',
+    summary: 'Accepted for clients: there are no modules',
+    subcommands: [
+      {
+        name: 'list',
+        arity: 2,
+        flags: 'admin noscript',
+        tips: anyOrder,
+        since: '4.0.0',
+        complexity: 'O(1)',
+        summary: 'List the modules: there are none',
+        run: (_session, _args, out) => out.array(0),
+      },
+      help('module', '5.0.0', ['LIST', '    List the modules: there are none.']),
+    ],
   },
   {
     name: 'function',

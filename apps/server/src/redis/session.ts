@@ -181,6 +181,7 @@ export class Session {
   /** Has written since its latest replies were sent. */
   wrote = false
   noEvict = false
+  noTouch = false
   /** Bytes that a running KEYS or similar command has collected for its reply. */
   gatheredBytes = 0
   closed = false
@@ -278,6 +279,7 @@ export class Session {
     this.name = ''
     this.replies = 'on'
     this.noEvict = false
+    this.noTouch = false
     this.user = this.node.users.default
     this.authenticated = !this.node.users.needsLogin
   }

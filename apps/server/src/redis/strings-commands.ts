@@ -615,7 +615,6 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     flags: 'write denyoom',
     keys: [1, -1, 2],
     keyFlags: ['OW insert'],
-    tips: 'request_policy:multi_shard response_policy:agg_min',
     since: '1.0.1',
     complexity: 'O(N) where N is the number of keys.',
     summary: 'Set the values of keys, atomically, if none of them exists',

@@ -121,6 +121,7 @@ function readAtLeader(
 ): boolean {
   // Other databases store their keys with a prefix, and notifications wait for the leader's answer.
   if (request.database !== 0 || node.notifications.isOn) return false
+  if (request.keyStart(0) === request.keyEnd(0)) return false
   // Such a read cannot wait for pages.
   if (request.command.usesPages === true && node.store.loader?.isNeeded === true) return false
   const strong = node.router.strong!

@@ -8,6 +8,7 @@ import { partitionError } from '../routing/partition-error.js'
 import type { CommandSpec, Reply } from './command.js'
 import { lockedKeys, mayUseOtherKeys } from './command-request.js'
 import { isPassed, notTogether, runCommand } from './command-run.js'
+import { mayHaveOldLeaders } from './old-leaders.js'
 import { execAbort, wholeOrNothing } from './own-limits.js'
 import { messageRefusal } from './pubsub/publish-commands.js'
 import { ReplyError } from './record-type.js'
@@ -179,6 +180,9 @@ function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): st
   for (const { command, args } of queue) {
     // It was queued while this node was alone.
     if (command.usesStore === true && !isPassed(session.node, command)) return notTogether(command)
+    // Such a leader would run the other commands without it.
+    if (command.group === 'hyperloglog' && mayHaveOldLeaders(session.node))
+      return `${command.name.toUpperCase()} works inside MULTI after "caskade upgrade finish"`
     // Messages are published after the commit, which cannot be undone then.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined
     if (refusal !== undefined) return refusal
@@ -271,7 +275,7 @@ export const transactionCommands: readonly CommandSpec[] = [
     complexity: 'Depends on commands in the transaction',
     summary: 'Run the commands queued since MULTI, atomically',
     neverQueued: true,
-    run: (session, args, out) => session.node.scripts.time.together(() => exec(session, args, out)),
+    run: (session, args, out) => session.node.scripts.inExec(() => exec(session, args, out)),
     runInCluster: execInCluster,
   },
   {

@@ -7,6 +7,7 @@ import { type Session, writeState } from './session.js'
 
 /** The leaders are asked again after 1 ms, then less and less often. */
 const pauseMsMax = 100
+const notPositive = 'ERR value is out of range, must be positive'
 
 interface Wish {
   /** WAITAOF. */
@@ -23,11 +24,12 @@ function wishOf(args: CommandArguments, out: ReplyWriter): Wish | undefined {
   const leaders = onDisk ? integerArgument(args, 1, out) : 0
   if (Number.isNaN(leaders)) return undefined
   if (leaders < 0 || leaders > 1) return void out.error('ERR value is out of range, value must between 0 and 1')
-  const others = integerArgument(args, args.count - 2, out)
+  const others = integerArgument(args, args.count - 2, out, onDisk ? notPositive : undefined)
   if (Number.isNaN(others)) return undefined
-  if (onDisk && others < 0) return void out.error('ERR value is out of range, must be positive')
+  if (onDisk && others < 0) return void out.error(notPositive)
   const timeoutMs = integerArgument(args, args.count - 1, out, 'ERR timeout is not an integer or out of range')
   if (timeoutMs < 0) out.error('ERR timeout is negative')
+  if (timeoutMs >= 2 ** 63) return void out.error('ERR timeout is out of range')
   return timeoutMs >= 0 ? { onDisk, leaders, others, timeoutMs } : undefined
 }
 
@@ -94,7 +96,6 @@ async function waitForCopies(session: Session, wish: Wish): Promise<Reply> {
 }
 
 const shared = {
-  flags: 'noscript',
   tips: 'request_policy:all_shards response_policy:agg_min',
   complexity: 'O(N) where N is the number of partitions that the connection has written to.',
   run: answerNow,
@@ -115,8 +116,9 @@ export const waitCommands: readonly CommandSpec[] = [
     ...shared,
     name: 'waitaof',
     arity: 4,
+    flags: 'noscript',
     since: '7.2.0',
     summary: 'Wait until the leader and so many other nodes have the writes of this connection on disk',
-    differs: 'as in Redis 7.2, but it causes the sync: see [below](#waiting-for-copies)',
+    differs: 'causes the sync: see [below](#waiting-for-copies)',
   },
 ]

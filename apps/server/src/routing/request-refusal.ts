@@ -12,13 +12,18 @@ export function refusalOf(request: Request, buckets: BucketTable | undefined): R
   const database = (keyCount > 1 && request.targetDatabase) || request.database
   for (let i = 0; i < keyCount; i++) {
     const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
-    if (problem !== undefined && request.isPage?.(i) !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
+    if (problem === undefined || request.isPage?.(i) === true) continue
+    if (!isEmpty(request, i) || request.takesEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
   }
   return undefined
 }
 
+const isEmpty = (keys: KeyList, index: number): boolean => keys.keyStart(index) === keys.keyEnd(index)
+
 export const bucketAt = (buckets: BucketTable, keys: KeyList, index: number): MultiMasterBucket | undefined =>
-  buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
+  isEmpty(keys, index)
+    ? undefined
+    : buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
 
 /** Only database 0 has buckets. */
 function bucketProblem(buckets: BucketTable, request: Request): string | undefined {

@@ -13,6 +13,8 @@ export interface Request extends KeyList {
   readonly writes: boolean
   /** See `Transaction.hasOtherKeys`. */
   readonly hasOtherKeys?: boolean
+  /** It may name the empty key, which never has a record. */
+  readonly takesEmptyKey?: boolean
   /** With it, the request runs at most once. */
   readonly token?: Uint8Array | undefined
   /** Whether it writes a page of a collection to this key, as only a restore does. */

@@ -43,7 +43,7 @@ export function commandPage({ all, numbered }: CommandTable, ofRedis: CommandDoc
       differing.map(([text, names]) => [names, text]),
     ),
     '### What does not work',
-    'These commands of Redis 7.0 get `-ERR unknown command …` or `-ERR unknown subcommand …`.',
+    'These commands of Redis 7.2 get `-ERR unknown command …` or `-ERR unknown subcommand …`.',
     table('| group | commands |', joined(missing.sort())),
   ].join('\n\n')
 }

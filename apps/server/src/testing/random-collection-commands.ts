@@ -55,7 +55,7 @@ const grammar: Record<string, string[]> = {
     SPOP $s 0  SRANDMEMBER $s 1000  SSCAN $s 0 COUNT 1000  SINTER $s [$s] [$s]  SUNION $s [$s]  SDIFF $s [$s] [$s]
     SINTERSTORE s3 $s [$s]  SUNIONSTORE $s $s [$s]  SDIFFSTORE s3 $s [$s]  SINTERCARD 2 $s $s [LIMIT $count]  SINTERCARD $count $s
     ZADD $z *scored  ZADD $z *scored  ZADD $z [NX] [XX] [GT] [LT] [CH] [INCR] $badScore $member  ZADD $z [GT] [CH] *scored  ZINCRBY $z $badScore $member
-    ZCARD $z  ZSCORE $z $member  ZMSCORE $z *member  ZRANK $z $member  ZREVRANK $z $member  ZCOUNT $z $bound $bound  ZREM $z *member
+    ZCARD $z  ZSCORE $z $member  ZMSCORE $z *member  ZRANK $z $member [WITHSCORE]  ZREVRANK $z $member [withscore] [$small]  ZCOUNT $z $bound $bound  ZREM $z *member
     ZRANGE $z $index $index [REV] [WITHSCORES]  ZRANGE $z $bound $bound BYSCORE [REV] [$limit] [WITHSCORES]  ZRANGE $z 0 -1 [$limit] WITHSCORES
     ZREVRANGE $z $index $index [WITHSCORES]  ZRANGEBYSCORE $z $bound $bound [WITHSCORES] [$limit]  ZREVRANGEBYSCORE $z $bound $bound [$limit]
     ZRANGESTORE z3 $z $index $index [REV]  ZRANGESTORE $z $z $bound $bound BYSCORE [$limit]  ZREMRANGEBYRANK $z $index $small  ZREMRANGEBYSCORE $z $bound $score
@@ -81,16 +81,14 @@ const grammar: Record<string, string[]> = {
 export class RandomCollectionCommands {
   readonly #random: SeededRandom
   /** The milliseconds of the newest id of a stream. */
-  #newest = 0
+  newest = 0
 
   constructor(random: SeededRandom) {
     this.#random = random
   }
 
   next(): string[] {
-    // Redis 7.0 negates the rank of LPOS, which overflows for the lowest integer.
-    const text = this.#expand('$command').replace('RANK -9223372036854775808', 'RANK -9223372036854775807')
-    const words = text.split(' ').filter(Boolean)
+    const words = this.#expand('$command').split(' ').filter(Boolean)
     const mayBeCut = words.length > 1 && !/RAND|SPOP/.test(words[0]!)
     return mayBeCut && this.#random.chance(0.02) ? words.slice(0, -1) : words
   }
@@ -105,8 +103,8 @@ export class RandomCollectionCommands {
         (word: string, many?: string, one?: string, at?: number, all?: string) => {
           if (many !== undefined) return Array.from({ length: random.pick([1, 2, 5, 40]) }, () => any(many)).join(' ')
           if (one !== undefined) return any(one)
-          if (word === 'NEXT') return `${++this.#newest}-${random.pick(['0', '*'])}`
-          if (word === 'ID') return `${Math.max(0, this.#newest - random.below(25))}${random.pick(['', '-0'])}`
+          if (word === 'NEXT') return `${++this.newest}-${random.pick(['0', '*'])}`
+          if (word === 'ID') return `${Math.max(0, this.newest - random.below(25))}${random.pick(['', '-0'])}`
           const number = random.below(150)
           return /\w/.test(all![at! - 1] ?? '') ? word : `m${number}${number % 50 === 49 ? 'x'.repeat(1200) : ''}`
         },

@@ -82,9 +82,16 @@ export class RandomWrites {
   }
 
   next(count: number): Word[][] {
-    return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#collections.next()] : this.#other()))
+    return Array.from({ length: count }, () => (this.#random.chance(0.6) ? [this.#ofCollection()] : this.#other()))
       .flat()
       .filter((words) => !hasLongIndex(words))
+  }
+
+  #ofCollection(): Word[] {
+    const words = this.#collections.next()
+    // Only Redis 7.0 lets the id go back behind a deleted entry.
+    if (words[0] === 'XSETID') words[2] = `${this.#collections.newest}`
+    return words
   }
 
   #other(): Word[][] {

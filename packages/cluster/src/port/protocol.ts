@@ -23,6 +23,8 @@ export const longFrameProtocol = 7
 export const handBackProtocol = 7
 /** From this one on, undeclared keys are fetched together, and nodes run large commands. */
 export const largeCommandProtocol = 7
+/** From this one on, all leaders know HyperLogLogs and the empty key. */
+export const redisCommandsProtocol = 7
 /** From this one on, members can be out or in maintenance. */
 export const recopyProtocol = 7
 
@@ -54,6 +56,7 @@ const mends: readonly ProtocolMend[] = [
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
   { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
+  { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
   { protocol: 7, text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.' },
   { protocol: 7, text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.' },
 ]

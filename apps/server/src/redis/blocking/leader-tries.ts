@@ -27,7 +27,7 @@ export class LeaderTries {
       if (reply === undefined) return
       waiter.fixId(at, reply)
     }
-    for (const args of this.#forms()) {
+    for (const args of this.#forms((at) => waiter.argumentsFor(at))) {
       if (waiter.session.closed) return
       const reply = await this.#run(waiter.command, args)
       if (reply !== undefined && !isNothing(reply)) return this.#answer(reply)
@@ -36,7 +36,7 @@ export class LeaderTries {
 
   async again(): Promise<void> {
     const waiter = this.#waiter
-    for (const args of this.#forms()) {
+    for (const args of this.#forms((at) => waiter.argumentsAgain(at))) {
       if (waiter.isOver) return
       const reply = await this.#run(waiter.command, args)
       const answer = reply && waiter.answerTo(reply)
@@ -50,9 +50,8 @@ export class LeaderTries {
   }
 
   /** A pop from several keys needs no transaction: it tries one key after the other. */
-  #forms(): Set<CommandArguments> {
-    const waiter = this.#waiter
-    return new Set(Array.from(waiter.keys.values(), (at) => waiter.argumentsFor(at)))
+  #forms(formFor: (at: number) => CommandArguments): Set<CommandArguments> {
+    return new Set(Array.from(this.#waiter.keys.values(), formFor))
   }
 
   /** `undefined`: it has not run, and never will. */

@@ -49,6 +49,7 @@ export class Waiter {
   result: { readonly reply: Uint8Array | undefined } | undefined
   readonly #runtime: Runtime
   readonly #deadlineMs: number
+  #marked: CommandArguments | undefined
   #isWoken = false
   #endSleep: (() => void) | undefined
 
@@ -86,6 +87,16 @@ export class Waiter {
     return argumentsOf([...start, args.view(at), ...rest])
   }
 
+  /**
+   * The same for a later try. XREADGROUP must not bring back a consumer that was deleted meanwhile. A second BLOCK tells it so,
+   * which leaders of the release before accept too.
+   */
+  argumentsAgain(at: number): CommandArguments {
+    if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
+    this.#marked ??= argumentsOf(['xreadgroup', 'block', '0', ...wordsOf(this.args, 1)])
+    return this.#marked
+  }
+
   /** For each stream whose id is `$`: the command that asks for its last entry. */
   get lastEntryQuestions(): { at: number; args: CommandArguments }[] {
     if (this.command.name !== 'xread') return []
@@ -109,12 +120,9 @@ export class Waiter {
   /** What the client gets for the reply of a later try. `undefined`: it goes on waiting. */
   answerTo(reply: Uint8Array): Uint8Array | undefined {
     if (isNothing(reply)) return undefined
-    const start = keyName(reply, 0, Math.min(reply.length, 10))
-    if (this.command.name !== 'xreadgroup')
-      // A key that has got another type is as one without elements. The target of a move is not waited for.
-      return start === '-WRONGTYPE' && this.command.waits!.keyCount === undefined ? undefined : reply
-    if (start === '-WRONGTYPE') return streamGone
-    return start.startsWith('-NOGROUP') ? groupGone : reply
+    if (this.command.name === 'xreadgroup' || this.command.waits!.keyCount !== undefined) return reply
+    // A key that has got another type is as one without elements. The target of a move is not waited for.
+    return keyName(reply, 0, Math.min(reply.length, 10)) === '-WRONGTYPE' ? undefined : reply
   }
 
   end(reply: Uint8Array | undefined): void {
@@ -142,6 +150,3 @@ export class Waiter {
     this.#isWoken = false
   }
 }
-
-export const streamGone = Buffer.from('-UNBLOCKED the stream key no longer exists\r\n')
-const groupGone = Buffer.from('-NOGROUP the consumer group this client was blocked on no longer exists\r\n')

@@ -8,7 +8,7 @@ import { ReplyWriter } from '../reply-writer.js'
 import { countError } from '../resp-counters.js'
 import type { RespNode, Session } from '../session.js'
 import { LeaderTries } from './leader-tries.js'
-import { streamGone, Waiter } from './waiter.js'
+import { Waiter } from './waiter.js'
 
 /** A waiter tries again after so long without news: its leader may be another one, or FLUSHALL may have run. */
 const lookAgainMs = 1000
@@ -135,9 +135,12 @@ export class Waiters {
     const bytes = Buffer.from(key, 'latin1')
     let reply: Uint8Array | undefined
     const tag = this.#tagOf(bytes)
-    if (tag === undefined || (tag >= 0 && collectionTypeOf(tag) === command.waits!.type))
-      reply = waiter.answerTo(this.#run(waiter, command, waiter.argumentsFor(waiter.keys.get(key)!)))
-    else if (command.name === 'xreadgroup') reply = streamGone
+    if (
+      tag === undefined ||
+      command.name === 'xreadgroup' ||
+      (tag >= 0 && collectionTypeOf(tag) === command.waits!.type)
+    )
+      reply = waiter.answerTo(this.#run(waiter, command, waiter.argumentsAgain(waiter.keys.get(key)!)))
     if (reply !== undefined) {
       waiter.end(reply)
       this.#remove(waiter)

@@ -70,8 +70,8 @@ const subcommands: readonly SessionCommandSpec[] = [
   showing('info', 'Show the state of the cluster', writeInfo),
   { ...showing('myid', 'Show the id of this node', writeMyId), tips: undefined },
   showing('nodes', 'List the nodes with their slots, as text', writeNodes),
-  showing('slots', 'List the runs of slots with their nodes', writeSlots),
-  { ...showing('shards', 'List the nodes with their slots', writeShards), since: '7.0.0' },
+  { ...showing('slots', 'List the runs of slots with their nodes', writeSlots), flags: 'loading stale' },
+  { ...showing('shards', 'List the nodes with their slots', writeShards), flags: 'loading stale', since: '7.0.0' },
   {
     name: 'keyslot',
     arity: 3,

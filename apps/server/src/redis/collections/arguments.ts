@@ -76,7 +76,7 @@ export function doubleAt(args: CommandArguments, index: number, message = 'value
 export function timeoutAt(args: CommandArguments, index: number): number {
   const ms = Math.ceil(1000 * doubleAt(args, index, 'timeout is not a float or out of range'))
   if (ms < 0) throw new RangeError('timeout is negative')
-  if (ms > 2 ** 63) throw new RangeError('timeout is out of range')
+  if (ms >= 2 ** 63) throw new RangeError('timeout is out of range')
   return ms || Number.POSITIVE_INFINITY
 }
 

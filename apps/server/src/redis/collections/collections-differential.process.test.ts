@@ -3,7 +3,7 @@ import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster as startCluster } from '../../test-cluster/index.js'
 import { RandomCollectionCommands } from '../../testing/random-collection-commands.js'
-import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
+import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { createTestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 
@@ -11,9 +11,13 @@ const anyOrder = /^(hgetall|hkeys|hvals|smembers|sinter|sunion|sdiff|[hsz]scan|[
 /** They tell times, or how an entry is stored. */
 const withTimes = /^(xpending|xinfo|exec|eval)$/i
 
-function comparable([name]: readonly string[], reply: string): string {
+function comparable([name]: readonly string[], given: string): string {
+  // Redis does not always print the fewest digits: ZSCAN of a large set has 17.
+  const reply = /^(z|exec|eval)/i.test(name!)
+    ? given.replace(/(?:\$\d+\r\n|(?<=,))(-?\d+\.\d+(?:e[+-]\d+)?)(?=\r)/g, (_, text) => `${Number(text)}`)
+    : given
   const timeless = withTimes.test(name!)
-    ? reply.replace(/(?<=(?:idle|radix-tree-\w+|\$2\r\nc\d)\r\n):\d+|:\d{13}/g, ':some')
+    ? reply.replace(/(?<=(?:idle|inactive|radix-tree-\w+|\$2\r\nc\d)\r\n):\d+|:\d{13}/g, ':some')
     : reply
   return anyOrder.test(name!) ? timeless.split('\r\n').sort().join(' ') : timeless
 }
@@ -36,7 +40,7 @@ function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): st
 }
 
 async function expectSameReplies(port: number, seed: number, count: number): Promise<void> {
-  const redis = await RedisProcess.start()
+  const redis = await startReference()
   onTestFinished(() => redis.stop())
   const clients = await Promise.all([redis.port, port].map((each) => RespClient.connect(each)))
   const random = new SeededRandom(seed)
@@ -64,40 +68,37 @@ async function expectSameReplies(port: number, seed: number, count: number): Pro
   expect(errors).toBeLessThan(count / 2)
 }
 
-test.skipIf(redisMajor() !== 7)(
-  'random commands cause the same keyspace notifications as in redis-server 7',
-  async () => {
-    const redis = await RedisProcess.start()
-    onTestFinished(() => redis.stop())
-    const ports = [redis.port, (await testNode()).node.resp.port]
-    const connect = () => Promise.all(ports.map((port) => RespClient.connect(port)))
-    const [listeners, writers] = [await connect(), await connect()]
-    for (const listener of listeners)
-      for (const command of ['CONFIG SET notify-keyspace-events EA', 'PSUBSCRIBE *'])
-        await listener.call(...command.split(' '))
-    const eventsOf = async (listener: RespClient, writer: RespClient, words: string[]) => {
-      await writer.call(...words)
-      await writer.call('PUBLISH', 'end', '')
-      const events: string[] = []
-      while (!events.at(-1)?.includes('\r\nend\r\n')) events.push(...(await listener.replies(1)))
-      return events
-    }
-    const commands = new RandomCollectionCommands(new SeededRandom(1))
-    const names = new Set<string>()
-    for (let step = 0; step < 4000; step++) {
-      const words = commands.next()
-      // Redis has no event if a BITFIELD that fails makes the value longer.
-      if (words.includes('FAIL')) continue
-      const [theirs, ours] = await Promise.all(listeners.map((listener, i) => eventsOf(listener, writers[i]!, words)))
-      expect(ours, words.slice(0, 12).join(' ')).toEqual(theirs)
-      for (const [, name] of theirs!.join('').matchAll(/__keyevent@0__:([\w-]+)/g)) names.add(name!)
-    }
-    for (const client of [...listeners, ...writers]) client.close()
-    expect(names.size).toBeGreaterThan(35)
-  },
-)
+test.skipIf(!hasReference)('random commands cause the same keyspace notifications as in redis-server 7', async () => {
+  const redis = await startReference()
+  onTestFinished(() => redis.stop())
+  const ports = [redis.port, (await testNode()).node.resp.port]
+  const connect = () => Promise.all(ports.map((port) => RespClient.connect(port)))
+  const [listeners, writers] = [await connect(), await connect()]
+  for (const listener of listeners)
+    for (const command of ['CONFIG SET notify-keyspace-events EA', 'PSUBSCRIBE *'])
+      await listener.call(...command.split(' '))
+  const eventsOf = async (listener: RespClient, writer: RespClient, words: string[]) => {
+    await writer.call(...words)
+    await writer.call('PUBLISH', 'end', '')
+    const events: string[] = []
+    while (!events.at(-1)?.includes('\r\nend\r\n')) events.push(...(await listener.replies(1)))
+    return events
+  }
+  const commands = new RandomCollectionCommands(new SeededRandom(1))
+  const names = new Set<string>()
+  for (let step = 0; step < 4000; step++) {
+    const words = commands.next()
+    // Redis has no event if a BITFIELD that fails makes the value longer.
+    if (words.includes('FAIL')) continue
+    const [theirs, ours] = await Promise.all(listeners.map((listener, i) => eventsOf(listener, writers[i]!, words)))
+    expect(ours, words.slice(0, 12).join(' ')).toEqual(theirs)
+    for (const [, name] of theirs!.join('').matchAll(/__keyevent@0__:([\w-]+)/g)) names.add(name!)
+  }
+  for (const client of [...listeners, ...writers]) client.close()
+  expect(names.size).toBeGreaterThan(35)
+})
 
-describe.skipIf(redisMajor() !== 7).each([1024, 64])(
+describe.skipIf(!hasReference).each([1024, 64])(
   'random commands get the same replies as from redis-server 7, with pages of %i bytes',
   (pageBytes) => {
     const usePages = () => {

@@ -140,7 +140,12 @@ function groups(call: Call): void {
 function consumers(call: Call): void {
   const now = call.context.clock()
   const all = groupOf(call, shownStream(call)).consumers()
-  writeList(call.out, all, ({ name, pending, seenMs }) => ({ name, pending, idle: Math.max(0, now - seenMs) }))
+  writeList(call.out, all, ({ name, pending, seenMs, activeMs }) => ({
+    name,
+    pending,
+    idle: Math.max(0, now - seenMs),
+    inactive: activeMs < 0 ? -1 : Math.max(0, now - activeMs),
+  }))
 }
 
 function writePending(out: ReplyWriter, entries: readonly PendingEntry[], hasConsumer: boolean): void {
@@ -160,9 +165,10 @@ const allFactsOf = (out: ReplyWriter, limit: number) => (group: StreamGroup) => 
   'pel-count': group.pendingCount,
   pending: () => writePending(out, group.pendingRange(0n, streamIdMax, limit), true),
   consumers: () =>
-    writeList(out, group.consumers(), ({ name, seenMs, pending }) => ({
+    writeList(out, group.consumers(), ({ name, seenMs, activeMs, pending }) => ({
       name,
       'seen-time': seenMs,
+      'active-time': activeMs,
       'pel-count': pending,
       pending: () => writePending(out, group.pendingRange(0n, streamIdMax, limit, name), false),
     })),
@@ -288,6 +294,8 @@ export const groupCommands: readonly CommandSpec[] = [
         arity: 4,
         tips: anyResult,
         summary: 'Describe the consumers of a group',
+        differs:
+          'a read or claim that finds nothing is a write, so it resets `idle` only once in 100 ms. With `BLOCK` it does so once in 5 s, also while it waits',
         call: consumers,
       },
     ],

@@ -8,6 +8,7 @@ import {
   integerFrom,
   popOfKeysAt,
   ranksOf,
+  signedCountAt,
   syntaxError,
   timeoutAt,
 } from './arguments.js'
@@ -217,7 +218,7 @@ function lpos(call: Call): void {
   for (let i = 3; i < args.count; i += 2) {
     if (i + 1 === args.count) throw syntaxError()
     const option = choiceAt(args, i, 'rank', 'count', 'maxlen')
-    if (option === 'rank') match = integerAt(args, i + 1)
+    if (option === 'rank') match = signedCountAt(args, i + 1)
     else if (option === 'count') count = integerFrom(0, args, i + 1, "COUNT can't be negative")
     else lookedMax = integerFrom(0, args, i + 1, "MAXLEN can't be negative")
     if (match === 0) throw new RangeError(rankIsZero)
@@ -246,12 +247,12 @@ const timeoutIsLast = { type: 'list', timeoutMs: (args: CommandArguments) => tim
 const waitsToPop = {
   ...pops,
   arity: -3,
-  flags: 'write noscript blocking',
+  flags: 'write blocking',
   keys: [1, -2, 1],
   since: '2.0.0',
   waits: timeoutIsLast,
 } as const
-const waitsToMove = { ...moves, flags: 'write denyoom noscript blocking', waits: { ...timeoutIsLast, keyCount: 1 } }
+const waitsToMove = { ...moves, flags: 'write denyoom blocking', waits: { ...timeoutIsLast, keyCount: 1 } }
 const popsMany = { ...pops, keys: noFixedKeys, since: '7.0.0' }
 
 export const listCommands: readonly CollectionSpec[] = [

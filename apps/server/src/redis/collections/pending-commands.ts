@@ -3,7 +3,7 @@ import { ReplyError } from '../record-type.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
-import { boundAt, idAt, readId, saveStream, writeEntry, writeId } from './stream-parts.js'
+import { boundAt, idAt, isDueToBeSeen, readId, saveStream, writeEntry, writeId } from './stream-parts.js'
 
 /* The entries of a stream that a group has delivered, and that are not acknowledged yet. */
 
@@ -108,7 +108,7 @@ class Claim {
       if (group.acknowledge(id)) this.deleted.push(id)
     } else if (idleMs <= 0 || this.now - deliveredMs >= idleMs) {
       const consumer = this.#call.args.view(3)
-      if (this.claimed.push(entry) === 1) this.#isNewConsumer = group.see(consumer, this.now)
+      if (this.claimed.push(entry) === 1) this.#isNewConsumer = group.see(consumer, this.now, true)
       group.deliver({
         id,
         consumer,
@@ -120,8 +120,10 @@ class Claim {
 
   /** Saves the group, and writes the entries that were claimed. */
   end(group: StreamGroup, hasChanged = false): void {
-    const { out } = this.#call
-    if (hasChanged || this.claimed.length + this.deleted.length > 0) {
+    const { args, out } = this.#call
+    const isOnlySeen = this.claimed.length === 0 && isDueToBeSeen(group.consumer(args.view(3)), this.now)
+    if (isOnlySeen) this.#isNewConsumer = group.see(args.view(3), this.now)
+    if (hasChanged || isOnlySeen || this.claimed.length + this.deleted.length > 0) {
       group.store()
       saveStream(this.#call, group.stream, ...(this.#isNewConsumer ? ['xgroup-createconsumer'] : []))
     }

@@ -1,7 +1,8 @@
 import { type Collection, SortedMembers, scoreOf } from '@caskade/engine'
 import { ScoredList, scoreAt, scoreBytes } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { doubleText } from '../reply-writer.js'
+import { wrongArity } from '../command-replies.js'
+import { doubleText } from '../double-text.js'
 import { countAt, doubleAt, indexesFrom, popOfKeysAt, syntaxError, timeoutAt } from './arguments.js'
 import type { Call } from './call.js'
 import { randomMembers, scanMembers } from './samples.js'
@@ -77,11 +78,17 @@ function zmscore(call: Call): void {
 }
 
 const ranking = (isBack: boolean) => (call: Call) => {
-  const [members, member] = [read(call), call.args.view(2)]
+  const { args, out } = call
+  if (args.count > 4) return out.error(wrongArity(args.text(0).toLowerCase()))
+  const hasScore = args.count === 4
+  if (hasScore && !args.is(3, 'withscore')) throw syntaxError()
+  const [members, member] = [read(call), args.view(2)]
   const score = members.score(member)
-  if (score === undefined) return call.out.none()
+  if (score === undefined) return hasScore ? out.noneArray() : out.none()
   const rank = members.rankOf(score, member)
-  call.out.integer(isBack ? members.size - 1 - rank : rank)
+  if (hasScore) out.array(2)
+  out.integer(isBack ? members.size - 1 - rank : rank)
+  if (hasScore) out.double(score)
 }
 
 function zrem(call: Call): void {
@@ -186,7 +193,7 @@ const pops = { arity: -2, flags: 'write fast', keyFlags: ['RW access delete'], s
 const waitsToPop = {
   ...pops,
   arity: -3,
-  flags: 'write noscript blocking fast',
+  flags: 'write blocking fast',
   keys: [1, -2, 1],
   waits: { type: 'zset', timeoutMs: (args: CommandArguments) => timeoutAt(args, args.count - 1) },
 } as const
@@ -226,8 +233,8 @@ export const sortedSetCommands: readonly CollectionSpec[] = [
     call: (call) => writeScore(call, scoreIn(read(call), call.args, 2)),
   },
   { ...gets, name: 'zmscore', arity: -3, since: '6.2.0', summary: 'Get the scores of members', call: zmscore },
-  { ...gets, name: 'zrank', summary: 'Count the members before one', call: ranking(false) },
-  { ...gets, name: 'zrevrank', summary: 'Count the members after one', call: ranking(true) },
+  { ...gets, name: 'zrank', arity: -3, summary: 'Count the members before one', call: ranking(false) },
+  { ...gets, name: 'zrevrank', arity: -3, summary: 'Count the members after one', call: ranking(true) },
   { ...gets, name: 'zcount', arity: 4, summary: 'Count the members between two scores', call: counting('score') },
   {
     ...gets,

@@ -156,6 +156,7 @@ function xsetid(call: Call): void {
   }
   const stream = new Stream(call.open(1, 'stream'))
   if (!stream.collection.exists) throw new RangeError('no such key')
+  if (id < stream.deletedId) throw tooSmall('ID', 'current max_deleted_entry_id')
   if (id < stream.idAtEnd(true)) throw tooSmall('ID', 'the target stream top item')
   if (added !== undefined && added < stream.size) throw tooSmall('entries_added', 'the target stream length')
   stream.lastId = id

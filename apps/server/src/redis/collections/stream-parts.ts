@@ -1,4 +1,5 @@
 import {
+  type Consumer,
   decodeStreamId,
   type Stream,
   type StreamEntry,
@@ -88,4 +89,12 @@ export function writeEntries(out: ReplyWriter, { collection }: Stream, { rank, c
 export function saveStream(call: Call, stream: Stream, event?: string, secondEvent?: string): void {
   stream.store()
   call.save(stream.collection, event, secondEvent)
+}
+
+/**
+ * Whether a consumer that finds nothing is written as seen: once in each period. Each write wakes all that wait for the stream.
+ * They share their periods, so they write together, and do not keep each other awake.
+ */
+export function isDueToBeSeen(consumer: Consumer | undefined, nowMs: number, waits = false): boolean {
+  return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (waits ? 5000 : 100))
 }

@@ -4,13 +4,15 @@ import { ReplyError } from '../record-type.js'
 import { indexesFrom, integerAt, syntaxError } from './arguments.js'
 import type { Call } from './call.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
-import { idAt, saveStream, writeEntries, writeEntry, writeId } from './stream-parts.js'
+import { idAt, isDueToBeSeen, saveStream, writeEntries, writeEntry, writeId } from './stream-parts.js'
 
 /* XREAD and XREADGROUP */
 
 interface ReadOptions {
   limit: number
   timeoutMs?: number
+  /** BLOCK comes twice: see `Waiter.argumentsAgain`. */
+  isRetry?: boolean
   /** The argument with its name. That of the consumer follows. */
   groupAt?: number
   acknowledges: boolean
@@ -28,13 +30,17 @@ function readOptions(args: CommandArguments): ReadOptions {
   for (let i = 1; i < args.count && options.keys.length === 0; i++) {
     const left = args.count - i - 1
     if (left > 0 && args.is(i, 'block')) {
-      options.timeoutMs = integerAt(args, ++i, 'timeout is not an integer or out of range') || Number.POSITIVE_INFINITY
-      if (options.timeoutMs < 0) throw new RangeError('timeout is negative')
+      const ms = integerAt(args, ++i, 'timeout is not an integer or out of range')
+      if (ms < 0 || ms >= 2 ** 63) throw new RangeError(`timeout is ${ms < 0 ? 'negative' : 'out of range'}`)
+      options.isRetry = options.timeoutMs !== undefined
+      options.timeoutMs = ms || Number.POSITIVE_INFINITY
     } else if (left > 0 && args.is(i, 'count'))
       options.limit = Math.max(0, integerAt(args, ++i)) || Number.POSITIVE_INFINITY
     else if (left > 0 && args.is(i, 'streams')) {
       if (left % 2 === 1)
-        throw new RangeError("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
+        throw new RangeError(
+          `Unbalanced '${args.text(0).toLowerCase()}' list of streams: for each stream key an ID or '${isGroup ? '>' : '$'}' must be specified.`,
+        )
       options.keys = indexesFrom(i + 1, left / 2)
     } else if (left > 1 && args.is(i, 'group')) {
       onlyOfGroups('GROUP')
@@ -108,7 +114,7 @@ function xread(call: Call): void {
 
 function xreadgroup(call: Call): void {
   const { args, context } = call
-  const { keys, limit, groupAt, acknowledges } = readOptions(args)
+  const { keys, limit, groupAt, acknowledges, timeoutMs, isRetry } = readOptions(args)
   const consumer = args.view(groupAt! + 1)
   const deliveredMs = context.clock()
   // An error for a later key takes back what was done with the earlier ones.
@@ -127,10 +133,14 @@ function xreadgroup(call: Call): void {
     const seenId = args.is(at, '>') ? undefined : idAt(args, at)
     const fresh = seenId === undefined ? after(stream, group.lastId, limit) : []
     if (seenId === undefined && fresh.length === 0) {
+      const known = group.consumer(consumer)
+      const wasDeleted = isRetry === true && known === undefined
+      if (!wasDeleted && isDueToBeSeen(known, deliveredMs, timeoutMs !== undefined))
+        saveStream(call, stream, group.see(consumer, deliveredMs) ? 'xgroup-createconsumer' : undefined)
       call.closeLast()
       return []
     }
-    const isNew = group.see(consumer, deliveredMs)
+    const isNew = group.see(consumer, deliveredMs, fresh.length > 0 && !acknowledges)
     for (const { id } of fresh) {
       group.advance(id)
       if (!acknowledges) group.deliver({ id, consumer, deliveredMs, deliveries: 1 })

@@ -64,9 +64,7 @@ const shared = {
   flags: 'pubsub loading stale fast',
   publishes: true,
   uses: (args: CommandArguments) => channelsIn(args, 'channel', 1),
-  differs:
-    'a client gets its own message after the reply, not before it. [In a cluster](publish-subscribe.md), it ' +
-    'counts the receivers at all nodes',
+  differs: '[in a cluster](publish-subscribe.md), it counts the receivers at all nodes',
   run: publish,
 }
 

@@ -3,7 +3,8 @@ import { encodeCommand, type RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { RandomCommands, type Words } from '../../testing/random-commands.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
+import type { RedisProcess } from '../../testing/redis-process.js'
+import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 import { CommandTable } from '../command-table.js'
@@ -32,11 +33,11 @@ function randomCommand(random: SeededRandom): Words {
   ])
 }
 
-describe.skipIf(redisMajor() !== 7).each(['a node alone', 'a cluster'])('%s against redis-server 7', (kind) => {
+describe.skipIf(!hasReference).each(['a node alone', 'a cluster'])('%s against redis-server 7', (kind) => {
   let redis: RedisProcess
   let cluster: TestCluster | undefined
   beforeAll(async () => {
-    redis = await RedisProcess.start()
+    redis = await startReference()
     if (kind === 'a cluster') cluster = await createTestCluster()
   })
   afterAll(async () => {
@@ -61,10 +62,13 @@ describe.skipIf(redisMajor() !== 7).each(['a node alone', 'a cluster'])('%s agai
     for (let step = 0; step < 1000; step++) {
       const words = randomCommand(random)
       const sender = random.pick(pairs)
-      // Redis has channels and patterns in hash tables, and sends a client its own message before the reply.
+      // Redis has channels and patterns in hash tables.
       const hasNoOrder = /unsubscribe$|channels/i.test(words.join(' '))
       const normal = (received: string[]) =>
-        (hasNoOrder ? received.join('').split('\r\n') : received.map((reply) => reply.replace(/id\r\n:\d+/, ''))).sort()
+        (hasNoOrder
+          ? received.join('').split('\r\n')
+          : received.map((reply) => reply.replace(/id\r\n:\d+|\$\d\r\n7\.2\.\d+/g, ''))
+        ).sort()
       for (const pair of new Set([sender, ...(/publish/i.test(String(words[0])) ? pairs : [])])) {
         const commands = pair === sender ? [words] : []
         const [theirs, ours] = await Promise.all([exchange(pair.theirs, commands), exchange(pair.ours, commands)])

@@ -1,6 +1,7 @@
 import { SliceCopier } from '@caskade/engine'
-import { numberText, readDigits, toInt64 } from '../../lua/c-numbers.js'
+import { readDigits, toInt64 } from '../../lua/c-numbers.js'
 import { type Lua, luaType, type ValueSource } from '../../lua/lua.js'
+import { doubleText } from '../double-text.js'
 import { ReplyTooLargeError, type ReplyWriter } from '../reply-writer.js'
 
 /* Conversions between replies and values of Lua: docs/server/scripts.md */
@@ -176,7 +177,7 @@ export class ResultWriter {
     const out = this.#out
     if (lua.pushField('err', luaType.string)) out.error(withoutLineEnds(`-${lineOf(lua)}`).slice(1))
     else if (lua.pushField('ok', luaType.string)) out.simple(lineOf(lua).replace(/[\r\n]/g, ' '))
-    else if (lua.pushField('double', luaType.number)) this.#ofResp3(',', numberText(lua.number(-1), 17))
+    else if (lua.pushField('double', luaType.number)) this.#ofResp3(',', doubleText(lua.number(-1)))
     else if (lua.pushField('big_number', luaType.string)) this.#ofResp3('(', lineOf(lua).replace(/[\r\n]/g, ' '))
     else if (this.#verbatim()) return true
     else if (lua.pushField('map', luaType.table)) {

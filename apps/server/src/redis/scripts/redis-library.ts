@@ -1,7 +1,8 @@
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { numberText, writeInteger } from '../../lua/c-numbers.js'
+import { writeInteger } from '../../lua/c-numbers.js'
 import { type Library, type Lua, luaType, workPerCheck } from '../../lua/lua.js'
 import { findCommand } from '../command-run.js'
+import { doubleText } from '../double-text.js'
 import { redisVersion } from '../info-report.js'
 import { lineOf, pushNamed, ReplyReader, withoutLineEnds } from './lua-replies.js'
 import { sha1Of } from './script-cache.js'
@@ -31,14 +32,15 @@ function readArguments(lua: Lua, args: CommandArguments, rooms: number): string 
   args.count = 0
   for (let index = 1; index <= top; index++) {
     if (lua.type(index) === luaType.number) {
-      const value = lua.number(index)
+      // The sum makes 0 of -0.
+      const value = lua.number(index) + 0
       if (index <= integerRooms && Number.isSafeInteger(value)) {
         const end = rooms + index * integerBytes
         args.add(writeInteger(value, lua.memory, end), end)
         continue
       }
       // Lua would keep only 14 digits.
-      lua.replace(index, numberText(value, 17))
+      lua.replace(index, doubleText(value))
     }
     const start = lua.stringStart(index)
     if (start === 0) return 'Lua redis lib command arguments must be strings or integers'
@@ -124,7 +126,7 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
     replicate_commands: () => lua.push(true),
     ...{ REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 },
     set_repl() {
-      if (lua.top !== 1) raise(lua, 'redis.set_repl() requires two arguments.')
+      if (lua.top !== 1) raise(lua, 'redis.set_repl() requires one argument.')
       if ((lua.number(1) & ~3) === 0) return 0
       return raise(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.')
     },

@@ -2,14 +2,14 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { RespClient } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { RandomScripts } from '../../testing/random-scripts.js'
-import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
+import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { createTestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 
 const scriptCount = Number(process.env.CASKADE_TEST_COMMANDS ?? 2500)
 
 async function expectSameReplies(port: number, scripts: Pick<RandomScripts, 'next'>, count: number): Promise<void> {
-  const redis = await RedisProcess.start()
+  const redis = await startReference()
   onTestFinished(() => redis.stop())
   const clients = [await RespClient.connect(redis.port), await RespClient.connect(port)]
   const differences: string[] = []
@@ -27,7 +27,7 @@ async function expectSameReplies(port: number, scripts: Pick<RandomScripts, 'nex
   expect(errors).toBeLessThan(count / 2)
 }
 
-describe.skipIf(redisMajor() !== 7)('random scripts get the same replies as from redis-server 7', () => {
+describe.skipIf(!hasReference)('random scripts get the same replies as from redis-server 7', () => {
   test('at a node alone', async () => {
     await expectSameReplies((await testNode()).node.resp.port, new RandomScripts(new SeededRandom(1)), scriptCount)
   })
@@ -71,7 +71,7 @@ const edges = [
    return redis.sha1hex(table.concat(cmsgpack.unpack(packed)))`,
 ]
 
-test.skipIf(redisMajor() !== 7)(
+test.skipIf(!hasReference)(
   'holes in lists, the order of pairs, cut input and large numbers are as in Redis',
   async () => {
     const { node } = await testNode({ scriptTimeoutMs: 100_000 })

@@ -155,6 +155,18 @@ test('no key expires while a script runs', async () => {
   expect(await pipeline(client, ['EVAL', source, '0'], ['GET', 'a'])).toEqual([':5\r\n', none])
 })
 
+test('no key expires during an EXEC, also not after its script', async () => {
+  let now = Date.now()
+  const client = await alone({ clock: () => (now += 10) })
+  const queue = [
+    ['SET', 'a', '1', 'PX', '5'],
+    ['EVAL', 'return 1', '0'],
+    ['PTTL', 'a'],
+  ]
+  const replies = await pipeline(client, ['MULTI'], ...queue, ['EXEC'], ['GET', 'a'])
+  expect(replies.slice(-2)).toEqual(['*3\r\n+OK\r\n:1\r\n:5\r\n', none])
+})
+
 test('DBSIZE forgets what it has counted in a script that was taken back', async () => {
   const client = await alone({ scriptTimeoutMs: 20 })
   await client.call('SET', 'a', '1')

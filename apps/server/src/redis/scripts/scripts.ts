@@ -98,7 +98,8 @@ export class Scripts {
     const { context, args, mayWrite } = request
     const now = context.clock()
     this.sample?.begin(script, args, request.keyCount, now)
-    this.#storeClock.stoppedAt = now
+    const { stoppedAt } = this.#storeClock
+    this.#storeClock.stoppedAt = stoppedAt ?? now
     try {
       this.#use((interpreter) => {
         // Compiling does not count for the attempt, which may be short.
@@ -117,6 +118,16 @@ export class Scripts {
       // DBSIZE may have counted writes that were taken back.
       this.#node().counted.clear()
       throw error
+    } finally {
+      this.#storeClock.stoppedAt = stoppedAt
+    }
+  }
+
+  /** At a node alone. The scripts of an EXEC share their time limit, and no key expires between its commands. */
+  inExec(run: () => void): void {
+    this.#storeClock.stoppedAt = this.#node().clock()
+    try {
+      this.time.together(run)
     } finally {
       this.#storeClock.stoppedAt = undefined
     }

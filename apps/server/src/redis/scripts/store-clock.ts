@@ -1,4 +1,4 @@
-/** The clock by which the records of a store expire. It stands still during a script, so that no key expires between two commands. */
+/** The clock by which the records of a store expire. It stands still during a script or an EXEC, so that no key expires between two commands. */
 export class StoreClock {
   stoppedAt: number | undefined
   readonly now: () => number

@@ -1,4 +1,4 @@
-/** Commands and categories of Redis and Valkey that Caskade does not have. `sentinel` stands for its other subcommands. */
+/** Commands and categories of Redis and Valkey that Caskade does not have. `module` and `sentinel` stand for their other subcommands. */
 const names: ReadonlySet<string> = new Set(
   `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa
   client|getredir client|import-source client|pause client|tracking client|trackinginfo client|unpause

@@ -16,6 +16,10 @@ export interface Refusal {
   readonly context: Origin['context']
   readonly object: string
   readonly username: string
+  readonly id: number
+  /** Both in milliseconds since the epoch. */
+  readonly createdAt: number
+  readonly updatedAt: number
   count: number
   atMs: number
   client: string
@@ -30,6 +34,7 @@ export class AccessLog {
   entriesMax = 128
   /** The latest first. */
   entries: Refusal[] = []
+  #nextId = 0
   readonly #log: Logger | undefined
   readonly #limited: ReturnType<typeof limitRepeats> | undefined
   readonly #runtime: Runtime
@@ -80,8 +85,21 @@ export class AccessLog {
           entry.username === username &&
           atMs - entry.atMs < grouped.ms,
       )
-    const count = at < 0 ? 1 : this.entries.splice(at, 1)[0]!.count + 1
-    this.entries.unshift({ reason, context, object, username, count, atMs, client: origin.describe() })
+    const updatedAt = this.#runtime.wallMs()
+    const { id, createdAt, count } =
+      at < 0 ? { id: this.#nextId++, createdAt: updatedAt, count: 0 } : this.entries.splice(at, 1)[0]!
+    this.entries.unshift({
+      reason,
+      context,
+      object,
+      username,
+      id,
+      createdAt,
+      updatedAt,
+      count: count + 1,
+      atMs,
+      client: origin.describe(),
+    })
     this.entries.length = Math.min(this.entries.length, this.entriesMax)
   }
 }

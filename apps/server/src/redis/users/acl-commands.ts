@@ -117,7 +117,7 @@ function dryRun(session: Session, args: CommandArguments, out: ReplyWriter): voi
   if (!hasArity(command, tried.count)) return void out.error(wrongArity(command.fullName))
   const denial = denialOf(user, session, command, tried)
   if (denial === undefined) out.ok()
-  else out.bulkText(`This user ${describeDenial(denial)}`)
+  else out.bulkText(`User ${user.name} ${describeDenial(denial)}`)
 }
 
 function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
@@ -132,17 +132,20 @@ function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWr
   if (Number.isNaN(count)) return
   const entries = log.entries.slice(0, Math.max(0, count))
   out.array(entries.length)
-  for (const { count, reason, context, object, username, atMs, client } of entries) {
-    const age = ((node.monotonic() - atMs) / 1000).toFixed(3)
-    out.map(7)
+  for (const { count, reason, context, object, username, id, createdAt, updatedAt, atMs, client } of entries) {
+    out.map(10)
     out.bulkText('count')
     out.integer(count)
     for (const text of Object.entries({ reason, context, object, username }).flat()) out.bulkText(text)
     out.bulkText('age-seconds')
-    if (out.protocol === 3) out.raw(Buffer.from(`,${age}\r\n`))
-    else out.bulkText(age)
+    out.double(Math.round(node.monotonic() - atMs) / 1000)
     out.bulkText('client-info')
     out.bulkText(client)
+    const numbers = { 'entry-id': id, 'timestamp-created': createdAt, 'timestamp-last-updated': updatedAt }
+    for (const [name, number] of Object.entries(numbers)) {
+      out.bulkText(name)
+      out.integer(number)
+    }
   }
 }
 
@@ -175,7 +178,8 @@ const help = [
 const forAll = 'noscript loading stale'
 const forAdmins = `admin ${forAll}`
 const stored = 'it is stored at once, holds at [all nodes](../operations/users.md), and cannot be in `MULTI`'
-const hashes = 'a password shows as its salted scrypt, not as its SHA-256'
+const hashes =
+  'a password shows as its salted scrypt, not as its SHA-256. There is no flag `sanitize-payload`: `RESTORE` always checks'
 
 const subcommand = (
   name: string,

@@ -78,7 +78,7 @@ describe.each(places)('$where', ({ testNode }) => {
     for (const command of commands.filter(({ needsRight }) => needsRight)) {
       const { fullName } = command
       const { words } = formOf(command)
-      const refusal = `-NOPERM this user has no permissions to run the '${fullName}' command`
+      const refusal = `-NOPERM User ada has no permissions to run the '${fullName}' command`
       expect(await admin.last(`ACL SETUSER ada +@all -${fullName}`)).toBe('+OK')
       for (const client of [ada, atClusterPort])
         expect(await client.last(words.join(' '))).toContain(fullName === 'exec' ? refusal.slice(1) : refusal)

@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { shortestForm } from '../../testing/command-forms.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { RedisProcess, redisMajor } from '../../testing/redis-process.js'
+import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { testNode } from '../../testing/test-node.js'
 import { CommandTable } from '../command-table.js'
 
 const users = ['%R~*', '%W~*', '%R~k* %W~k2', '~k1 (~k2 +@all)', '~* -@write', '~* -@dangerous', '~* -@slow']
 
-test.skipIf(redisMajor() !== 7)('each command with keys needs the same rights as in Redis', async () => {
-  const redis = await RedisProcess.start()
+test.skipIf(!hasReference)('each command with keys needs the same rights as in Redis', async () => {
+  const redis = await startReference()
   onTestFinished(() => redis.stop())
   const [ours, theirs] = await Promise.all([redisClient((await testNode()).node), redisClient({ resp: redis })])
   const lines = new CommandTable().numbered
@@ -25,8 +25,8 @@ test.skipIf(redisMajor() !== 7)('each command with keys needs the same rights as
   }
 })
 
-test.skipIf(redisMajor() !== 7)('a rule may name each command of Redis', async () => {
-  const redis = await RedisProcess.start()
+test.skipIf(!hasReference)('a rule may name each command of Redis', async () => {
+  const redis = await startReference()
   onTestFinished(() => redis.stop())
   const [ours, theirs] = await Promise.all([redisClient((await testNode()).node), redisClient({ resp: redis })])
   const names = (await theirs.last('COMMAND LIST')).split(' ').slice(1)

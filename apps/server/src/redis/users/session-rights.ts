@@ -43,8 +43,8 @@ export function refusedToUser(
   if (denial === undefined) return undefined
   if (isLogged) session.node.users.log.refused(session.user.name, denial, originOf(session))
   const { reason, object } = denial
-  if (reason === 'command') return `NOPERM this user has no permissions to run the '${object}' command`
-  return `NOPERM this user has no permissions to access one of the ${reason}s used as arguments`
+  if (reason === 'command') return `NOPERM User ${session.user.name} has no permissions to run the '${object}' command`
+  return `NOPERM No permissions to access a ${reason}`
 }
 
 /** Whether the connection gets, or waits for, something that its user may not see. */

@@ -19,7 +19,7 @@ import {
 import type { CollectionPlace } from './collection-place.js'
 import { leafInHead, Pages } from './pages.js'
 import { Scratch } from './scratch.js'
-import { awaitSubtrees } from './subtrees.js'
+import { awaitSubtrees, estimateSubtrees } from './subtrees.js'
 import { Tree } from './tree.js'
 
 export type { CollectionPlace, CollectionRecords } from './collection-place.js'
@@ -179,6 +179,14 @@ export class Collection {
 
   *pageNumbers(): Generator<number, undefined> {
     for (const tree of this.trees) yield* tree.pageNumbers()
+  }
+
+  /** Estimates the bytes of its hidden records, from at most so many leaves of each tree. */
+  estimatePageBytes(leaves: number): number {
+    let bytes = 0
+    for (const { root, height } of this.#roots)
+      if (root > 0) bytes += estimateSubtrees(this.#pages, [root], height, leaves)
+    return Math.round(bytes)
   }
 
   // Storing

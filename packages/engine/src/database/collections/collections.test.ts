@@ -6,6 +6,7 @@ import { Collection, type CollectionPlace, type CollectionType } from './collect
 import { Fields, Members } from './members.js'
 import { SortedMembers } from './sorted-members.js'
 import { Stream, streamIdMax } from './stream.js'
+import { StreamGroup } from './stream-group.js'
 
 const none = Buffer.alloc(0)
 
@@ -234,4 +235,14 @@ test('a missing page is an error', () => {
   change(({ trees: [tree] }) => Array.from({ length: 50 }, () => tree!.insertAt(0, none, Buffer.alloc(20))))
   store.deleteSync(stored(hiddenSpace.page)[3]!.key)
   expect(() => open().check()).toThrow(/page \d+ is missing/)
+})
+
+test('a consumer has the bytes of release 62fa0fa2, followed by the time of its last entry', () => {
+  const collection = setUp('stream', 1024).open()
+  const group = new StreamGroup(new Stream(collection), Buffer.from('g'))
+  const [name, key] = [Buffer.from('c'), Buffer.from('01000000016763', 'hex')]
+  collection.trees[1]!.put(key, Buffer.from('0000000000408f400000000000000040', 'hex'))
+  expect(group.consumer(name)).toEqual({ name, seenMs: 1000, pending: 2, activeMs: 1000 })
+  group.see(name, 2000)
+  expect(collection.trees[1]!.get(key)!.toString('hex')).toBe('0000000000409f4000000000000000400000000000408f40')
 })

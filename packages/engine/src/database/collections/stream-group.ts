@@ -9,8 +9,10 @@ const kind = { group: 0, consumer: 1, pending: 2, pendingOfConsumer: 3 } as cons
 
 export interface Consumer {
   readonly name: Buffer
-  /** When it has last read or claimed. */
+  /** When it has last tried to read or claim. */
   seenMs: number
+  /** When it has last got a pending entry. -1: never. */
+  activeMs: number
   pending: number
 }
 
@@ -44,6 +46,8 @@ const consumerOf = ({ key, value }: TreeEntry): Consumer => ({
   name: key,
   seenMs: value.readDoubleLE(0),
   pending: value.readDoubleLE(8),
+  // The release before writes one time, and only if the consumer gets something.
+  activeMs: value.readDoubleLE(value.length > 16 ? 16 : 0),
 })
 
 const pendingOf = (id: StreamId, value: Buffer): PendingEntry => ({
@@ -64,6 +68,8 @@ export class StreamGroup {
   pendingCount = 0
   readonly #tree: Tree
   readonly #prefix: Buffer
+  /** Saves the search for the first entry. */
+  #hasAdvanced = false
 
   static find(stream: Stream, name: Buffer): StreamGroup | undefined {
     const value = stream.collection.trees[1]!.get(keyOf(kind.group, name))
@@ -101,15 +107,20 @@ export class StreamGroup {
 
   /** The entry with this id is the next one that it gets. */
   advance(id: StreamId): void {
-    this.read = this.read === undefined || this.stream.hasGapFrom(id) ? this.stream.addedUpTo(id) : this.read + 1
+    const { stream, lastId, read } = this
+    // Entries that were trimmed or deleted before it got them count as read.
+    const maySkip = (!this.#hasAdvanced && lastId < stream.idAtEnd(false)) || stream.hasGapFrom(lastId)
+    this.read = read === undefined || maySkip ? stream.addedUpTo(id) : read + 1
+    this.#hasAdvanced = true
     this.lastId = id
   }
 
   /** How many entries it has still to get. `undefined`: unknown. */
   get lag(): number | undefined {
     const { stream, lastId } = this
-    const read =
-      stream.added > 0 && this.read !== undefined && !stream.hasGapFrom(lastId) ? this.read : stream.addedUpTo(lastId)
+    const firstId = stream.idAtEnd(false)
+    if (stream.size === 0 || (lastId < firstId && stream.deletedId < firstId)) return stream.size
+    const read = this.read !== undefined && !stream.hasGapFrom(lastId) ? this.read : stream.addedUpTo(lastId)
     return read === undefined ? undefined : stream.added - read
   }
 
@@ -124,13 +135,14 @@ export class StreamGroup {
     return under(this.#tree, keyOf(kind.consumer, this.#prefix)).map(consumerOf)
   }
 
-  /** Returns whether it is new. */
-  see(name: Buffer, seenMs: number): boolean {
-    return this.#putConsumer({ name, seenMs, pending: this.consumer(name)?.pending ?? 0 })
+  /** Returns whether it is new. `isActive`: it gets pending entries. */
+  see(name: Buffer, seenMs: number, isActive = false): boolean {
+    const { pending = 0, activeMs = -1 } = this.consumer(name) ?? {}
+    return this.#putConsumer({ name, seenMs, pending, activeMs: isActive ? seenMs : activeMs })
   }
 
-  #putConsumer({ name, seenMs, pending }: Consumer): boolean {
-    return this.#tree.put(keyOf(kind.consumer, this.#prefix, name), encodeNumbers(seenMs, pending))
+  #putConsumer({ name, seenMs, pending, activeMs }: Consumer): boolean {
+    return this.#tree.put(keyOf(kind.consumer, this.#prefix, name), encodeNumbers(seenMs, pending, activeMs))
   }
 
   /** With its pending entries. */

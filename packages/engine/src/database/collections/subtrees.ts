@@ -52,3 +52,29 @@ export function removeSubtrees(pages: Pages, roots: readonly number[], level: nu
   if (level > 0) for (const root of roots) removeSubtrees(pages, childrenOf(pages, root), level - 1)
   pages.removeAll(roots)
 }
+
+/** Estimated bytes of a page's record besides its value. */
+const pageOverheadBytes = 48
+/** Its multiples choose pages, so that the choice follows no period of the data. */
+const goldenRatio = 0.618034
+
+/** Estimates the bytes of these pages and all below them, from at most so many leaves. */
+export function estimateSubtrees(pages: Pages, roots: readonly number[], level: number, leaves: number): number {
+  const length = Math.min(roots.length, leaves)
+  const step = roots.length / length
+  const chosen = Array.from({ length }, (_, i) => roots[Math.floor(step * (i + (((i + 1) * goldenRatio) % 1)))]!)
+  awaitSubtrees(pages, chosen, level, level)
+  let bytes = 0
+  for (const number of chosen) {
+    const { valueStart, valueEnd } = pages.peek(number)
+    bytes += pageOverheadBytes + valueEnd - valueStart
+  }
+  if (level > 0)
+    bytes += estimateSubtrees(
+      pages,
+      chosen.flatMap((number) => childrenOf(pages, number)),
+      level - 1,
+      leaves,
+    )
+  return bytes * step
+}
