@@ -45,7 +45,7 @@ describe.skipIf(!hasReference).each(places)('as in Redis 7.2, $where', ({ testNo
         ...['ACL SETUSER ada on nopass ~a +@all -set', 'ACL DRYRUN ada GET b', 'AUTH ada any'],
         ...['SET a 1', 'GET b', 'PUBLISH b 1', 'SET a 2', 'ACL LOG'],
       )
-      return replies.map((reply) => reply.replace(/(?<!flags|lib-name)=\S*|(?<=age-seconds )\S+|\d{13}/g, ''))
+      return replies.map((reply) => reply.replace(/(?<!flags|cmd|lib-name)=\S*|(?<=age-seconds )\S+|\d{13}/g, ''))
     }))
 
   test('blocking commands answer at once in scripts; a waiting consumer hears why its stream is gone', () =>

@@ -41,6 +41,8 @@ export function refusedToUser(
   const denial =
     denialOf(session.user, session, command, args) ?? (command.name === 'exec' ? queuedDenial(session) : undefined)
   if (denial === undefined) return undefined
+  // For the line of the client in the log.
+  session.lastCommand = command
   if (isLogged) session.node.users.log.refused(session.user.name, denial, originOf(session))
   const { reason, object } = denial
   if (reason === 'command') return `NOPERM User ${session.user.name} has no permissions to run the '${object}' command`
