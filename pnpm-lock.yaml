@@ -309,9 +309,6 @@ importers:
       content-type:
         specifier: 'catalog:'
         version: 2.1.0
-      csv-parse:
-        specifier: 'catalog:'
-        version: 7.0.3
       csv-stringify:
         specifier: 'catalog:'
         version: 6.9.0
@@ -352,6 +349,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      csv-parse:
+        specifier: 'catalog:'
+        version: 7.0.3
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2

@@ -42,10 +42,11 @@ export function encodeLoadgenState(state: LoadgenState): Buffer {
   return bytes
 }
 
+export const beginsAsLoadgenState = (bytes: Buffer): boolean => bytes.subarray(0, magic.length).equals(magic)
+
 /** Throws an Error that says what is wrong when the bytes are not a whole state file of this version. */
 export function decodeLoadgenState(bytes: Buffer): LoadgenState {
-  if (bytes.length < headBytes + 4 || !bytes.subarray(0, 8).equals(magic))
-    throw new Error('not a load generator state file')
+  if (bytes.length < headBytes + 4 || !beginsAsLoadgenState(bytes)) throw new Error('not a load generator state file')
   const found = bytes.readUInt32LE(8)
   if (found !== version) throw new Error(`state file of version ${found}; this program reads version ${version}`)
   const tracked = bytes.readUInt32LE(20)

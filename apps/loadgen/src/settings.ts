@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import type { Target } from '@caskade/client/internal'
 import { type FailCondition, parseFailIf } from './fail-if.js'
 import { type Distribution, distributions, type Hotspot } from './key-chooser.js'
@@ -156,7 +156,11 @@ function tlsOf({ tls, tlsCaFile, tlsCertFile, tlsKeyFile, store }: RawOptions): 
   if (store !== undefined) throw new Error('--store starts nodes without TLS: leave out the --tls options')
   if ((tlsCertFile === undefined) !== (tlsKeyFile === undefined))
     throw new Error('give both --tls-cert-file and --tls-key-file, or none of them')
-  const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path))
+  const read = (path: string | undefined) => {
+    if (path === undefined) return undefined
+    if (statSync(path).size > 4 << 20) throw new Error(`${path} has more than 4 MiB, so it is no certificate or key`)
+    return readFileSync(path)
+  }
   return { ca: read(tlsCaFile), cert: read(tlsCertFile), key: read(tlsKeyFile) }
 }
 

@@ -1,21 +1,31 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { decodeLoadgenState, encodeLoadgenState, type LoadgenState } from './loadgen-state-format.js'
+import { closeSync, openSync, readFileSync, readSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  beginsAsLoadgenState,
+  decodeLoadgenState,
+  encodeLoadgenState,
+  type LoadgenState,
+} from './loadgen-state-format.js'
 import type { Settings } from './settings.js'
 import { Verifier } from './verifier.js'
 
 /** `undefined`: there is no such file. */
 function readStateFile(path: string): LoadgenState | undefined {
-  let bytes: Buffer
+  let file: number
   try {
-    bytes = readFileSync(path)
+    file = openSync(path, 'r')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw error
   }
   try {
-    return decodeLoadgenState(bytes)
+    // Another file may be large, and is refused by its first bytes.
+    const head = Buffer.alloc(64)
+    readSync(file, head, 0, head.length, 0)
+    return decodeLoadgenState(beginsAsLoadgenState(head) ? readFileSync(file) : head)
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`)
+  } finally {
+    closeSync(file)
   }
 }
 

@@ -1,6 +1,4 @@
 import { isUtf8 } from 'node:buffer'
-import { readFile } from 'node:fs/promises'
-import { buffer } from 'node:stream/consumers'
 import type { Config } from '../config/resolve-config.js'
 import { percentEncode } from '../keyspace/percent-bytes.js'
 import { type Command, type CommandContext, write } from './command-context.js'
@@ -123,7 +121,7 @@ async function readValue({ config, args, input }: CommandContext): Promise<Buffe
       'give the value as an argument, or name a file that contains it with --file (- is standard input)',
     )
   if (value !== undefined) return Buffer.from(value)
-  return file === '-' ? buffer(input) : readFile(file!)
+  return (await import('./files/value-file.js')).readValueFile(file!, input, config)
 }
 
 function textBody(value: Buffer): string {

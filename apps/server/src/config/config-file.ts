@@ -10,6 +10,7 @@ import {
   visit,
   type YAMLError,
 } from 'yaml'
+import { countText } from '../number-text.js'
 import { ConfigError } from './config-error.js'
 import { type Environment, expandVariables, isVerbatim } from './setting-text.js'
 import { type Setting, settingNamed } from './settings.js'
@@ -28,8 +29,8 @@ const otherCause = 'write each setting as "name: value", and put a value with sp
 /** Marks of other formats, which YAML takes for text until something else goes wrong. */
 const foreign: [RegExp, string][] = [
   [/^```/m, 'remove the lines with ```, which belong to Markdown'],
-  [/(?<=^[ \t]*)\/[/*]/m, 'a comment begins with #'],
-  [/(?<=^[\w" \t-]*:?)\u00A0/m, 'this is a no-break space, as web pages have them: type a usual one'],
+  [/\/[/*](?<=^[ \t]*..)/m, 'a comment begins with #'],
+  [/\u00A0(?<=^[\w" \t-]*:?.)/m, 'this is a no-break space, as web pages have them: type a usual one'],
 ]
 
 function explain({ pos, code }: YAMLError, document: Document, text: string): { offset: number; cause: string } {
@@ -50,11 +51,26 @@ function explain({ pos, code }: YAMLError, document: Document, text: string): { 
   return found
 }
 
+/** All settings together need about a tenth. The parser is far too slow for a file of data. */
+const charactersMax = 50_000
+
+function checkLength(path: string, text: string): void {
+  let length = 0
+  for (const [index, line] of text.split('\n').entries()) {
+    length += /^\s*#/.test(line) ? 1 : line.length + 1
+    if (length > charactersMax)
+      throw new ConfigError(
+        `${path}, line ${index + 1}: a config file has at most ${countText(charactersMax)} characters besides its comments: name another file`,
+      )
+  }
+}
+
 /**
  * The settings in the text of a YAML or JSON file, by name. YAML guesses the type of a value from its looks, but here the
  * setting decides: text stays as it was written.
  */
 export function parseConfigFile(path: string, text: string, environment: Environment): unknown {
+  checkLength(path, text)
   const lineCounter = new LineCounter()
   const document = parseDocument(text, { lineCounter, prettyErrors: false })
   const place = (offset: number) => {

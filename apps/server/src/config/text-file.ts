@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
+import { bytesText } from '../number-text.js'
 import { ConfigError } from './config-error.js'
 
 /**
@@ -15,14 +16,38 @@ export function decodeText(bytes: Buffer): string {
     .replace(/^\uFEFF/gm, '')
 }
 
-/** `what`: its name in an error. `form`: how it should have been saved. */
-export function readTextFile(path: string, what: string, form = 'UTF-8'): string {
-  let text: string
+/** All public authorities together have about 250 KiB. */
+const bytesMaxOf = { 'UTF-8': 1 << 20, PEM: 4 << 20 }
+
+/** Also of a pipe or a device, which have no size. */
+function firstBytes(path: string, count: number): Buffer {
+  const file = openSync(path, 'r')
   try {
-    text = decodeText(readFileSync(path))
+    const parts: Buffer[] = []
+    for (let left = count; left > 0 && parts.at(-1)?.length !== 0; left -= parts.at(-1)!.length) {
+      const part = Buffer.allocUnsafe(Math.min(left, 16_384))
+      parts.push(part.subarray(0, readSync(file, part)))
+    }
+    return Buffer.concat(parts)
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** `what`: its name in an error. `form`: how it should have been saved. */
+export function readTextFile(path: string, what: string, form: keyof typeof bytesMaxOf = 'UTF-8'): string {
+  const bytesMax = bytesMaxOf[form]
+  let bytes: Buffer
+  try {
+    bytes = firstBytes(path, bytesMax + 1)
   } catch (error) {
     throw new ConfigError(`cannot read ${what}: ${(error as Error).message}`)
   }
+  const text = decodeText(bytes)
+  if (bytes.length > bytesMax)
+    throw new ConfigError(
+      `${path}, line ${text.split('\n').length}: the file goes on after ${bytesText(bytesMax)}, which is too long for ${what}: name another file`,
+    )
   if (text.includes('\0'))
     throw new ConfigError(`${path} has zero bytes, so it is no text or in an unknown encoding: save it as ${form}`)
   return text

@@ -2,6 +2,7 @@
 import assert from 'node:assert'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { parse } from 'csv-parse/sync'
 import { stringify } from 'csv-stringify/sync'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -41,31 +42,61 @@ test('the items of JSON, with their lines', () => {
   )
 })
 
-test('the rows of CSV, with their lines, also after broken ones', async () => {
+test('the rows of CSV, with their lines, also after broken ones', () => {
   const row = fc.option(fc.tuple(text, text), { freq: 3 })
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(row, { maxLength: 6 }),
-      fc.constantFrom('\n', '\r\n', '\r'),
-      size,
-      async (rows, end, cut) => {
-        let file = ''
-        const expected = rows.map((cells) => {
-          const line = file.split(/\r\n|\n|\r/).length
-          file += (cells === null ? 'a,b"c' : stringify([cells], { eof: false, quoted: true })) + end
-          return [line, cells]
-        })
-        const reader = new RowReader({ delimiter: ',', isSpaced: false }, 1, 1e6)
-        const found = []
-        for (const chunk of chunksOf(Buffer.from(file), cut)) found.push(...(await reader.read(chunk)))
-        found.push(...(await reader.read(Buffer.alloc(0), true)))
-        assert.deepEqual(
-          found.map((each) => [each.line, 'cells' in each ? each.cells : null]),
-          expected,
-        )
-      },
-    ),
+  fc.assert(
+    fc.property(fc.array(row, { maxLength: 6 }), fc.constantFrom('\n', '\r\n', '\r'), size, (rows, end, cut) => {
+      let file = ''
+      const expected = rows.map((cells) => {
+        const line = file.split(/\r\n|\n|\r/).length
+        file += (cells === null ? 'a,b"c' : stringify([cells], { eof: false, quoted: true })) + end
+        return [line, cells]
+      })
+      const reader = new RowReader({ delimiter: ',', isSpaced: false }, 1, 1e6)
+      const found = []
+      for (const chunk of chunksOf(Buffer.from(file), cut)) found.push(...reader.read(chunk))
+      found.push(...reader.read(Buffer.alloc(0), true))
+      assert.deepEqual(
+        found.map((each) => [each.line, 'cells' in each ? each.cells : null]),
+        expected,
+      )
+    }),
   )
+})
+
+test('any text has the rows that csv-parse finds, up to the same broken cell', () => {
+  const anyText = fc.string({ unit: fc.constantFrom(...'aé \t\u00a0\ufeff",,;\r\n', '""', ',"', '",'), maxLength: 14 })
+  const isFilled = (row: string[] | number) => String(row) !== ''
+  fc.assert(
+    fc.property(anyText, fc.constantFrom(',', ';', '\t'), fc.boolean(), size, (file, delimiter, isSpaced, cut) => {
+      const expected: (string[] | number)[] = []
+      try {
+        const options = { delimiter, ltrim: isSpaced, record_delimiter: ['\r\n', '\n', '\r'], relax_column_count: true }
+        parse(file, { ...options, on_record: (cells) => void expected.push(cells) })
+      } catch (error) {
+        expected.push((error as { index: number }).index)
+      }
+      const reader = new RowReader({ delimiter, isSpaced }, 1, 1e6)
+      const found = [...chunksOf(Buffer.from(file), cut), Buffer.alloc(0)]
+        .flatMap((chunk) => [...reader.read(chunk, chunk.length === 0)])
+        .map((row) => ('cells' in row ? row.cells : row.cell))
+      const end = found.findIndex((row) => typeof row === 'number') + 1 || found.length
+      assert.deepEqual(found.slice(0, end).filter(isFilled), expected.filter(isFilled))
+    }),
+    { numRuns: 5000 },
+  )
+})
+
+test('the rows after a quote that is never closed are read, with their lines', () => {
+  for (const bytesMax of [10, 1000]) {
+    const reader = new RowReader({ delimiter: ',', isSpaced: false }, 1, bytesMax)
+    expect([...reader.read(Buffer.from('a,"b\r\nc,""\r\nd,e\r\n')), ...reader.read(Buffer.from('f'), true)]).toEqual([
+      { line: 1, cell: 1, cause: expect.stringContaining('quote') },
+      { line: 2, cells: ['c', ''] },
+      { line: 3, cells: ['d', 'e'] },
+      { line: 4, cells: ['f'] },
+    ])
+  }
 })
 
 test('UTF-16', async () => {
@@ -76,13 +107,16 @@ test('UTF-16', async () => {
   }
 })
 
-test('a record without an end is refused, so that memory stays bounded', async () => {
+test('half a character of UTF-16 becomes a byte that is not UTF-8, at its place', async () => {
+  const { chunks } = await openText('-', Readable.from([Buffer.from('\ufeffaé€😀\udc00b', 'utf16le')]))
+  expect((await buffer(chunks)).indexOf(0xff)).toBe(Buffer.byteLength('aé€😀'))
+})
+
+test('a record without an end is refused, so that memory stays bounded', () => {
   for (const start of ['{"key": "', '[{"key": "'])
     expect([...itemSplitter(start, 1000).push(Buffer.from(start + 'x'.repeat(1000)))]).toMatchObject([
       { line: 1, isFatal: true, cause: expect.stringContaining('longer than 1000 B') },
     ])
-  const rows = await new RowReader({ delimiter: ',', isSpaced: false }, 1, 1000).read(
-    Buffer.from(`"${'x'.repeat(2000)}`),
-  )
-  expect(rows).toMatchObject([{ line: 1, cause: expect.stringContaining('longer than 1000 B') }])
+  const rows = new RowReader({ delimiter: ',', isSpaced: false }, 1, 1000).read(Buffer.from(`"${'x'.repeat(2000)}`))
+  expect([...rows]).toMatchObject([{ line: 1, cause: expect.stringContaining('longer than 1000 B') }])
 })

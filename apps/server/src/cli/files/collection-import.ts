@@ -1,5 +1,6 @@
 // Turns a line of a collection into Redis commands: docs/server/import-and-export.md#collections
 import { keyBytesMax } from '@caskade/engine'
+import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import type { Word } from '../../rdb/rdb-format.js'
 import { expiryJson, Fault, type ImportRules, type Member } from './line-writes.js'
 import type { RedisLink } from './redis-link.js'
@@ -53,6 +54,22 @@ function bytesOf(value: unknown, bytesMax: number): Buffer {
   return bytes
 }
 
+export const hasItems = (members: readonly Member[]): boolean =>
+  members.some(({ name }) => ['members', 'groups', 'pending'].includes(name))
+
+/** Lines of an export are shorter, unless they have long members. */
+const longListBytes = 2 << 20
+
+/** Tries the items of the list at `at` one by one, and keeps none. */
+function checkItems(bytes: Buffer, { at, json }: Member, take: (item: unknown) => unknown): void {
+  if (!json.startsWith('[')) throw new Unexpected(`expected a list, not ${json.slice(0, 40)}`)
+  const scanner = new JsonScanner(bytes, at)
+  scanner.array(() => {
+    const { start, end } = scanner.value(storedDepthMax + 1)
+    take(JSON.parse(bytes.toString('utf8', start, end)))
+  })
+}
+
 /** `undefined`: the line is of no collection. @throws Fault */
 export function pieceOf(
   line: number,
@@ -67,18 +84,19 @@ export function pieceOf(
   if (unknown !== undefined)
     throw new Fault(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
   // A listing has such lines. They would delete the key.
-  if (!members.some(({ name }) => name === 'members' || name === 'groups' || name === 'pending'))
-    throw new Fault(0, `a line of a ${type} has "members"`)
+  if (!hasItems(members)) throw new Fault(0, `a line of a ${type} has "members"`)
 
-  function read<T>(name: string, take: (value: unknown) => T): T {
+  function read<T>(name: string, take: (value: unknown) => T, takeItem?: (item: unknown) => unknown): T {
     const member = named(name)
     try {
+      if (takeItem && member && member.json.length > longListBytes) checkItems(bytes, member, takeItem)
       return take(member && JSON.parse(member.json))
     } catch (error) {
       throw error instanceof Unexpected ? new Fault(member?.at ?? 0, `${name}: ${error.message}`) : error
     }
   }
-  const each = <T>(name: string, take: (item: unknown) => T) => read(name, (value = []) => listOf(value).map(take))
+  const each = <T>(name: string, take: (item: unknown) => T) =>
+    read(name, (value = []) => listOf(value).map(take), take)
   const text = (value: unknown) => bytesOf(value, rules.valueBytesMax)
   const prefix = Buffer.from(rules.keyPrefix)
   const key = Buffer.concat([

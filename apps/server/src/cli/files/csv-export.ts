@@ -6,7 +6,7 @@ import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { countOf } from '../../number-text.js'
 import type { ExportForm } from './export-form.js'
 import { membersOf } from './json-records.js'
-import { guarded } from './spreadsheet-text.js'
+import { guarded, guardedInside, guardedSuffix } from './spreadsheet-text.js'
 
 /** Excel cuts a longer cell. */
 const cellCharactersMax = 32_767
@@ -31,12 +31,13 @@ function cellsOf(line: Buffer): string[] {
   const { key, value, tag, expiresAt, siblings } = readLine(new JsonScanner(line), Number.POSITIVE_INFINITY)
   const keyText = textOf(key)
   const [cell, encoding] = valueCells(line, value, tag, siblings !== undefined)
+  const [keyCell, valueCell] = [guardedInside(keyText ?? key.toString('base64')), guardedInside(cell)]
   return [
-    guarded(keyText ?? key.toString('base64')),
-    guarded(cell),
-    encoding,
+    guarded(keyCell),
+    guarded(valueCell),
+    valueCell === cell ? encoding : encoding + guardedSuffix,
     expiresAt === 0 ? '' : guarded(expiresAt > isoMsMax ? String(expiresAt) : new Date(expiresAt).toISOString()),
-    keyText === undefined ? 'base64' : '',
+    keyText === undefined ? 'base64' : keyCell === keyText ? '' : `text${guardedSuffix}`,
   ]
 }
 

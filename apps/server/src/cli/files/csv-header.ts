@@ -1,6 +1,5 @@
 // Finds the row with the names of the columns, and with it the delimiter.
-import { parse } from 'csv-parse/sync'
-import { type Dialect, lineEnds, parserOptions } from './csv-rows.js'
+import { type Dialect, RowReader } from './csv-rows.js'
 
 export interface Header extends Dialect {
   line: number
@@ -9,6 +8,7 @@ export interface Header extends Dialect {
   names: string[]
 }
 
+const lineEnds = /\r\n|\n|\r/g
 const delimiters = [',', ';', '\t', '|']
 /** A title and notes may take so many lines. */
 const linesMax = 50
@@ -25,12 +25,8 @@ export function columnOf(names: readonly string[], name: string): number {
 }
 
 function namesOf(text: Buffer, delimiter: string): string[] {
-  try {
-    const [cells = []] = parse(text, { ...parserOptions({ delimiter, isSpaced: true }), to: 1 })
-    return cells.map((cell) => cell.trim())
-  } catch {
-    return []
-  }
+  const [row] = new RowReader({ delimiter, isSpaced: true }, 1, text.length).read(text, true)
+  return row !== undefined && 'cells' in row ? row.cells.map((cell) => cell.trim()) : []
 }
 
 /** Each of the first lines, read as a header with the delimiter that gives the most columns first. */

@@ -18,7 +18,8 @@ import {
   type Write,
   writeOf,
 } from './line-writes.js'
-import { unguarded } from './spreadsheet-text.js'
+import { longBytes, offsetBeyond, tooLarge } from './long-records.js'
+import { guardedSuffix, unguarded, unguardedInside } from './spreadsheet-text.js'
 
 type RowMembers = (cells: readonly string[]) => Member[]
 
@@ -63,7 +64,7 @@ function keyMember(text: string, encoding: string, at: number, encodingAt: numbe
   }
 }
 
-function recordMembers(names: readonly string[], { warn }: ImportRules): RowMembers {
+function recordMembers(names: readonly string[], { warn, valueBytesMax }: ImportRules): RowMembers {
   const known = ['key', 'value', 'encoding', 'keyEncoding', 'expiresAt', 'ttlSeconds', 'version', 'timestamp']
   const columns = known.map((name) => columnOf(names, name))
   const [key = 0, value = 0, encoding = 0, keyEncoding = 0, expiresAt = 0, ttlSeconds = 0] = columns
@@ -72,9 +73,21 @@ function recordMembers(names: readonly string[], { warn }: ImportRules): RowMemb
   return (cells) => {
     // Only an export has this column, and apostrophes that are no part of the text.
     const cell = (at: number) => (encoding === -1 ? (cells[at] ?? '') : unguarded(cells[at] ?? ''))
+    const encoded = (at: number, encodingAt: number): [text: string, encoding: string] => {
+      const name = cell(encodingAt).trim()
+      const isGuarded = name.endsWith(guardedSuffix)
+      const kind = isGuarded ? name.slice(0, -guardedSuffix.length) : name
+      const [raw, lengthMax] = [cells[at] ?? '', longBytes(valueBytesMax)]
+      const isJson = kind === 'json' || kind === 'siblings'
+      if (isJson ? offsetBeyond(raw, lengthMax) !== undefined : raw.length > lengthMax)
+        throw tooLarge(at, 'the cell', valueBytesMax)
+      const text = isGuarded ? unguardedInside(cell(at)) : cell(at)
+      if ((kind === '' || kind === 'text') && text.length > valueBytesMax) throw tooLarge(at, 'the cell', valueBytesMax)
+      return [text, kind]
+    }
     const members = [
-      keyMember(cell(key), cell(keyEncoding).trim(), key, keyEncoding),
-      ...valueMembers(cell(value), cell(encoding).trim(), value, encoding),
+      keyMember(...encoded(key, keyEncoding), key, keyEncoding),
+      ...valueMembers(...encoded(value, encoding), value, encoding),
     ]
     const [time, seconds] = [cell(expiresAt).trim(), cell(ttlSeconds).trim()]
     if (time !== '') members.push({ name: 'expiresAt', json: expiryJson(time, expiresAt), at: expiresAt })
@@ -86,12 +99,17 @@ function recordMembers(names: readonly string[], { warn }: ImportRules): RowMemb
   }
 }
 
-function documentMembers(names: readonly string[], fields: readonly string[]): RowMembers {
+function documentMembers(names: readonly string[], fields: readonly string[], valueBytesMax: number): RowMembers {
   const keys = fields.map((field) => columnOf(names, field))
   const starts = names.flatMap((name, at) => (name === '' ? [] : [{ at, start: `${JSON.stringify(name)}:` }]))
   return (cells) => {
     const empty = keys.find((at) => cells[at]!.trim() === '')
     if (empty !== undefined) throw new Fault(empty, 'the cell with the key is empty')
+    let length = 0
+    for (const { at } of starts) {
+      length += cells[at]!.length
+      if (length > valueBytesMax) throw tooLarge(at, 'the row', valueBytesMax)
+    }
     return [
       { name: 'key', json: JSON.stringify(keys.map((at) => cells[at]).join(':')), at: keys[0]! },
       { name: 'value', json: `{${starts.map(({ at, start }) => start + JSON.stringify(cells[at])).join()}}`, at: 0 },
@@ -151,7 +169,8 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   if (/[^\s,;|"]/.test(text.head.slice(0, header.offset).replace(/^"?sep=./i, '')))
     warn(`the header is line ${header.line}: the text above it is left out`)
 
-  const membersOf = keyFields === undefined ? recordMembers(names, rules) : documentMembers(names, keyFields)
+  const membersOf =
+    keyFields === undefined ? recordMembers(names, rules) : documentMembers(names, keyFields, rules.valueBytesMax)
   const width = names.findLastIndex((name) => name !== '') + 1
   const unnamed = new Set(names.slice(0, width).flatMap((name, at) => (name === '' ? [at] : [])))
   const hasGuards = columnOf(names, 'encoding') !== -1
@@ -181,7 +200,7 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
     return last
   }
 
-  function* records(rows: readonly (Row | BrokenRow)[]): Generator<Write | BadLine> {
+  function* records(rows: Iterable<Row | BrokenRow>): Generator<Write | BadLine> {
     for (const row of rows) {
       if ('cause' in row) yield badLine(row.line, row.cell, row.cause)
       else if (row.line !== header.line && row.cells.some((cell) => cell.trim() !== ''))
@@ -198,11 +217,11 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   let { offset } = header
   for await (const chunk of text.chunks) {
     isUtf8 = isStillUtf8(chunk)
-    yield records(await reader.read(chunk.subarray(offset)))
+    yield records(reader.read(chunk.subarray(offset)))
     offset = Math.max(0, offset - chunk.length)
   }
   isUtf8 = isStillUtf8(undefined)
-  yield records(await reader.read(Buffer.alloc(0), true))
+  yield records(reader.read(Buffer.alloc(0), true))
   const lastKey = last?.operation.key.toString().slice(rules.keyPrefix.length) ?? ''
   if (!hasGuards && /^(?:(?:grand )?totals?|sum):?$/i.test(lastKey))
     warn(`line ${last!.line} looks like a row of totals, and counts as the record "${lastKey}"`)

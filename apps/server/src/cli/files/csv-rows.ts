@@ -1,6 +1,6 @@
-// Reads the rows of CSV with csv-parse, and goes on after a row that it refuses.
-import { CsvError, type Options, Parser } from 'csv-parse'
-import { bytesText } from '../../number-text.js'
+// Reads the rows of CSV, and goes on after a broken one. A row is only scanned until its end is found, so that one without
+// an end costs little.
+import { bytesText, countText } from '../../number-text.js'
 
 export interface Row {
   /** Where it begins. */
@@ -21,106 +21,147 @@ export interface Dialect {
   isSpaced: boolean
 }
 
-export const lineEnds = /\r\n|\n|\r/g
+const quote = 0x22
+const lf = 0x0a
+const cr = 0x0d
+/** A sheet of Excel has 16,384 columns. */
+const cellsMax = 100_000
 
-export const parserOptions = ({ delimiter, isSpaced }: Dialect): Options => ({
-  delimiter,
-  ltrim: isSpaced,
-  record_delimiter: ['\r\n', '\n', '\r'],
-  relax_column_count: true,
-})
-
-function causeOf({ code, message }: CsvError, bytesMax: number): string {
-  switch (code) {
-    case 'INVALID_OPENING_QUOTE':
-      return 'the cell has a quote inside: put the whole cell in quotes, and write each quote in it twice'
-    case 'CSV_INVALID_CLOSING_QUOTE':
-      return 'the cell goes on after its closing quote: write each quote inside a cell twice, and close each cell'
-    case 'CSV_QUOTE_NOT_CLOSED':
-      return 'the quote that opens the cell is never closed'
-    case 'CSV_MAX_RECORD_SIZE':
-      return `the row is longer than ${bytesText(bytesMax)}: a closing quote may be missing`
-    default:
-      return message
-  }
+/** What is known of a row so far. Offsets count from its first byte. */
+class OpenRow {
+  /** `closed`: after a quote that ends the cell, unless a second one follows. `broken`: its first line is being left out. */
+  state: 'plain' | 'quoted' | 'closed' | 'broken' = 'plain'
+  scanned = 0
+  cellStart = 0
+  /** The start and the end of each complete cell, with its quotes. */
+  readonly bounds: number[] = []
+  doubledQuotes = 0
+  lines = 1
 }
 
-/** The offset after the first line. `undefined`: its end has not come yet. */
-function afterLine(bytes: Buffer): number | undefined {
-  const at = bytes.findIndex((byte) => byte === 0x0a || byte === 0x0d)
-  if (at === -1 || (bytes[at] === 0x0d && at === bytes.length - 1)) return undefined
-  return bytes[at] === 0x0d && bytes[at + 1] === 0x0a ? at + 2 : at + 1
+/** Overwrites the cell. */
+function unquoted(bytes: Buffer, start: number, end: number): string {
+  let to = start
+  for (let at = start + 1; at < end - 1; at += bytes[at] === quote ? 2 : 1) bytes[to++] = bytes[at]!
+  return bytes.toString('utf8', start, to)
 }
 
 export class RowReader {
-  readonly #dialect: Dialect
+  readonly #delimiter: number
+  readonly #isSpaced: boolean
   readonly #rowBytesMax: number
-  /** Of the next row. The parser would count CR LF inside quotes as two lines. */
   #line: number
-  /** `undefined`: a broken line is being left out. */
-  #parser: Parser | undefined
-  #rows: (Row | BrokenRow)[] = []
-  /** What the parser has got, from the chunk with the start of the next row on. */
-  #kept: Buffer[] = []
-  /** Both count the bytes that this parser has got. */
-  #keptFrom = 0
-  #rowFrom = 0
+  #row = new OpenRow()
+  /** The row begins at `#from`, and the text so far ends at `#to`. */
+  #bytes = Buffer.alloc(0)
+  #from = 0
+  #to = 0
+  #isAfterCr = false
 
-  constructor(dialect: Dialect, firstLine: number, rowBytesMax: number) {
-    this.#dialect = dialect
+  constructor({ delimiter, isSpaced }: Dialect, firstLine: number, rowBytesMax: number) {
+    this.#delimiter = delimiter.charCodeAt(0)
+    this.#isSpaced = isSpaced
     this.#line = firstLine
     this.#rowBytesMax = rowBytesMax
-    this.#parser = this.#newParser()
   }
 
-  #newParser(): Parser {
-    this.#kept = []
-    this.#keptFrom = 0
-    this.#rowFrom = 0
-    const parser = new Parser({
-      ...parserOptions(this.#dialect),
-      max_record_size: this.#rowBytesMax,
-      on_record: (cells, { bytes }) => {
-        this.#rows.push({ line: this.#line++, cells })
-        for (const cell of cells) this.#line += cell.match(lineEnds)?.length ?? 0
-        this.#rowFrom = bytes
-        return null
-      },
-    })
-    // The callbacks of `write` and `end` get the error.
-    return parser.on('error', () => {})
-  }
-
-  /** The rows that end in this chunk. `isLast`: the text ends with it. */
-  async read(chunk: Buffer, isLast = false): Promise<(Row | BrokenRow)[]> {
-    for (let bytes = chunk; ; ) {
-      if (this.#parser === undefined) {
-        bytes = Buffer.concat([...this.#kept, bytes])
-        const next = afterLine(bytes)
-        this.#kept = [bytes.subarray(-1)]
-        if (next === undefined) break
-        bytes = bytes.subarray(next)
-        this.#parser = this.#newParser()
+  /** The rows that end in this chunk. Each is read only when it is asked for. `isLast`: the text ends with the chunk. */
+  *read(chunk: Buffer, isLast = false): Generator<Row | BrokenRow> {
+    this.#append(chunk)
+    while (this.#from < this.#to) {
+      const row = this.#row
+      if (this.#isAfterCr) {
+        this.#isAfterCr = false
+        if (this.#bytes[this.#from] === lf) this.#from++
+      } else if (row.state === 'broken') this.#skipLine()
+      else {
+        const cause = this.#scan(row) ?? this.#faultOfWhole(row, isLast)
+        if (cause !== undefined) {
+          row.state = 'broken'
+          yield { line: this.#line++, cell: row.bounds.length / 2, cause }
+        } else if (isLast || this.#from + row.scanned < this.#to) yield this.#take(row)
+        else return
       }
-      const error = await this.#parse(this.#parser, bytes, isLast)
-      if (error === undefined) break
-      this.#rows.push({ line: this.#line++, cell: Number(error.index), cause: causeOf(error, this.#rowBytesMax) })
-      bytes = Buffer.concat(this.#kept).subarray(this.#rowFrom - this.#keptFrom)
-      this.#kept = []
-      this.#parser = undefined
     }
-    return this.#rows.splice(0)
   }
 
-  async #parse(parser: Parser, bytes: Buffer, isLast: boolean): Promise<CsvError | undefined> {
-    this.#kept.push(bytes)
-    const error =
-      (await new Promise((resolve) => parser.write(bytes, resolve))) ??
-      (isLast ? await new Promise((resolve) => parser.end(resolve as () => void)) : undefined)
-    if (error instanceof CsvError) return error
-    if (error) throw error
-    while (this.#kept.length > 0 && this.#keptFrom + this.#kept[0]!.length <= this.#rowFrom)
-      this.#keptFrom += this.#kept.shift()!.length
+  #append(chunk: Buffer): void {
+    if (this.#to + chunk.length > this.#bytes.length) {
+      // Room that is never written takes no memory.
+      const larger = Buffer.allocUnsafe(4 * (this.#to - this.#from) + chunk.length)
+      this.#to = this.#bytes.copy(larger, 0, this.#from, this.#to)
+      this.#from = 0
+      this.#bytes = larger
+    }
+    this.#to += chunk.copy(this.#bytes, this.#to)
+  }
+
+  /** Goes on to the end of the row or of the text so far. Returns what is wrong on the way. */
+  #scan(row: OpenRow): string | undefined {
+    const bytes = this.#bytes
+    const from = this.#from
+    let at = from + row.scanned
+    for (; at < this.#to; at++) {
+      const byte = bytes[at]
+      if (row.state === 'quoted') {
+        if (byte === quote) row.state = 'closed'
+        else if (byte === cr || (byte === lf && bytes[at - 1] !== cr)) row.lines++
+      } else if (byte === lf || byte === cr) break
+      else if (byte === this.#delimiter) {
+        if (row.bounds.push(row.cellStart, at - from) === 2 * cellsMax)
+          return `the row has more than ${countText(cellsMax)} cells: its line end may be missing`
+        row.cellStart = at + 1 - from
+        row.state = 'plain'
+      } else if (row.state === 'closed') {
+        if (byte !== quote)
+          return 'the cell goes on after its closing quote: write each quote inside a cell twice, and close each cell'
+        row.doubledQuotes++
+        row.state = 'quoted'
+      } else if (byte === quote) {
+        if (from + row.cellStart < at && this.#plainCell(from + row.cellStart, at) !== '')
+          return 'the cell has a quote inside: put the whole cell in quotes, and write each quote in it twice'
+        row.cellStart = at - from
+        row.state = 'quoted'
+      }
+    }
+    row.scanned = at - from
     return undefined
+  }
+
+  #faultOfWhole({ scanned, doubledQuotes, state }: OpenRow, isLast: boolean): string | undefined {
+    if (scanned - doubledQuotes > this.#rowBytesMax)
+      return `the row is longer than ${bytesText(this.#rowBytesMax)}: a ${state === 'plain' ? 'line end' : 'closing quote'} may be missing`
+    return isLast && state === 'quoted' ? 'the quote that opens the cell is never closed' : undefined
+  }
+
+  #plainCell(start: number, end: number): string {
+    const text = this.#bytes.toString('utf8', start, end)
+    return this.#isSpaced ? text.trimStart() : text
+  }
+
+  #take({ bounds, cellStart, scanned, lines }: OpenRow): Row {
+    const row: Row = { line: this.#line, cells: [] }
+    bounds.push(cellStart, scanned)
+    for (let i = 0; i < bounds.length; i += 2) {
+      const start = this.#from + bounds[i]!
+      const end = this.#from + bounds[i + 1]!
+      const isQuoted = start < end && this.#bytes[start] === quote
+      row.cells.push(isQuoted ? unquoted(this.#bytes, start, end) : this.#plainCell(start, end))
+    }
+    this.#line += lines
+    this.#from += scanned
+    this.#skipLine()
+    return row
+  }
+
+  /** The next row begins after the next line end. */
+  #skipLine(): void {
+    while (this.#from < this.#to) {
+      const byte = this.#bytes[this.#from++]
+      if (byte !== lf && byte !== cr) continue
+      this.#isAfterCr = byte === cr
+      this.#row = new OpenRow()
+      return
+    }
   }
 }

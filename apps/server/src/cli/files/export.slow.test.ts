@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { valueTag } from '@caskade/engine'
 import { parse } from 'csv-parse/sync'
+import fc from 'fast-check'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { valueJson } from '../../http/record-json.js'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
@@ -126,7 +127,7 @@ describe('every export can be imported', () => {
     }
     const from = await withBucket()
     for (const fill of ['\x01', '\x02', '\x03']) await from.caskade('put', 'cart:long', fill.repeat(100_000))
-    for (const value of ['tea', '=milk']) await from.caskade('put', 'cart:short', value)
+    for (const value of ['tea', '=milk;=1']) await from.caskade('put', 'cart:short', value)
     const siblings = async (server: Server) =>
       (await server.caskade('export')).out
         .trim()
@@ -154,11 +155,34 @@ test('cells of CSV that a spreadsheet would run or change begin with an apostrop
   await server.caskade('export', file)
   const text = await readFile(file, 'utf8')
   expect(text).toMatch(/^\ufeffkey,value,encoding,expiresAt,keyEncoding\r\n/)
-  const cells = [...risky.map((each) => `'${each}`), ...harmless].sort()
+  const cells = [...risky.map((each) => `'${each.replace(/^[\t\r]/, "$&'")}`), ...harmless].sort()
   const rows = parse(text, { from: 2, bom: true })
   expect([rows.map(([key]) => key).sort(), rows.map(([, value]) => value).sort()]).toEqual([cells, cells])
   await server.caskade('put', 'long', 'x'.repeat(40_000))
   expect((await server.caskade('export', file)).err).toContain('Excel would cut 1 cell')
+})
+
+test('no formula begins where a spreadsheet splits a cell at semicolons, tabs or line breaks', async () => {
+  const unit = fc.constantFrom(...';;\t\r\n"\' ,=+-@a', '007')
+  const texts = new Set(['a;=1+1;b', ...fc.sample(fc.string({ unit, minLength: 1 }), { numRuns: 1000, seed: 1 })])
+  const server = await nodeWith(
+    [...texts].flatMap((text, i) => [
+      { key: text, value: text },
+      { key: `json${i}`, value: [text] },
+    ]),
+  )
+  const { out } = await server.caskade('export', '--format', 'csv')
+  expect(out).toContain(`\r\n"a;'=1+1;b","a;'=1+1;b",text-guarded,,text-guarded\r\n`)
+  // Three quotes open a cell whose text begins with a quote.
+  expect(out.split(/[;\t\r\n]/).filter((cell) => /^(?!"{3})[ "]*[=+\-@]|^007$/.test(cell))).toEqual([])
+  await expectRoundTrips(server, () => nodeWith([]), ['csv'])
+})
+
+test('apostrophes inside the cells of an export of an earlier release belong to the text', async () => {
+  const server = await nodeWith([])
+  const input = `\ufeffkey,value,encoding,expiresAt,keyEncoding\r\n"k;'=1","'=a;'=1;=2\n''",text,,\r\n`
+  await caskade(['import', '-', '--url', server.url], { input })
+  expect(JSON.parse((await server.caskade('export')).out)).toEqual({ key: "k;'=1", value: "=a;'=1;=2\n''" })
 })
 
 describe('after an interruption', () => {

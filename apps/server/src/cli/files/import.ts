@@ -16,6 +16,7 @@ import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
 import { jsonRecords } from './json-records.js'
 import type { BadLine, ImportRules, RecordReader } from './line-writes.js'
+import { longBytes } from './long-records.js'
 import { LostRecords } from './lost-records.js'
 import { type NodeFacts, nodeFacts } from './node-facts.js'
 import { deleteOldCheckpoints, oldCheckpointKey } from './old-checkpoints.js'
@@ -87,7 +88,7 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
   const facts = await factsOf(context, client)
   const { valueBytesMax = storeValueBytesMax } = facts
   // Up to 64 MiB an export writes text with escapes, which can make it six times as long.
-  const recordBytesMax = Math.max(64 << 20, jsonBytesMaxOf(valueBytesMax)) + (1 << 20)
+  const recordBytesMax = Math.max(64 << 20, longBytes(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
   const job = [facts.place, text.stamp, format, keyFields, keyPrefix, valueBytesMax]

@@ -51,8 +51,20 @@ async function* unpacked(chunks: AsyncIterable<Buffer>, name: string): AsyncGene
   }
 }
 
-/** Half of a character becomes this byte. It is not UTF-8, so the readers report its line and column. */
-const noText = Buffer.of(0xff)
+/** Half of a character begins with this byte. It is not UTF-8, so the readers report its line and column. */
+const noText = 0xff
+
+function utf8Of(text: string): Buffer {
+  const bytes = Buffer.from(text)
+  if (!/\p{Surrogate}/u.test(text)) return bytes
+  for (let i = 0, at = 0; i < text.length; i++) {
+    const code = text.codePointAt(i)!
+    if (code > 0xffff) i++
+    else if (code >= 0xd800 && code <= 0xdfff) bytes[at] = noText
+    at += code < 0x80 ? 1 : code < 0x800 ? 2 : code <= 0xffff ? 3 : 4
+  }
+  return bytes
+}
 
 async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): AsyncGenerator<Buffer> {
   let left = Buffer.alloc(0)
@@ -63,10 +75,9 @@ async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): 
     if (endsInsidePair) end -= 2
     left = bytes.subarray(end)
     const units = bytes.subarray(0, end)
-    const parts = (isBigEndian ? units.swap16() : units).toString('utf16le').split(/\p{Surrogate}/u)
-    yield Buffer.concat(parts.flatMap((part) => [noText, Buffer.from(part)]).slice(1))
+    yield utf8Of((isBigEndian ? units.swap16() : units).toString('utf16le'))
   }
-  if (left.length > 0) yield noText
+  if (left.length > 0) yield Buffer.of(noText)
 }
 
 /** How a file begins, as latin1, and what it is then. */

@@ -18,7 +18,7 @@ export interface ItemSplitter {
 
 /** `head`: the beginning of the text. */
 export function itemSplitter(head: string, itemBytesMax: number): ItemSplitter {
-  const lineEnd = !head.includes('\n') && /[[{},]\s*\r\s*[{"]/.test(head) ? 0x0d : 0x0a
+  const lineEnd = !head.includes('\n') && /[[{},][ \t]*\r\s*[{"]/.test(head) ? 0x0d : 0x0a
   // An array, or objects whose first line is a bracket or ends after a member.
   const hasBrackets = /^\s*(?:\[|\{[ \t]*[\r\n]|\{[^\r\n]*[^}\s][ \t]*,[ \t]*\r?\n\s*")/.test(head.slice(0, 4096))
   return new (hasBrackets ? BracketSplitter : LineSplitter)(lineEnd, itemBytesMax)
@@ -123,7 +123,8 @@ class BracketSplitter implements ItemSplitter {
       }
       from = to
     }
-    if (this.#open.length > this.#bytesMax) yield fatal(this.#start.line, this.#start.column, tooLong(this.#bytesMax))
+    if (this.#open.length > this.#bytesMax)
+      yield fatal(this.#start.line, this.#start.column, `${tooLong(this.#bytesMax)}: a closing bracket may be missing`)
   }
 
   *finish(): Generator<JsonItem | BadLine> {

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { operationMembers, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
-import { type Piece, pieceOf } from './collection-import.js'
+import { hasItems, type Piece, pieceOf } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
 import type { InputText } from './input-text.js'
 import { itemSplitter, type JsonItem, withoutBlanks } from './json-items.js'
@@ -18,23 +18,52 @@ import {
   type Write,
   writeOf,
 } from './line-writes.js'
+import { besidesValueBytes, longBytes, offsetBeyond, tooLarge } from './long-records.js'
 
 /** A value that takes several lines loses its white space, so that it does not depend on indents and line ends. */
 function oneLine(json: Buffer): string {
   return (json.includes(0x0a) || json.includes(0x0d) ? withoutBlanks(json) : json).toString()
 }
 
-/** The members of an object. `wanted`: only for these the JSON is needed. */
-export function membersOf(bytes: Buffer, wanted?: (name: string) => boolean): Member[] {
+function eachMember(bytes: Buffer, take: (name: string, start: number, end: number) => void): void {
   const scanner = new JsonScanner(bytes)
-  const members: Member[] = []
   scanner.object((name) => {
     const { start, end } = scanner.value(storedDepthMax + 2)
-    members.push({ name, json: wanted?.(name) === false ? '' : oneLine(bytes.subarray(start, end)), at: start })
+    take(name, start, end)
   })
   scanner.finish()
+}
+
+/** Far more than a record has. */
+const membersMax = 100
+
+/** The members of a record. */
+export function membersOf(bytes: Buffer): Member[] {
+  const members: Member[] = []
+  eachMember(bytes, (name, at, end) => {
+    if (members.push({ name, json: oneLine(bytes.subarray(at, end)), at }) > membersMax)
+      throw noRecord(0, `the object has more than ${membersMax} members`, members)
+  })
   return members
 }
+
+/** The members of a document with which one of `fields` begins. For messages also the first others, without their JSON. */
+function someMembers(bytes: Buffer, fields: readonly string[] = []): Member[] {
+  const members = new Map<string, Member>()
+  eachMember(bytes, (name, at, end) => {
+    const isWanted = fields.some((field) => field.startsWith(name))
+    if (isWanted || members.size < membersMax)
+      members.set(name, { name, json: isWanted ? oneLine(bytes.subarray(at, end)) : '', at })
+  })
+  return [...members.values()]
+}
+
+const noRecord = (at: number, cause: string, members: readonly Member[]): Fault =>
+  new Fault(
+    at,
+    `${cause}: a record has key, value, and perhaps encoding and expiresAt or ttlSeconds. ` +
+      `To store whole objects, name the field with their key: --key FIELD. This one has ${namesOf(members)}`,
+  )
 
 const namesOf = (members: readonly Member[]) =>
   members
@@ -46,7 +75,7 @@ const namesOf = (members: readonly Member[]) =>
 function keyText({ name, json, at }: Member): string {
   if (json.startsWith('"')) return JSON.parse(json) as string
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
-  const [inner] = json.startsWith('{') ? membersOf(Buffer.from(json)) : []
+  const [inner] = json.startsWith('{') ? someMembers(Buffer.from(json)) : []
   const advice = inner === undefined ? '' : `; --key ${name}.${inner.name} names a field inside`
   throw new Fault(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
 }
@@ -67,12 +96,7 @@ function siblingsJson(json: string): string {
 
 function recordMembers(members: readonly Member[]): Member[] {
   const unknown = members.find(({ name }) => !operationMembers.includes(name) && !answerMembers.has(name))
-  if (unknown !== undefined)
-    throw new Fault(
-      unknown.at,
-      `unknown member ${namesOf([unknown])}: a record has key, value, and perhaps encoding and expiresAt or ttlSeconds. ` +
-        `To store whole objects, name the field with their key: --key FIELD. This one has ${namesOf(members)}`,
-    )
+  if (unknown !== undefined) throw noRecord(unknown.at, `unknown member ${namesOf([unknown])}`, members)
   const isAnswer = members.some(({ name }) => name === 'version')
   return members.flatMap((member) => {
     const { name, json, at } = member
@@ -90,12 +114,14 @@ function fieldOf(members: readonly Member[], field: string): Member | undefined 
   const found = members.findLast(({ name }) => name === field)
   if (found !== undefined) return found
   const outer = members.findLast(({ name, json }) => field.startsWith(`${name}.`) && json.startsWith('{'))
-  const inner = outer && fieldOf(membersOf(Buffer.from(outer.json)), field.slice(outer.name.length + 1))
+  if (outer === undefined) return undefined
+  const rest = field.slice(outer.name.length + 1)
+  const inner = fieldOf(someMembers(Buffer.from(outer.json), [rest]), rest)
   return inner && { name: field, json: inner.json, at: outer.at }
 }
 
 function documentMembers(bytes: Buffer, fields: readonly string[]): Member[] {
-  const members = membersOf(bytes, (name) => fields.some((field) => field.startsWith(name)))
+  const members = someMembers(bytes, fields)
   const parts = fields.map((field) => {
     const found = fieldOf(members, field)
     if (found !== undefined) return found
@@ -114,7 +140,7 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Me
     throw new Fault(
       0,
       'this is an export of DynamoDB: name its partition key with --key FIELD, or with a sort key --key FIELD,FIELD. ' +
-        `The item has ${namesOf(membersOf(document))}`,
+        `The item has ${namesOf(someMembers(document))}`,
     )
   // Places in the document are not places in the file.
   try {
@@ -135,12 +161,42 @@ function unchanged({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: Impo
 }
 
 function firstNotUtf8(bytes: Buffer): number {
-  // Up to there, decoding changes nothing.
-  const again = Buffer.from(bytes.toString())
-  let at = 0
-  while (bytes[at] === again[at]) at++
-  while ((again[at]! & 0xc0) === 0x80) at--
-  return at
+  for (let from = 0, to = 0; ; from = to) {
+    to += 65_536
+    // A character has up to three bytes after its first.
+    for (let more = 0; more < 3 && (bytes[to]! & 0xc0) === 0x80; more++) to++
+    const part = bytes.subarray(from, to)
+    if (isUtf8(part)) continue
+    // Up to there, decoding changes nothing.
+    const again = Buffer.from(part.toString())
+    let at = 0
+    while (part[at] === again[at]) at++
+    while ((again[at]! & 0xc0) === 0x80) at--
+    return from + at
+  }
+}
+
+/** Refuses an object that is surely too long, and reads only its beginning. */
+function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): void {
+  if (bytes.length <= longBytes(valueBytesMax)) return
+  const isEncoded = bytes.includes('"encoding"') || bytes.includes('"siblings"')
+  const end = offsetBeyond(bytes, isEncoded ? longBytes(valueBytesMax) : valueBytesMax + besidesValueBytes)
+  if (end === undefined) return
+  const members: Member[] = []
+  const scanner = new JsonScanner(bytes, 0, end)
+  try {
+    scanner.object((name) => {
+      if (members.length < membersMax) members.push({ name, json: '', at: 0 })
+      scanner.value(storedDepthMax + 2)
+    })
+    scanner.finish()
+  } catch (error) {
+    // A missing bracket or line end is the better cause. An error in the last word comes from the cut.
+    if (!(error instanceof JsonSyntaxError) || error.offset < end - 'false'.length) throw error
+  }
+  // A line of a collection has many values.
+  if (keyFields !== undefined || !hasItems(members))
+    throw tooLarge(0, `the object with ${namesOf(members)}`, valueBytesMax)
 }
 
 /** By the text at which JSON ends. */
@@ -155,8 +211,10 @@ const hints: readonly (readonly [RegExp, string])[] = [
 function badLine({ bytes, line, column }: JsonItem, lineEnd: number, at: number, cause: string): BadLine {
   let [lines, columns] = [line, column]
   for (let i = 0; i < at; i++)
-    if (bytes[i] === lineEnd) [lines, columns] = [lines + 1, 1]
-    else if ((bytes[i]! & 0xc0) !== 0x80) columns++
+    if (bytes[i] === lineEnd) {
+      lines++
+      columns = 1
+    } else if ((bytes[i]! & 0xc0) !== 0x80) columns++
   const rest = bytes.toString('latin1', at, at + 9)
   const hint = hints.find(([start]) => start.test(rest))?.[1]
   return { line: lines, column: String(columns), cause: hint === undefined ? cause : `${cause}: ${hint}` }
@@ -174,7 +232,8 @@ export async function* jsonRecords(
   function read(item: JsonItem): Write | Piece {
     const { bytes, line } = item
     if (!isUtf8(bytes)) throw new Fault(firstNotUtf8(bytes), notUtf8)
-    isDynamo ??= isDynamoItem(membersOf(bytes)) && !keyFields?.[0]?.startsWith('Item.')
+    checkLength(bytes, rules)
+    isDynamo ??= isDynamoItem(someMembers(bytes, ['Item'])) && !keyFields?.[0]?.startsWith('Item.')
     if (isDynamo) return writeOf(line, dynamoMembers(bytes, keyFields), rules)
     if (keyFields !== undefined) return writeOf(line, documentMembers(bytes, keyFields), rules)
     const write = bytes.includes(splitter.lineEnd) ? undefined : unchanged(item, rules)

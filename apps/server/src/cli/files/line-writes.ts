@@ -1,7 +1,7 @@
 // What every format is turned into: lines for `batch/write`, checked by the code with which the node reads them.
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
-import { readLine } from '../../http/write-decoder.js'
+import { checkValueLength, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -79,8 +79,12 @@ const memberOfCode: Record<string, string> = {
 }
 
 function checkedWrite(line: number, members: readonly Member[], { valueBytesMax }: ImportRules): Write {
-  const bytes = Buffer.from(`{${members.map(memberText).join()}}`)
   try {
+    // Before it is copied. Other JSON than a string is stored as it is.
+    for (const { name, json } of members)
+      if (name === 'value' && json.length > valueBytesMax && !json.startsWith('"'))
+        checkValueLength(Buffer.byteLength(json), valueBytesMax)
+    const bytes = Buffer.from(`{${members.map(memberText).join()}}`)
     return { line, bytes, operation: readLine(new JsonScanner(bytes), valueBytesMax) }
   } catch (error) {
     if (error instanceof RequestError) {

@@ -11,6 +11,8 @@ const digest = (data: string | Buffer) => createHash('sha256').update(data).dige
 
 /** After so long, the records have changed too much to go on. */
 const ageMsMax = 7 * 86_400_000
+/** A larger file is none of ours, which have a cursor and a key. */
+const fileBytesMax = 1 << 20
 
 /** A record that the node had. If it has it no more, it is another node, or has lost writes. */
 export interface Witness {
@@ -55,8 +57,8 @@ export class ProgressFile<State> {
   read(): State | undefined {
     for (const path of this.#paths)
       try {
-        const { uid, mtimeMs } = statSync(path)
-        if (uid !== (process.getuid?.() ?? uid) || Date.now() - mtimeMs > ageMsMax) continue
+        const { uid, mtimeMs, size } = statSync(path)
+        if (uid !== (process.getuid?.() ?? uid) || Date.now() - mtimeMs > ageMsMax || size > fileBytesMax) continue
         const [sum, text = ''] = readFileSync(path, 'utf8').split('\n')
         if (sum === digest(this.#job + text)) return JSON.parse(text) as State
       } catch {}

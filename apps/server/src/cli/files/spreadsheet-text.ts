@@ -20,3 +20,15 @@ export const guarded = (text: string): string => (needsGuard(text) ? `'${text}` 
 /** Some spreadsheets save a cell without its guard. An apostrophe that is left then belongs to the text. */
 export const unguarded = (cell: string): string =>
   cell.startsWith("'") && needsGuard(cell.slice(1)) ? cell.slice(1) : cell
+
+/** Ends the name of an encoding if the cell has the apostrophes of `guardedInside`. */
+export const guardedSuffix = '-guarded'
+
+/**
+ * A spreadsheet that splits at semicolons or tabs does not see the quote after a comma. So it begins a new cell after each
+ * of these in the text, and after each line break. It may drop quotes and spaces there.
+ */
+export const guardedInside = (text: string): string =>
+  text.replace(/(?<=[;\t\r\n])[^;\t\r\n]+/g, (part) => (needsGuard(part.replace(/^[\s"]+/, '')) ? `'${part}` : part))
+
+export const unguardedInside = (cell: string): string => cell.replace(/(?<=[;\t\r\n])'/g, '')
