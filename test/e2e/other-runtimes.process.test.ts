@@ -1,37 +1,144 @@
+// What docs/guides/install.md#bun-and-deno says, with the real programs.
+import { spawnSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { Agent, get } from 'node:http'
 import { connect } from 'node:net'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { connect as connectTls } from 'node:tls'
+import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
+import { cells } from '@caskade/engine/testing'
 import { freePorts } from '@caskade/loadgen/testing'
 import { caskadePath, Program } from '@caskade/server/processes'
-import { expect, test } from 'vitest'
-import { runtimes } from '../packed/runtimes.js'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { quietRuntimes, type Runtime, runtimes } from '../packed/runtimes.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
-test.for(runtimes.filter(({ name }) => name === 'Deno'))(
-  'under $name a node answers each request of a connection, and stops',
-  { timeout: 400_000 },
-  async ({ install, command: [program, ...first] }) => {
-    install()
-    using directory = new TemporaryDirectory()
-    const [http, resp] = (await freePorts(2)) as [number, number]
-    const ports = ['--http-port', `${http}`, '--resp-port', `${resp}`, '--peer-port', '0']
-    const env = { DENO_NO_UPDATE_CHECK: '1' }
-    await using node = new Program([program, ...first, caskadePath, 'server', '--data-dir', directory.path, ...ports], {
-      env,
-    })
-    const url = `http://127.0.0.1:${http}`
-    const status = async () => (await fetch(`${url}/readyz`).catch(() => undefined))?.status
-    await expect.poll(status, { timeout: 120_000, interval: 200 }).toBe(200)
+const libraryUser = fileURLToPath(new URL('library-user-main.js', import.meta.url))
+const ownFiles = '--tls-cert-file tls/node.crt --tls-key-file tls/node.key --tls-ca-file tls/ca.crt'
 
-    const replies = await text(connect(resp, '127.0.0.1').end('SET a hello\r\nGET a\r\n'))
-    expect(replies).toBe('+OK\r\n$5\r\nhello\r\n')
-    const agent = new Agent({ keepAlive: true, maxSockets: 1 })
-    for (const isReused of [false, true, true]) {
-      const request = get(`${url}/api/v1/kv/a`, { agent })
-      const [response] = await once(request, 'response')
-      expect([JSON.parse(await text(response)).value, request.reusedSocket]).toEqual(['hello', isReused])
+/** The oldest versions, which .ci/programs.sh puts on the PATH. */
+function onPath(name: string, ...command: Runtime['command']): Runtime & { isMissing: boolean } {
+  const { stdout } = spawnSync(command[0], ['--version'], { env: { ...process.env, ...quietRuntimes } })
+  return { name, command, install() {}, isMissing: !String(stdout).includes(name.split(' ')[1]!) }
+}
+
+const tried: (Runtime & { isMissing?: boolean })[] = [
+  onPath('Bun 1.3.11', 'bun'),
+  onPath('Deno 2.8.0', 'deno', 'run', '--allow-all'),
+  ...runtimes.filter(({ name }) => !name.startsWith('Node')),
+]
+
+for (const { name, command, install, isMissing } of cells(tried, 0, -2, -1))
+  describe.skipIf(isMissing)(name, () => {
+    const isOldBun = name === 'Bun 1.3.11'
+    let cwd: string
+    const start = (...words: string[]) => new Program([...command, ...words], { cwd, env: quietRuntimes })
+    const read = (file: string) => readFileSync(join(cwd, file))
+
+    async function run(...words: string[]): Promise<string> {
+      await using program = start(...words)
+      expect(await program.ended, program.output).toBe(0)
+      return program.output
     }
-    expect(await node.signal('SIGTERM')).toBe(0)
-  },
-)
+    const caskade = (line: string) => run(caskadePath, ...line.split(' '))
+
+    function background(line: string): Program {
+      const program = start(caskadePath, ...line.trim().split(' '))
+      onTestFinished(() => program[Symbol.asyncDispose]())
+      return program
+    }
+
+    async function startNode(flags = '') {
+      const [http, resp, peer] = (await freePorts(3)) as [number, number, number]
+      const ports = `--http-port ${http} --resp-port ${resp} --peer-port ${peer} --cluster-client-port 0`
+      const node = await background(`server --data-dir node-${http} ${ports} ${flags}`).printed(/Ctrl-C/)
+      return { node, resp, peer, url: `http://127.0.0.1:${http}` }
+    }
+
+    beforeAll(async () => {
+      install()
+      const directory = new TemporaryDirectory()
+      cwd = directory.path
+      await caskade('cert init')
+      await caskade('cert issue node localhost 127.0.0.1')
+      return () => directory[Symbol.dispose]()
+    })
+
+    test('a program has both backends, encryption, history and indexes', async () => {
+      expect(await run(libraryUser)).toBe('done\n')
+    })
+
+    test('a node answers each request of a connection, runs Lua, serves the client, and stops', async () => {
+      const { node, resp, url } = await startNode()
+      const replies = await text(
+        connect(resp, '127.0.0.1').end(`SET a hello\r\nGET a\r\nEVAL "return #redis.call('GET', 'a')" 0\r\n`),
+      )
+      expect(replies).toBe('+OK\r\n$5\r\nhello\r\n:5\r\n')
+      const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+      for (const isReused of [false, true, true]) {
+        const request = get(`${url}/api/v1/kv/a`, { agent })
+        const [response] = await once(request, 'response')
+        expect([JSON.parse(await text(response)).value, request.reusedSocket]).toEqual(['hello', isReused && !isOldBun])
+      }
+      expect(await run(libraryUser, `caskade://127.0.0.1:${resp}`)).toBe('done\n')
+      expect(await node.signal('SIGTERM')).toBe(0)
+    })
+
+    test('import, both kinds of backup, restore and export', async () => {
+      const { url } = await startNode('--backup-dir backups')
+      writeFileSync(join(cwd, 'in.csv.gz'), gzipSync('key,value\na,é\n'))
+      await caskade(`import in.csv.gz --url ${url}`)
+      await caskade(`backup first --url ${url}`)
+      await caskade('restore backups/first --data-dir restored')
+      await caskade('key new --backup')
+      const backup = background(`backup run target --key-file write.key --url ${url}`)
+      await backup.until(
+        async () => (await background('restore target --key-file restore.key --data-dir again').ended) === 0,
+        { everyMs: 500 },
+      )
+      const again = await startNode('--data-dir again')
+      expect(await caskade(`export --url ${again.url}`)).toBe('{"key": "a", "value": "é"}\n')
+    })
+
+    async function startWithTls(flags: string) {
+      const [resp, http] = (await freePorts(2)) as [number, number]
+      const ports = `--resp-tls-port ${resp} --http-tls-port ${http} --cluster-client-tls-port 0`
+      const { node } = await startNode(`${ports} ${ownFiles} ${flags}`)
+      return { node, resp, http }
+    }
+
+    if (isOldBun)
+      test('TLS ports are refused with the cause', async () => {
+        await expect(startWithTls('')).rejects.toThrow(/HTTPS server of Bun 1.3.11.*--tls-cert-file.*newer version/)
+      })
+    else
+      test('TLS ports serve commands and the client, and take a new certificate', async () => {
+        const { node, resp, http } = await startWithTls('--tls-clients optional')
+        await caskade(`put a hello --url https://127.0.0.1:${http} ${ownFiles}`)
+        expect(await run(libraryUser, `caskades://127.0.0.1:${resp}`, 'tls/ca.crt')).toBe('done\n')
+        await caskade('cert issue node localhost 127.0.0.1')
+        node.child.kill('SIGHUP')
+        await node.printed(/certificate-reloaded/)
+        for (const port of [resp, http]) {
+          const socket = connectTls({ port, host: '127.0.0.1', ca: read('tls/ca.crt') })
+          await once(socket, 'secureConnect')
+          expect(socket.getPeerCertificate().raw).toEqual(new X509Certificate(read('tls/node.crt')).raw)
+          socket.destroy()
+        }
+      })
+
+    test('nodes with a secret are refused with the cause, and form a cluster as advised', async () => {
+      const secret = '--cluster-secret-file tls/cluster-secret --partitions 4'
+      await expect(startNode(secret)).rejects.toThrow(
+        new RegExp(`${name} has no TLS with pre-shared keys.*--peer-tls off`),
+      )
+      const first = await startNode(`${secret} --peer-tls off`)
+      const second = await startNode(`${secret} --peer-tls off --join 127.0.0.1:${first.peer}`)
+      await caskade(`put a hello --url ${first.url}`)
+      expect(await caskade(`get a --url ${second.url}`)).toBe('hello')
+    })
+  })

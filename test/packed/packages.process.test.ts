@@ -8,7 +8,7 @@ import { beyondCi, cells } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { runtimes } from './runtimes.js'
+import { quietRuntimes, runtimes } from './runtimes.js'
 
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
 const run = promisify(execFile)
@@ -23,7 +23,7 @@ const project = join(temporary.path, 'project')
 afterAll(() => temporary[Symbol.dispose]())
 
 // pnpm's starters of commands name the directory of all packages there.
-const env = { ...process.env, NODE_PATH: '' }
+const env = { ...process.env, ...quietRuntimes, NODE_PATH: '' }
 
 beforeAll(async () => {
   const filters = [...libraries, ...serverParts].map((name) => `--filter=./*/${name}`)

@@ -5,7 +5,8 @@ import { setFlagsFromString } from 'node:v8'
 /** For the process of a node. Why: docs/design.md#v8-gets-few-threads. */
 export const nodeFlags: string[] = ['--single-threaded-gc', '--v8-pool-size=1']
 
-const isNode = process.versions.bun === undefined && process.versions.deno === undefined
+/** Not Bun or Deno, which imitate it. */
+export const isNode: boolean = process.versions.bun === undefined && process.versions.deno === undefined
 
 /** The flags of this process, and those of `nodeFlags` that it has no value for. */
 export function withNodeFlags(): string[] {

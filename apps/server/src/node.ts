@@ -29,6 +29,7 @@ import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
 import { estimatedKeys } from './keyspace/database-sizes.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
+import { isNode } from './node-flags.js'
 import { openPorts } from './open-ports.js'
 import { defaultLimits } from './redis/resp-limits.js'
 import { StoreClock } from './redis/scripts/store-clock.js'
@@ -91,6 +92,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const refusal = bindRefusal(config)
   if (refusal !== undefined) throw new ConfigError(refusal)
   checkClusterSecret(config)
+  if (!isNode) await (await import('./tls/other-runtimes.js')).checkTlsOfRuntime(config)
   const warnings = new RecentWarnings()
   const {
     log,

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import { readPems } from '../config/pem-files.js'
+import { readMatchingPems } from '../config/pem-files.js'
 import { createAuthority, issueCertificate, type Validity } from '../tls/certificate-authority.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
@@ -54,7 +54,7 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   const path = (file: string) => join(config.text('cert-dir'), file)
   if (!existsSync(path('ca.key')) || !existsSync(path('ca.crt')))
     throw new CliError(exitCode.failed, `${path('')} has no authority: run "caskade cert init", or name its --cert-dir`)
-  const { cert: caCert = '', key: caKey = '' } = readPems({ certFile: path('ca.crt'), keyFile: path('ca.key') })
+  const { cert: caCert = '', key: caKey = '' } = readMatchingPems({ certFile: path('ca.crt'), keyFile: path('ca.key') })
   const authority = new X509Certificate(caCert)
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
     throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)

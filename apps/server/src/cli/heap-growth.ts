@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8'
+import { isNode } from '../node-flags.js'
 
 /** How far the heap may grow after a full collection, in percent of what has survived it. */
 const [busyPercent, quietPercent] = [200, 50]
@@ -12,6 +13,7 @@ const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percen
  * less: otherwise its memory would rise for a quarter of an hour and look like a leak. See docs/design.md.
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
+  if (!isNode) return
   // Else V8 puts some objects of each request into the old generation, because the same line of code has made long-lived ones
   // before. They keep the whole request alive, and each young collection takes ten times as long.
   setFlagsFromString('--no-allocation-site-pretenuring')

@@ -23,7 +23,14 @@ export const readPem = (path: string | undefined, flag: string): string | undefi
  * `flag`: how the flags of the files begin.
  * @throws ConfigError if a file is missing, or the files are of no use together
  */
-export function readPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'): Pems {
+export function readPems(paths: PemPaths, flag = '--tls'): Pems {
+  const pems = readMatchingPems(paths, flag)
+  if (pems.cert !== undefined) expectOf(() => createSecureContext(pems), `${paths.certFile} cannot be used for TLS`)
+  return pems
+}
+
+/** Also for an authority, whose key may only sign certificates: Bun refuses such a key for TLS. */
+export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'): Pems {
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new ConfigError(`give both ${flag}-cert-file and ${flag}-key-file, or none of them`)
   const pems = {
@@ -44,7 +51,6 @@ export function readPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'
     `${keyFile} has no private key in PEM format, or one with a passphrase`,
   )
   if (!isOwn) throw new ConfigError(`${keyFile} is not the key of the certificate in ${certFile}`)
-  expectOf(() => createSecureContext(pems), `${certFile} cannot be used for TLS`)
   return pems
 }
 

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Address } from './address.js'
-import type { PeerSecret } from './peer-tls.js'
+import { hasPeerTls, type PeerSecret } from './peer-tls.js'
 import { deafSink, PeerTransport } from './peer-transport.js'
 
 const tls = (secret: string) => ({ secret, isTls: true })
@@ -85,4 +85,8 @@ test.each<[PeerSecret, PeerSecret, string, string]>([
   const [caller, called] = [await start(1, ofCaller), await start(2, ofCalled)]
   await expect(caller.transport.visit(called.address)).rejects.toThrow(told)
   await expect.poll(() => called.events).toEqual([`peer-tls-refused: ${logged}`])
+})
+
+test('the trial of pre-shared keys succeeds where they work', async () => {
+  expect(await hasPeerTls()).toBe(true)
 })

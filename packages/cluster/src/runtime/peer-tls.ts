@@ -1,6 +1,7 @@
 import { constants, hkdfSync } from 'node:crypto'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
 import { connect, createSecureContext, type SecureContext, TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { HandshakeError, take } from './handshake.js'
 
@@ -56,7 +57,7 @@ export async function beginsWithTls(socket: Socket): Promise<boolean> {
 }
 
 /** The part of the node that has opened the connection. */
-export function callWithTls(socket: Socket, secret: string): Promise<TLSSocket> {
+export function callWithTls(socket: Duplex, secret: string): Promise<TLSSocket> {
   const secure = connect({
     socket,
     secureContext: sharedContext(),
@@ -69,6 +70,22 @@ export function callWithTls(socket: Socket, secret: string): Promise<TLSSocket> 
   return secured(secure, 'secureConnect').catch(() => {
     throw new PeerTlsError('no TLS connection: the node there has another cluster secret, or uses no TLS')
   })
+}
+
+/** Bun and Deno take a pre-shared key, and do not use it. That shows in the first message of a caller, which must name it. */
+export async function hasPeerTls(): Promise<boolean> {
+  let namesKey = false
+  const wire = new Duplex({
+    read() {},
+    write(hello: Buffer, _, done) {
+      namesKey ||= hello.includes(identityOf('trial'))
+      done()
+      setImmediate(() => wire.destroy())
+    },
+  })
+  const closed = once(wire, 'close')
+  await Promise.race([closed, callWithTls(wire, 'trial')]).catch(() => {})
+  return namesKey
 }
 
 /** The part of the node that was called. */

@@ -1,0 +1,22 @@
+// Bun and Deno take all options of `node:tls`, and ignore some. A node tries those that it needs before it starts.
+import { createServer } from 'node:https'
+import { hasPeerTls } from '@caskade/cluster'
+import { ConfigError } from '../config/config-error.js'
+import type { NodeConfig } from '../config/node-config.js'
+
+const { bun, deno } = process.versions
+const runtimeName = bun === undefined ? `Deno ${deno}` : `Bun ${bun}`
+
+/** @throws ConfigError */
+export async function checkTlsOfRuntime({ clusterSecret, tls }: NodeConfig): Promise<void> {
+  if (tls !== undefined && !('setSecureContext' in createServer()))
+    throw new ConfigError(
+      `the HTTPS server of ${runtimeName} gives no access to its TLS connections, which --tls-cert-file needs: ` +
+        'run the node with a newer version or with Node.js, or leave TLS to a proxy',
+    )
+  if (clusterSecret !== undefined && clusterSecret.tls !== 'off' && !(await hasPeerTls()))
+    throw new ConfigError(
+      `${runtimeName} has no TLS with pre-shared keys, which nodes with a cluster secret use: run the node with Node.js. ` +
+        'Or give all nodes --peer-tls off: they still prove the secret, but do not encrypt what they send each other',
+    )
+}
