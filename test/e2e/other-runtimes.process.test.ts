@@ -20,21 +20,22 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 const libraryUser = fileURLToPath(new URL('library-user-main.js', import.meta.url))
 const ownFiles = '--tls-cert-file tls/node.crt --tls-key-file tls/node.key --tls-ca-file tls/ca.crt'
 
-/** The oldest versions, which .ci/programs.sh puts on the PATH. */
+/** .ci/programs.sh puts the oldest versions that we test on the PATH. */
 function onPath(name: string, ...command: Runtime['command']): Runtime & { isMissing: boolean } {
   const { stdout } = spawnSync(command[0], ['--version'], { env: { ...process.env, ...quietRuntimes } })
-  return { name, command, install() {}, isMissing: !String(stdout).includes(name.split(' ')[1]!) }
+  const version = /\d+\.\d+\.\d+/.exec(String(stdout))?.[0]
+  return { name: `${name} ${version ?? 'on the PATH'}`, command, install() {}, isMissing: version === undefined }
 }
 
 const tried: (Runtime & { isMissing?: boolean })[] = [
-  onPath('Bun 1.3.11', 'bun'),
-  onPath('Deno 2.8.0', 'deno', 'run', '--allow-all'),
+  onPath('Bun', 'bun'),
+  onPath('Deno', 'deno', 'run', '--allow-all'),
   ...runtimes.filter(({ name }) => !name.startsWith('Node')),
 ]
 
-for (const { name, command, install, isMissing } of cells(tried, 0, -2, -1))
+for (const { name, command, install, isMissing } of new Set(cells(tried, 0, -2, -1)))
   describe.skipIf(isMissing)(name, () => {
-    const isOldBun = name === 'Bun 1.3.11'
+    const isOldBun = name.startsWith('Bun 1.3.')
     let cwd: string
     const start = (...words: string[]) => new Program([...command, ...words], { cwd, env: quietRuntimes })
     const read = (file: string) => readFileSync(join(cwd, file))
@@ -113,7 +114,7 @@ for (const { name, command, install, isMissing } of cells(tried, 0, -2, -1))
 
     if (isOldBun)
       test('TLS ports are refused with the cause', async () => {
-        await expect(startWithTls('')).rejects.toThrow(/HTTPS server of Bun 1.3.11.*--tls-cert-file.*newer version/)
+        await expect(startWithTls('')).rejects.toThrow(/HTTPS server of Bun 1.3.*--tls-cert-file.*newer version/)
       })
     else
       test('TLS ports serve commands and the client, and take a new certificate', async () => {

@@ -80,7 +80,7 @@ export async function hasPeerTls(): Promise<boolean> {
     write(hello: Buffer, _, done) {
       namesKey ||= hello.includes(identityOf('trial'))
       done()
-      setImmediate(() => wire.destroy())
+      queueMicrotask(() => wire.destroy())
     },
   })
   const closed = once(wire, 'close')
