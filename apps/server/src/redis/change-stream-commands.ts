@@ -64,7 +64,7 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
   }
   const count = (args.count - at - 1) / 2
   if (!Number.isInteger(count) || count < 1)
-    throw new RangeError("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
+    throw new RangeError("Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.")
   if (count > streamsMax) throw new RangeError(`XREAD takes at most ${streamsMax} streams`)
   const selections = Array.from({ length: count }, (_, i) => selectionOf(session, args, at + 1 + i))
   const ending = new AbortController()

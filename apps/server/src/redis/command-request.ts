@@ -6,7 +6,6 @@ import { storedKey } from '../keyspace/keys.js'
 import type { Access } from '../routing/buckets/quorum-run.js'
 import type { Request } from '../routing/request.js'
 import { type Command, firstScriptKey, keyIndexes, scriptKeyCount } from './command.js'
-import { mayHaveOldLeaders } from './old-leaders.js'
 import type { QueuedCommand, RespNode, Session } from './session.js'
 
 /** A command with keys, as the router sees it. One object serves many commands, one after another. */
@@ -74,7 +73,8 @@ export class CommandRequest implements Request {
 
   get takesEmptyKey(): boolean {
     const { command } = this
-    if (command.runOnKeys === undefined || command.records !== undefined || mayHaveOldLeaders(this.#node)) return false
+    if (command.runOnKeys === undefined || command.records !== undefined || this.#node.router.mayHaveOldLeaders)
+      return false
     return command.script !== undefined || readsOrDeletes(command)
   }
 

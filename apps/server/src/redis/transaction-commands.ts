@@ -8,7 +8,6 @@ import { partitionError } from '../routing/partition-error.js'
 import type { CommandSpec, Reply } from './command.js'
 import { lockedKeys, mayUseOtherKeys } from './command-request.js'
 import { isPassed, notTogether, runCommand } from './command-run.js'
-import { mayHaveOldLeaders } from './old-leaders.js'
 import { execAbort, wholeOrNothing } from './own-limits.js'
 import { messageRefusal } from './pubsub/publish-commands.js'
 import { ReplyError } from './record-type.js'
@@ -181,7 +180,7 @@ function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): st
     // It was queued while this node was alone.
     if (command.usesStore === true && !isPassed(session.node, command)) return notTogether(command)
     // Such a leader would run the other commands without it.
-    if (command.group === 'hyperloglog' && mayHaveOldLeaders(session.node))
+    if (command.group === 'hyperloglog' && session.node.router.mayHaveOldLeaders)
       return `${command.name.toUpperCase()} works inside MULTI after "caskade upgrade finish"`
     // Messages are published after the commit, which cannot be undone then.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined

@@ -1,4 +1,5 @@
-import type { Level } from '@caskade/cluster'
+import { type Level, protocolOf } from '@caskade/cluster'
+import { redisCommandsProtocol } from '@caskade/cluster/internal'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
@@ -91,6 +92,12 @@ export class Router {
   /** For the keys outside of multi-master buckets. It changes once, when another node joins or a bucket is created. */
   get route(): Route {
     return this.partitions?.areShared === true ? this.strong! : this.#alone
+  }
+
+  /** Whether a leader may be of the release before, which knows neither HyperLogLogs nor the empty key. */
+  get mayHaveOldLeaders(): boolean {
+    const topology = this.partitions?.areShared === true ? this.partitions.node.topology : undefined
+    return topology !== undefined && protocolOf(topology) < redisCommandsProtocol
   }
 
   /** Why the request must not run. Every request is checked here, also each command of a script. */

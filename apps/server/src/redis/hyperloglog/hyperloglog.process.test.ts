@@ -2,10 +2,12 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../test-cluster/index.js'
+import { nodeWithCommands } from '../../testing/caskade-process.js'
 import type { Words } from '../../testing/random-commands.js'
 import { redisClient } from '../../testing/redis-client.js'
-import { hasRedis } from '../../testing/redis-data.js'
+import { hasRedis, startSource } from '../../testing/redis-data.js'
 import { RedisProcess } from '../../testing/redis-process.js'
+import { temporaryDirectory } from '../../testing/test-node.js'
 import { emptyValue, encodeValue, registerCount } from './hyperloglog-format.js'
 
 const numbered = (prefix: string, length: number): string[] => Array.from({ length }, (_, i) => `${prefix}${i}`)
@@ -144,4 +146,16 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     for (const name of ['PFADD', 'PFMERGE']) expect(await ours.call(name, 'cart:1', 'a')).toMatch(/^-WRONGBUCKET/)
     await same(['SET', 'cart:1', withRanks((i) => i % 3)], 'PFCOUNT cart:1 cart:2')
   })
+})
+
+test.skipIf(!hasRedis)('values go both ways through RDB files, and grow in between', async () => {
+  const [source, node, dir] = [await startSource(), await nodeWithCommands(), await temporaryDirectory()]
+  const adds = (prefix: string) => [50, 5000].map((count) => `PFADD ${count} ${numbered(prefix, count).join(' ')}`)
+  const counts = ['PFCOUNT 50', 'PFCOUNT 5000']
+  await source.link.run(...adds('a'), ...counts)
+  expect((await node.caskade('import', await source.save())).code).toBe(0)
+  await (await redisClient({ resp: { port: node.respPort } })).all(...adds('b'))
+  await source.link.run(...adds('b'))
+  expect((await node.caskade('export', `${dir}/dump.rdb`)).code).toBe(0)
+  expect(await (await startSource({ dir })).link.run(...counts)).toEqual(await source.link.run(...counts))
 })

@@ -137,6 +137,7 @@ export class ThreadNode {
       store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(running, range) },
       cursors: this.cursors,
       router: {
+        mayHaveOldLeaders: false,
         refusal: (request: Request) => refusalOf(request, this.#buckets),
         route: { runMsMax: Number.POSITIVE_INFINITY, messageBytesMax: relayedBytesMax },
         runtime: { soon() {} },

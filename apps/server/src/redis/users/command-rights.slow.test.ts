@@ -11,7 +11,7 @@ const commands = new CommandTable().numbered.filter(({ children, name }) => !chi
 const withKeys = commands.filter(({ keys }) => keys !== undefined)
 const inScripts = ({ flagNames }: Command) => !flagNames.includes('noscript')
 const asScript = (words: string[]) => `EVAL return(redis.call(unpack(ARGV))) 0 ${words.join(' ')}`
-const noKeyRight = /^-NOPERM .* keys used as arguments/
+const noKeyRight = /^-NOPERM No permissions to access a key/
 
 const formOf = (command: Command) => shortestForm(command, (place) => `own:${place}`)
 
