@@ -21,9 +21,19 @@ export const valueType = {
   stream2: 19,
   setListpack: 20,
   stream3: 21,
+  /** From here on, Redis and Valkey give a number different meanings. Valkey has only this one. */
+  earlyTimedHash: 22,
+  earlyTimedHashListpack: 23,
+  timedHash: 24,
+  timedHashListpack: 25,
+  stream4: 26,
+  stream5: 27,
+  array: 28,
 } as const
 
 export const opcode = {
+  /** Only in Redis. */
+  keyMetadata: 243,
   slotInfo: 244,
   functions: 245,
   moduleData: 247,
@@ -39,10 +49,19 @@ export const opcode = {
 
 /** The version that is written. Redis 7.0 and later, and Valkey, read it. */
 export const writtenVersion = 10
-export const redisVersionMax = 12
-export const valkeyVersion = 80
+export const valkeyVersionMin = 80
 
 export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
+
+/** Redis's counters of a stream have 63 bits, and ours 53, with room to count on. XNACK FATAL sets one to its highest value. */
+export const counterText = (count: number): string => `${Math.min(count, 2 ** 52)}`
+
+/** What is said of a key, whether it comes in a file or by a command. */
+export const remark = {
+  expiringFields: 'its fields expire',
+  producers: 'the ids by which XADD IDMP finds repeated entries are not kept',
+  released: 'entries that XNACK has released are pending for a consumer with the empty name',
+} as const
 
 /** A word of a command. A string is UTF-8. */
 export type Word = string | Uint8Array
@@ -60,3 +79,6 @@ export const backLengthBytes = (length: number): number =>
 export class RdbError extends Error {
   override readonly name = 'RdbError'
 }
+
+/** A later Redis may have written it. Where it ends is unknown. */
+export class UnknownType extends RdbError {}

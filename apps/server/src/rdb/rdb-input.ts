@@ -1,4 +1,3 @@
-import { readSync } from 'node:fs'
 import { Crc64 } from './crc64.js'
 import { RdbError } from './rdb-format.js'
 
@@ -27,22 +26,27 @@ function decompressLzf(packed: Buffer, length: number): Buffer {
   throw new RdbError('a compressed string is damaged')
 }
 
+export interface RdbBytes {
+  readonly size: number
+  /** Returns how many bytes it has read. */
+  read(into: Buffer, position: number): number
+}
+
 /** The numbers and strings of an RDB file, or of the value of a DUMP. What it returns stays valid. */
 export class RdbInput {
   readonly size: number
   /** A string that was longer than its limit, and was left out. */
   skippedBytes = 0
-  readonly #file: number | undefined
+  readonly #file: RdbBytes | undefined
   readonly #crc = new Crc64()
   #chunk: Buffer = none
   #chunkOffset = 0
   #at = 0
 
-  /** `source`: the bytes, or a file with `size` bytes. */
-  constructor(source: Buffer | number, size = (source as Buffer).length) {
-    this.size = size
-    if (typeof source === 'number') this.#file = source
-    else this.#chunk = source
+  constructor(source: Buffer | RdbBytes) {
+    if (Buffer.isBuffer(source)) this.#chunk = source
+    else this.#file = source
+    this.size = this.#file?.size ?? this.#chunk.length
   }
 
   get offset(): number {
@@ -80,7 +84,7 @@ export class RdbInput {
 
   #fill(chunk: Buffer, offset: number, filled: number): Buffer {
     for (let at = filled; at < chunk.length; ) {
-      const read = readSync(this.#file!, chunk, at, chunk.length - at, offset + at)
+      const read = this.#file!.read(chunk.subarray(at), offset + at)
       if (read === 0) throw new RdbError('it has become shorter while it was read')
       at += read
     }
@@ -104,6 +108,10 @@ export class RdbInput {
   bytes(length: number): Buffer {
     const at = this.#take(length)
     return this.#chunk.subarray(at, at + length)
+  }
+
+  skip(length: number): void {
+    for (let left = length; left > 0; left -= chunkBytes) this.#take(Math.min(left, chunkBytes))
   }
 
   /** Milliseconds since 1970. */
@@ -139,7 +147,7 @@ export class RdbInput {
     if (isPacked && (length > lzfGrowthMax * stored || stored > 2 * length))
       throw new RdbError('a compressed string has a wrong length')
     if (length <= bytesMax) return isPacked ? decompressLzf(this.bytes(stored), length) : this.bytes(length)
-    for (let left = stored; left > 0; left -= chunkBytes) this.#take(Math.min(left, chunkBytes))
+    this.skip(stored)
     this.skippedBytes = length
     return none
   }

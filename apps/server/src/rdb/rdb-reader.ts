@@ -1,7 +1,8 @@
 import { Crc64 } from './crc64.js'
-import { appendOnlyAdvice, isRdb, opcode, RdbError, redisVersionMax, valkeyVersion } from './rdb-format.js'
-import { RdbInput } from './rdb-input.js'
-import { skipModuleData, ValueReader } from './value-reader.js'
+import { skipKeyMetadata, skipModuleData } from './foreign-values.js'
+import { appendOnlyAdvice, isRdb, opcode, RdbError, UnknownType, valkeyVersionMin } from './rdb-format.js'
+import { type RdbBytes, RdbInput } from './rdb-input.js'
+import { ValueReader } from './value-reader.js'
 
 /** A key. All commands of its value must be read before the next one. */
 export interface RdbKey {
@@ -16,14 +17,42 @@ export type RdbExtra = { readonly problem: string } | { readonly streamDatabase:
 
 /** Longer keys cannot be kept anyway. */
 const keyBytesMax = 1 << 20
+/** Types are numbered upwards from 0, and other codes downwards from 255. */
+const typeMax = 127
 
 function readVersion(input: RdbInput): number {
   const magic = input.bytes(9).toString('latin1')
   if (!isRdb(magic)) throw new RdbError('it does not begin as an RDB file')
-  const version = Number(magic.replace(/^\D+/, ''))
-  const isKnown = magic.startsWith('VALKEY') ? version === valkeyVersion : version >= 1 && version <= redisVersionMax
-  if (!isKnown) throw new RdbError(`its version ${magic} is newer than this release knows`)
-  return version
+  return Number(magic.replace(/^\D+/, ''))
+}
+
+function readsRightChecksum(input: RdbInput): boolean {
+  const [expected, stored] = [input.checksum, input.bytes(8)]
+  // With `rdbchecksum no`, it is 0.
+  return stored.equals(expected) || stored.every((byte) => byte === 0)
+}
+
+/** Whether the file is as its server has written it, as far as its end tells. It needs to know no type. */
+export function isIntact(file: RdbBytes): boolean {
+  const input = new RdbInput(file)
+  const checksumBytes = readVersion(input) >= 5 ? 8 : 0
+  const bodyBytes = input.size - input.offset - 1 - checksumBytes
+  input.skip(bodyBytes)
+  return bodyBytes >= 0 && input.byte() === opcode.end && (checksumBytes === 0 || readsRightChecksum(input))
+}
+
+/** `code`: its first byte, which is read already. `key`: none in a file, where it follows the type. */
+function beginValue(input: RdbInput, code: number, version: number, valueBytesMax: number, key?: Buffer): ValueReader {
+  const isOfValkey = version >= valkeyVersionMin
+  const hasMetadata = code === opcode.keyMetadata && !isOfValkey
+  if (hasMetadata) skipKeyMetadata(input)
+  const type = hasMetadata ? input.byte() : code
+  if (type > typeMax) throw new UnknownType(`the code ${type} is unknown`)
+  input.skippedBytes = 0
+  const value = new ValueReader(input, type, key ?? input.string(keyBytesMax), valueBytesMax, isOfValkey)
+  if (input.skippedBytes > 0) value.problem = `its name has ${input.skippedBytes} bytes`
+  if (hasMetadata) value.warnings.push('the data that a module has attached to it is not kept')
+  return value
 }
 
 export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbKey | RdbExtra, undefined> {
@@ -48,23 +77,13 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
     } else if (code === opcode.functions) {
       const name = /name=(\w+)/.exec(input.string(keyBytesMax).toString('latin1', 0, 200))?.[1] ?? ''
       yield { problem: `the library ${name} of functions: Caskade has only scripts` }
-    } else if (code === opcode.moduleData) {
-      skipModuleData(input)
-      yield { problem: 'the data of a module' }
-    } else {
-      input.skippedBytes = 0
-      const value = new ValueReader(input, code, input.string(keyBytesMax), valueBytesMax, version === valkeyVersion)
-      if (input.skippedBytes > 0) value.problem = `its name has ${input.skippedBytes} bytes`
-      yield { database, expiresAt, value }
+    } else if (code === opcode.moduleData) yield { problem: `the data of a module (${skipModuleData(input)})` }
+    else {
+      yield { database, expiresAt, value: beginValue(input, code, version, valueBytesMax) }
       expiresAt = undefined
     }
   }
-  if (version >= 5) {
-    const [expected, stored] = [input.checksum, input.bytes(8)]
-    // With `rdbchecksum no`, it is 0.
-    if (!stored.equals(expected) && stored.some((byte) => byte !== 0))
-      throw new RdbError('its checksum is wrong, so a byte before is')
-  }
+  if (version >= 5 && !readsRightChecksum(input)) throw new RdbError('its checksum is wrong, so a byte before is')
   if (input.offset < input.size)
     throw new RdbError(
       input.byte() === 0x2a
@@ -73,17 +92,10 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
     )
 }
 
-/** The value in a reply to DUMP. `undefined`: its version or its checksum is wrong. */
+/** The value in a reply to DUMP. `undefined`: its checksum is wrong. */
 export function dumpedValue(payload: Buffer, key: Buffer, valueBytesMax: number): ValueReader | undefined {
   if (payload.length < 11) return undefined
   const version = payload.readUInt16LE(payload.length - 10)
-  if (version > redisVersionMax && version !== valkeyVersion) return undefined
   if (!new Crc64().update(payload.subarray(0, -8)).bytes.equals(payload.subarray(-8))) return undefined
-  return new ValueReader(
-    new RdbInput(payload.subarray(1, -10)),
-    payload[0]!,
-    key,
-    valueBytesMax,
-    version === valkeyVersion,
-  )
+  return beginValue(new RdbInput(payload.subarray(1, -10)), payload[0]!, version, valueBytesMax, key)
 }

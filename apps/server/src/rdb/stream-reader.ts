@@ -1,23 +1,23 @@
 import { decodeStreamId, type StreamId, sequenceMax, streamIdText } from '@caskade/engine'
 import { listpack } from './packed-lists.js'
-import { RdbError, streamEntryFlag, type Word } from './rdb-format.js'
+import { counterText, RdbError, remark, streamEntryFlag, type Word } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 import type { ValueReader } from './value-reader.js'
 
-const damaged = () => new RdbError('a stream is damaged')
+const damage = 'a stream is damaged'
+const damaged = () => new RdbError(damage)
 
 /** The entries of one node. They differ from its first id and fields. */
-function* entriesOf(value: ValueReader): Generator<[StreamId, Buffer[]], undefined> {
-  const first = value.input.string(16)
+function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Generator<[StreamId, Buffer[]], undefined> {
   if (first.length !== 16) throw damaged()
   const base = decodeStreamId(first)
-  const elements = value.unpacked(listpack)
   const next = () => {
     const { value: element } = elements.next()
     if (element === undefined) throw damaged()
     return element
   }
-  const integer = (text = next().toString('latin1', 0, 30)) => {
+  const integer = () => {
+    const text = next().toString('latin1', 0, 30)
     if (!/^-?\d{1,19}$/.test(text)) throw damaged()
     return BigInt(text)
   }
@@ -26,9 +26,7 @@ function* entriesOf(value: ValueReader): Generator<[StreamId, Buffer[]], undefin
     while (found.length < count) found.push(next())
     return found
   }
-  const { value: living } = elements.next()
-  if (living === undefined && value.problem !== undefined) return
-  const count = integer(`${living}`) + integer()
+  const count = integer() + integer()
   const names = several(integer())
   next()
   for (let i = 0; i < count; i++) {
@@ -43,28 +41,29 @@ function* entriesOf(value: ValueReader): Generator<[StreamId, Buffer[]], undefin
   if (elements.next().done !== true) throw damaged()
 }
 
-/** `version`: 1 to 3. */
+/** `version`: 1 to 5. */
 export function* streamCommands(value: ValueReader, version: number): Generator<Word[], undefined> {
   const { input, key } = value
   const readId = () => (input.number() << 64n) | input.number()
   let [highest, count] = [0n, 0]
   for (let nodes = input.length(); nodes > 0; nodes--)
-    for (const [id, fields] of entriesOf(value)) {
-      if (id <= highest) throw damaged()
+    for (const [id, fields] of value.untilDamage(entriesOf(input.string(16), value.unpacked(listpack)))) {
+      if (id <= highest) value.noteDamage(damage)
       highest = id
       count++
       yield ['XADD', key, streamIdText(id), ...fields]
     }
   const [length, lastId] = [input.length(), readId()]
   const [, deletedId, added] = version === 1 ? [0n, 0n, length] : [readId(), readId(), input.length()]
-  if ((length !== count && value.problem === undefined) || lastId < highest || added < length) throw damaged()
+  if (lastId < highest) value.noteDamage(damage)
+  if (length !== count) value.warnings.push(`its stored length is ${length}, but the number of its entries is ${count}`)
   if (count === 0) yield ['XADD', key, 'MAXLEN', '0', '0-1', '', '']
   yield [
     'XSETID',
     key,
     streamIdText(lastId),
     'ENTRIESADDED',
-    `${added}`,
+    counterText(Math.max(added, count)),
     'MAXDELETEDID',
     streamIdText(deletedId < lastId ? deletedId : lastId),
   ]
@@ -81,6 +80,23 @@ export function* streamCommands(value: ValueReader, version: number): Generator<
     ]
     yield* pendingCommands(value, group, version)
   }
+  if (version >= 4 && skipProducers(input) > 0) value.warnings.push(remark.producers)
+}
+
+/** Two settings of XADD IDMP, each producer with its own ids and those of their entries, and two counters. Returns the number of producers. */
+function skipProducers(input: RdbInput): number {
+  const skipPair = () => [input.number(), input.number()]
+  skipPair()
+  const count = input.length()
+  for (let producers = count; producers > 0; producers--) {
+    input.string(0)
+    for (let ids = input.length(); ids > 0; ids--) {
+      input.string(0)
+      skipPair()
+    }
+  }
+  skipPair()
+  return count
 }
 
 /** So many pending entries are read again to find one. */
@@ -95,19 +111,20 @@ class Deliveries {
   readonly #blocks: { firstId: StreamId; start: number; end: number }[] = []
   #lastRead = new Map<StreamId, readonly [time: number, count: number]>()
 
-  constructor(input: RdbInput) {
+  constructor(value: ValueReader) {
+    const { input } = value
     this.#input = input
     this.count = input.length()
     for (let i = 0, highest = -1n; i < this.count; i++) {
       const [start, [id]] = [input.offset, readPending(input)]
-      if (id <= highest) throw damaged()
+      if (id <= highest) value.noteDamage(damage)
       highest = id
       if (i % blockEntries === 0) this.#blocks.push({ firstId: id, start, end: 0 })
       this.#blocks.at(-1)!.end = input.offset
     }
   }
 
-  of(id: StreamId): readonly [time: number, count: number] {
+  of(id: StreamId): readonly [time: number, count: number] | undefined {
     if (!this.#lastRead.has(id) && this.count > 0) {
       let [low, high] = [0, this.#blocks.length]
       while (high - low > 1) {
@@ -119,27 +136,34 @@ class Deliveries {
       this.#lastRead = new Map()
       while (block.offset < block.size) this.#lastRead.set(...readPending(block))
     }
-    const found = this.#lastRead.get(id)
-    if (found === undefined) throw damaged()
-    return found
+    return this.#lastRead.get(id)
   }
 }
 
 /** The file tells first what is pending, and then which consumer has it. */
 function* pendingCommands(value: ValueReader, group: Buffer, version: number): Generator<Word[], undefined> {
   const { input, key } = value
-  const deliveries = new Deliveries(input)
+  const deliveries = new Deliveries(value)
   let claimed = 0
-  for (let consumers = input.length(); consumers > 0; consumers--) {
-    const consumer = value.string()
-    input.bytes(version === 3 ? 16 : 8)
-    yield ['XGROUP', 'CREATECONSUMER', key, group, consumer]
-    for (let left = input.length(); left > 0; left--, claimed++) {
+  function* claims(consumer: Word, count: number): Generator<Word[], undefined> {
+    for (let left = count; left > 0; left--, claimed++) {
       const id = decodeStreamId(input.bytes(16))
-      const [time, count] = deliveries.of(id)
-      const options = ['TIME', `${time}`, 'RETRYCOUNT', `${count}`, 'FORCE', 'JUSTID', 'DELETED']
-      yield ['XCLAIM', key, group, consumer, '0', streamIdText(id), ...options]
+      const found = deliveries.of(id)
+      if (found === undefined) value.noteDamage(damage)
+      else {
+        const options = ['TIME', `${found[0]}`, 'RETRYCOUNT', counterText(found[1]), 'FORCE', 'JUSTID', 'DELETED']
+        yield ['XCLAIM', key, group, consumer, '0', streamIdText(id), ...options]
+      }
     }
   }
-  if (claimed !== deliveries.count) throw damaged()
+  for (let consumers = input.length(); consumers > 0; consumers--) {
+    const consumer = value.string()
+    input.skip(version >= 3 ? 16 : 8)
+    yield ['XGROUP', 'CREATECONSUMER', key, group, consumer]
+    yield* claims(consumer, input.length())
+  }
+  const released = version >= 5 ? input.length() : 0
+  if (released > 0) value.warnings.push(remark.released)
+  yield* claims('', released)
+  if (claimed !== deliveries.count) value.noteDamage(damage)
 }

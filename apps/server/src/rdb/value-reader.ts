@@ -1,5 +1,6 @@
+import { skipArray, skipModuleData } from './foreign-values.js'
 import { intset, listpack, type Unpack, ziplist, zipmap } from './packed-lists.js'
-import { RdbError, valueType, type Word } from './rdb-format.js'
+import { RdbError, remark, UnknownType, valueType, type Word } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 import { streamCommands } from './stream-reader.js'
 
@@ -9,7 +10,7 @@ const commandBytesMax = 1 << 20
 /** A packed list may be so much longer than a value. */
 const packedBytesMax = 64 << 20
 
-export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module'
+export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module' | 'array'
 
 /** The command that adds members, and how many elements each has. */
 const adding = { list: ['RPUSH', 1], set: ['SADD', 1], zset: ['ZADD', 2], hash: ['HSET', 2] } as const
@@ -24,6 +25,8 @@ const packedTypes: Record<number, [keyof typeof adding, Unpack]> = {
   [valueType.hashListpack]: ['hash', listpack],
   [valueType.zsetListpack]: ['zset', listpack],
   [valueType.setListpack]: ['set', listpack],
+  [valueType.earlyTimedHashListpack]: ['hash', listpack],
+  [valueType.timedHashListpack]: ['hash', listpack],
 }
 /** The types that begin with a count. */
 const countedTypes: Record<number, keyof typeof adding> = {
@@ -34,9 +37,24 @@ const countedTypes: Record<number, keyof typeof adding> = {
   [valueType.zset]: 'zset',
   [valueType.listOfZiplists]: 'list',
   [valueType.listOfListpacks]: 'list',
+  [valueType.earlyTimedHash]: 'hash',
+  [valueType.timedHash]: 'hash',
 }
-const streamTypes: readonly number[] = [valueType.stream1, valueType.stream2, valueType.stream3]
+const streamTypes: readonly number[] = [
+  valueType.stream1,
+  valueType.stream2,
+  valueType.stream3,
+  valueType.stream4,
+  valueType.stream5,
+]
 const scoreText = (score: number) => Buffer.from(Object.is(score, -0) ? '-0' : `${score}`.replace('Infinity', 'inf'))
+
+function nameOf(type: number): TypeName | undefined {
+  if (type === valueType.string) return 'string'
+  if (type === valueType.module) return 'module'
+  if (type === valueType.array) return 'array'
+  return streamTypes.includes(type) ? 'stream' : (packedTypes[type]?.[0] ?? countedTypes[type])
+}
 
 /** Turns one value into the commands that write it. */
 export class ValueReader {
@@ -44,6 +62,10 @@ export class ValueReader {
   readonly key: Buffer
   /** Why the value cannot be kept. No command comes after it is set, but the value is read to its end. */
   problem: string | undefined
+  /** A problem that no sound value has. */
+  damage: string | undefined
+  /** In what the value that is written differs from the one that was read. */
+  readonly warnings: string[] = []
   readonly #type: number
   readonly #valueBytesMax: number
   readonly #isOfValkey: boolean
@@ -56,15 +78,12 @@ export class ValueReader {
     this.#isOfValkey = isOfValkey
   }
 
-  /** @throws RdbError if it is unknown */
+  /** @throws UnknownType */
   get typeName(): TypeName {
     const type = this.#type
-    if (type === valueType.string) return 'string'
-    if (type === valueType.module) return 'module'
-    if (streamTypes.includes(type)) return 'stream'
-    if (type === 22 || (type > 22 && type <= 25 && !this.#isOfValkey)) return 'hash'
-    const name = packedTypes[type]?.[0] ?? countedTypes[type]
-    if (name === undefined) throw new RdbError(`its type ${type} is unknown`)
+    const isKnown = !this.#isOfValkey || type <= valueType.earlyTimedHash
+    const name = isKnown ? nameOf(type) : undefined
+    if (name === undefined) throw new UnknownType(`its type ${type} is unknown`)
     return name
   }
 
@@ -77,11 +96,26 @@ export class ValueReader {
     const { typeName } = this
     if (typeName === 'string') return [['SET', this.key, this.string()]]
     if (typeName === 'stream') return streamCommands(this, streamTypes.indexOf(this.#type) + 1)
-    if (typeName !== 'module' && this.#type <= valueType.stream3) return this.#added(typeName)
-    this.problem ??= typeName === 'module' ? 'it is a value of a module' : 'its fields expire'
-    if (typeName === 'module') skipModuleData(this.input)
-    else this.#skipExpiringFields()
+    if (typeName !== 'module' && typeName !== 'array') return this.#added(typeName)
+    if (typeName === 'array') skipArray(this.input)
+    const what = typeName === 'array' ? 'an array' : `a value of a module (${skipModuleData(this.input)})`
+    this.problem ??= `it is ${what}`
     return []
+  }
+
+  /** For damage after which the end of the value can still be found. */
+  noteDamage(reason: string): void {
+    if (this.problem === undefined) this.problem = this.damage = reason
+  }
+
+  /** `items` must not read the input. So their damage ends only them, and not the file. */
+  *untilDamage<Item>(items: Iterable<Item>): Generator<Item, undefined> {
+    try {
+      yield* items
+    } catch (error) {
+      if (!(error instanceof RdbError)) throw error
+      this.noteDamage(error.message)
+    }
   }
 
   string(bytesMax = this.#valueBytesMax): Buffer {
@@ -96,10 +130,13 @@ export class ValueReader {
     this.problem ??= `it has a string of ${bytes} bytes, and the limit is ${this.#valueBytesMax} (value-bytes-max)`
   }
 
-  /** The elements of the next string. */
-  *unpacked(unpack: Unpack): Generator<Buffer, undefined> {
+  /** Reads the next string at once, and gives its elements. */
+  unpacked(unpack: Unpack): Generator<Buffer, undefined> {
     const bytes = this.string(this.#valueBytesMax + packedBytesMax)
-    if (this.input.skippedBytes > 0) return
+    return this.untilDamage(this.input.skippedBytes > 0 ? [] : this.#elementsIn(bytes, unpack))
+  }
+
+  *#elementsIn(bytes: Buffer, unpack: Unpack): Generator<Buffer, undefined> {
     for (const element of unpack(bytes)) {
       if (element.length > this.#valueBytesMax) this.#tooLong(element.length)
       yield element
@@ -109,6 +146,7 @@ export class ValueReader {
   *#elements(): Generator<Buffer, undefined> {
     const { input } = this
     const type = this.#type
+    if (type >= valueType.earlyTimedHash) return yield* this.#timedFields()
     const packed = packedTypes[type]
     if (packed !== undefined) return yield* this.unpacked(packed[1])
     for (let left = input.length(); left > 0; left--) {
@@ -140,44 +178,37 @@ export class ValueReader {
       bytes += element.length
       if (words.push(element) % width !== 0) continue
       // The file has the member before its score.
-      if (type === 'zset') words.push(checkedScore(words.pop()!), words.pop()!)
+      if (type === 'zset') words.push(this.#checkedScore(words.pop()!), words.pop()!)
       if (words.length < width * membersMax && bytes < commandBytesMax) continue
       yield [name, this.key, ...words]
       words = []
       bytes = 0
     }
-    if (words.length % width !== 0) throw new RdbError('a member lacks its value')
+    if (words.length % width !== 0) this.noteDamage('a member lacks its value')
     if (words.length > 0) yield [name, this.key, ...words]
   }
 
-  /** Redis 7.4 has the types 22 to 25 for such hashes, and Valkey has 22. */
-  #skipExpiringFields(): void {
+  /** Of a hash in which each field can have a time of expiry. It stays in this form when none has one any more. */
+  *#timedFields(): Generator<Buffer, undefined> {
     const { input } = this
-    if (this.#type >= 24) input.time()
-    if (this.#type % 2 === 1) input.string(0)
-    else
-      for (let left = input.length(); left > 0; left--) {
-        if (!this.#isOfValkey) input.number()
-        input.string(0)
-        input.string(0)
-        if (this.#isOfValkey) input.time()
-      }
+    if (this.#type >= valueType.timedHash) input.time()
+    if (this.#type in packedTypes) {
+      let count = 0
+      for (const element of this.unpacked(listpack))
+        if (++count % 3 !== 0) yield element
+        else if (`${element}` !== '0') this.problem ??= remark.expiringFields
+      return
+    }
+    for (let left = input.length(); left > 0; left--) {
+      if (!this.#isOfValkey && input.length() !== 0) this.problem ??= remark.expiringFields
+      yield* [this.string(), this.string()]
+      if (this.#isOfValkey && input.time() !== -1) this.problem ??= remark.expiringFields
+    }
   }
-}
 
-function checkedScore(score: Buffer): Buffer {
-  if (!/^[+-]?(?:inf|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)$/i.test(score.toString('latin1', 0, 400)))
-    throw new RdbError('a score is no number')
-  return score
-}
-
-/** The id of the module, then its parts, each with a kind. */
-export function skipModuleData(input: RdbInput): void {
-  input.number()
-  for (let kind = input.length(); kind !== 0; kind = input.length()) {
-    if (kind <= 2) input.number()
-    else if (kind <= 4) input.bytes(kind === 3 ? 4 : 8)
-    else if (kind === 5) input.string(0)
-    else throw new RdbError('the data of a module is damaged')
+  #checkedScore(score: Buffer): Buffer {
+    if (!/^[+-]?(?:inf|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)$/i.test(score.toString('latin1', 0, 400)))
+      this.noteDamage('a score is no number')
+    return score
   }
 }

@@ -11,7 +11,7 @@ import {
   streamIdMax,
 } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { RdbError } from '../rdb/rdb-format.js'
+import { RdbError, UnknownType } from '../rdb/rdb-format.js'
 import { dumpedValue } from '../rdb/rdb-reader.js'
 import {
   encodeConsumer,
@@ -104,6 +104,7 @@ function restoreOptions(args: CommandArguments): { replaces: boolean; isAbsolute
 }
 
 const badData = () => new RangeError('Bad data format')
+const cannotKeep = (problem: string) => new LimitError(`the value cannot be kept: ${problem}`)
 
 /** It runs the commands that write the value. If one fails, none has an effect. */
 const restoring = (commands: () => CommandIndex) => (call: Call) => {
@@ -114,8 +115,6 @@ const restoring = (commands: () => CommandIndex) => (call: Call) => {
   if (old !== undefined && !replaces) throw new ReplyError('BUSYKEY Target key name already exists.')
   const ttl = integerAt(args, 2)
   if (ttl < 0) throw new RangeError('Invalid TTL value, must be >= 0')
-  const value = dumpedValue(args.view(3), key, context.valueBytesMax)
-  if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
   const run = (words: Parameters<typeof argumentsOf>[0]) => {
     const [{ length, errors }, called] = [out, argumentsOf(words)]
     const command = commands().findText(called.text(0))!
@@ -124,18 +123,22 @@ const restoring = (commands: () => CommandIndex) => (call: Call) => {
     out.length = length
     if (out.errors !== errors) throw badData()
   }
-  if (old !== undefined) run(['del', key])
   try {
+    const value = dumpedValue(args.view(3), key, context.valueBytesMax)
+    if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
+    if (old !== undefined) run(['del', key])
     for (const words of value.commands()) {
       // Compressed bytes can be far more work than their length lets on.
       for (const _ of words) call.onPage()
       run(words)
     }
+    if (value.damage !== undefined) throw badData()
+    if (value.problem !== undefined) throw cannotKeep(value.problem)
+    if (value.input.offset < value.input.size || heads.borrow(key, 0, key.length) === undefined) throw badData()
   } catch (error) {
+    if (error instanceof UnknownType) throw cannotKeep(error.message)
     throw error instanceof RdbError ? badData() : error
   }
-  if (value.problem !== undefined) throw new LimitError(`the value cannot be kept: ${value.problem}`)
-  if (value.input.offset < value.input.size || heads.borrow(key, 0, key.length) === undefined) throw badData()
   if (ttl > 0) run([isAbsolute ? 'pexpireat' : 'pexpire', key, `${ttl}`])
   out.ok()
 }

@@ -7,17 +7,17 @@ import { type Answer, RedisConnection } from '../cli/files/redis-connection.js'
 import { factsIn, scoreIn } from '../cli/move-in/value-pages.js'
 import type { Word } from '../rdb/rdb-format.js'
 import { RandomCollectionCommands } from './random-collection-commands.js'
-import { RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
+import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
 
 /* For tests that move data between Redis and a node. */
 
 export const hasRedis: boolean = redisMajor() === 7
 
+export const redis8 = { name: 'Redis 8', program: cachedRedis('8'), isThere: majorOf(cachedRedis('8')) === 8 }
+export const valkey = { name: 'Valkey', program: 'valkey-server', isThere: valkeyMajor() >= 9 }
+
 /** For `describe.for`. */
-export const sourcePrograms = [
-  { program: 'redis-server', isThere: hasRedis },
-  { program: 'valkey-server', isThere: valkeyMajor() >= 9 },
-]
+export const sourcePrograms = [{ name: 'Redis 7', program: 'redis-server', isThere: hasRedis }, redis8, valkey]
 
 export const redisFixture = (name: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/redis/${name}`, import.meta.url))

@@ -1,11 +1,15 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '@caskade/loadgen/testing'
 import { Program } from './program.js'
 
-function majorOf(program: string): number {
+/** Where .ci/programs.sh puts the redis-server of this version. */
+export const cachedRedis = (version: string): string =>
+  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), `caskade-redis-${version}/bin/redis-server`)
+
+export function majorOf(program: string): number {
   try {
     return Number(/v=(\d+)/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))?.[1] ?? 0)
   } catch {

@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { caskade, startCaskade, startServer } from '../../testing/caskade-process.js'
@@ -38,6 +38,8 @@ test('an import continues after the importer or the node was killed, and stores 
   const importer = startCaskade([...slowly, first.url])
   await killAt(first.url, 1000, importer.child)
   expect((await importer.ended).code).toBe(null)
+  const progress = (await readFile(join(directory, '.in.ndjson.progress'), 'latin1')).split('\n')
+  expect(`${progress} ${progress.map((line) => Buffer.from(line, 'base64'))}`).not.toContain('"key"')
 
   const second = startCaskade([...slowly, first.url])
   await killAt(first.url, 4000, first.child)

@@ -91,7 +91,8 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
   const recordBytesMax = Math.max(64 << 20, longBytes(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
-  const job = [facts.place, text.stamp, format, keyFields, keyPrefix, valueBytesMax]
+  // With the beginning of the data in it, the progress cannot be read without the data.
+  const job = [facts.place, text.stamp, text.head.slice(0, 1 << 16), format, keyFields, keyPrefix, valueBytesMax]
   const saved = isDry || text.stamp === undefined ? undefined : new ProgressFile<ImportProgress>(text.name, job)
   const earlier = config.boolean('restart') ? undefined : saved?.read()
   const resumes = earlier !== undefined && (await hasWitness(client, earlier.witness, earlier.sinceMs))

@@ -1,5 +1,5 @@
 // How far an import or an export has come. It is kept in a file, so that the store has only the user's keys.
-import { createHash } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto'
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -41,17 +41,17 @@ export async function hasWitness(client: NodeClient, { key, valueDigest }: Witne
 /** Lies hidden beside the data file, or else among the temporary files. Where neither works, the work just begins again. */
 export class ProgressFile<State> {
   readonly #paths: readonly string[]
-  readonly #job: string
+  readonly #key: Buffer
   #file: number | undefined
   #isCreated = false
 
-  /** `job`: all that must be the same for the work to go on. */
+  /** `job`: all that must be the same for the work to go on. The file names a record, so it is encrypted with a key made of this. */
   constructor(dataPath: string, job: readonly unknown[]) {
     this.#paths = [
       join(dirname(dataPath), `.${basename(dataPath)}.progress`),
       join(tmpdir(), `caskade-${digest(resolve(dataPath))}.progress`),
     ]
-    this.#job = digest(JSON.stringify(job))
+    this.#key = createHash('sha256').update(JSON.stringify(job)).digest()
   }
 
   read(): State | undefined {
@@ -59,16 +59,22 @@ export class ProgressFile<State> {
       try {
         const { uid, mtimeMs, size } = statSync(path)
         if (uid !== (process.getuid?.() ?? uid) || Date.now() - mtimeMs > ageMsMax || size > fileBytesMax) continue
-        const [sum, text = ''] = readFileSync(path, 'utf8').split('\n')
-        if (sum === digest(this.#job + text)) return JSON.parse(text) as State
+        const [nonce, text, tag] = readFileSync(path, 'utf8')
+          .split('\n', 3)
+          .map((line) => Buffer.from(line, 'base64'))
+        const decipher = createDecipheriv('aes-256-gcm', this.#key, nonce!, { authTagLength: 16 })
+        decipher.setAuthTag(tag!)
+        return JSON.parse(Buffer.concat([decipher.update(text!), decipher.final()]).toString()) as State
       } catch {}
     return undefined
   }
 
   /** One call overwrites the text in place, so that a process that is killed leaves the old or the new one. */
   save(state: State): void {
-    const text = JSON.stringify(state)
-    const content = `${digest(this.#job + text)}\n${text}\n`
+    const nonce = randomBytes(12)
+    const cipher = createCipheriv('aes-256-gcm', this.#key, nonce)
+    const text = Buffer.concat([cipher.update(JSON.stringify(state)), cipher.final()])
+    const content = [nonce, text, cipher.getAuthTag()].map((part) => `${part.toString('base64')}\n`).join('')
     if (!this.#isCreated) this.#file = this.#create()
     this.#isCreated = true
     try {

@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { countOf, countText } from '../../number-text.js'
+import { checkHeader, mergeValue, registerCount } from '../../redis/hyperloglog/hyperloglog-format.js'
+import { ReplyError } from '../../redis/record-type.js'
 import type { Command } from '../command-context.js'
 import { exitCode } from '../exit-code.js'
 import { type Answer, type RedisConnection, RedisError } from '../files/redis-connection.js'
@@ -25,6 +27,23 @@ const isSame = (a: unknown, b: unknown): boolean =>
     : Buffer.isBuffer(a) && Buffer.isBuffer(b)
       ? a.equals(b)
       : a === b
+
+function registersIn(value: Buffer): Buffer {
+  checkHeader(value)
+  const registers = Buffer.alloc(registerCount)
+  mergeValue(registers, value)
+  return registers
+}
+
+/** Equal HyperLogLogs can differ in their packing, and in the count that Redis has cached. */
+function isSameString(a: Answer, b: Answer): boolean {
+  try {
+    return isSame(a, b) || (Buffer.isBuffer(a) && Buffer.isBuffer(b) && registersIn(a).equals(registersIn(b)))
+  } catch (error) {
+    if (error instanceof ReplyError) return false
+    throw error
+  }
+}
 
 async function haveSamePages<Item>(
   [source, node]: Pair,
@@ -124,7 +143,7 @@ async function differencesOf(pair: Pair, keys: readonly Buffer[], isHeld: boolea
     if (Math.abs(time - ownTime) > expiryToleranceMs) return 'its expiry differs'
     if (type !== 'string') return collectionDifference(pair, key, type)
     if (values[i] instanceof RedisError) throw values[i]
-    return isSame(values[i], ownValues[i]) ? undefined : 'its value differs'
+    return isSameString(values[i]!, ownValues[i]!) ? undefined : 'its value differs'
   }
   // A key may expire between two looks at it.
   const found = await Promise.allSettled(keys.map(differenceOf))

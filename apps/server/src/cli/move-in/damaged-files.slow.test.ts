@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -13,7 +13,7 @@ import { CliError, exitCode } from '../exit-code.js'
 import { RedisError } from '../files/redis-connection.js'
 import { KeyLoader } from './key-loader.js'
 
-const files = ['redis-6.2.rdb', 'redis-7.4.rdb']
+const files = ['redis-6.2.rdb', 'redis-7.4.rdb', 'redis-8.8.rdb']
 const lies = ['807fffffff', '80ffffffff', '817fffffffffffffff', 'c3018040000000', 'f0ffffff7f', '7fff'].map((hex) =>
   Buffer.from(hex, 'hex'),
 )
@@ -36,8 +36,14 @@ test.for(files)(
   'each change of %s is an error with offset and key, and no length makes it take more memory',
   async (name) => {
     const bytes = readFileSync(redisFixture(name))
-    const descriptor = openSync(join(await temporaryDirectory(), name), 'w+')
-    const rules = { valueBytesMax: 8 << 20, holdsExpiry: false, onUnfit() {}, onProgress() {} }
+    const rules = {
+      valueBytesMax: 8 << 20,
+      holdsExpiry: false,
+      onUnfit() {},
+      onRefused() {},
+      onWarning() {},
+      onProgress() {},
+    }
     const random = new SeededRandom(name.length + bytes.length)
     let longest = 0
     for (const method of ['allocUnsafe', 'allocUnsafeSlow', 'alloc'] as const) {
@@ -52,9 +58,8 @@ test.for(files)(
     for (let round = rounds(30_000, 2000); round > 0; round--) {
       const changed = mutated(bytes, random)
       if (changed.equals(bytes)) continue
-      writeSync(descriptor, changed, 0, changed.length, 0)
       const error = await new KeyLoader(undefined, rules)
-        .loadFile({ name, descriptor, size: changed.length })
+        .loadFile({ name, read: (into, position) => changed.copy(into, 0, position), size: changed.length })
         .catch((error) => error)
       assert(error instanceof CliError && error.exitCode === exitCode.corruption, error)
       const [, offset, reason] =
@@ -62,7 +67,6 @@ test.for(files)(
       assert(Number(offset) <= changed.length, error.message)
       reasons.add(reason!.replace(/\d+/g, 'N'))
     }
-    closeSync(descriptor)
     expect(longest).toBeLessThan(100 * bytes.length)
     expect([...reasons]).toEqual(
       expect.arrayContaining([
@@ -91,7 +95,8 @@ test('a damaged file writes nothing, and its error names the place', async () =>
   )
   expect(await errorOf(start)).toBe('offset 14, after the key "a": it ends too early, or a length is wrong')
   expect(await errorOf(`${start}\xff12345678`)).toMatch(/^offset 23, after the key "a": its checksum is wrong/)
-  expect(await errorOf('REDIS0099')).toMatch(/its version REDIS0099 is newer/)
+  expect(await errorOf('REDIS0099')).toMatch(/it ends too early/)
+  expect(await errorOf(`${start}\x63\x01b\xff12345678`)).toMatch(/its type 99 is unknown$/)
   expect(await contentOf(respPort)).toEqual({})
 })
 

@@ -1,5 +1,6 @@
 import { databaseCount } from '@caskade/engine'
 import { keyProblem } from '../../keyspace/keys.js'
+import type { Word } from '../../rdb/rdb-format.js'
 import { argumentsOf } from '../../redis/blocking/waiter.js'
 import { keyIndexes } from '../../redis/command.js'
 import { CommandTable } from '../../redis/command-table.js'
@@ -7,16 +8,19 @@ import { ConnectionError } from '../exit-code.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { withHeldExpiry } from './held-expiry.js'
 import type { LoadRules } from './key-loader.js'
+import { keyLabel } from './key-scan.js'
 import { type SourceWrite, writeLabel } from './source-writes.js'
 import { isPlaceKey, type StreamPlace } from './stream-place.js'
 import { type Master, WriteApplier } from './write-applier.js'
+import { type Step, translate } from './write-translation.js'
 
 /** In a cluster a batch is a transaction, which is slow with more keys. */
 const batchCommands = 100
 const batchBytes = 1 << 20
 /** The rest of a transaction of the source is not waited for after so many bytes: it is divided anyway. */
 const heldBytesMax = 16 << 20
-const withoutData = /^(?:ping|replconf|publish|spublish|script|multi|exec|select)$/
+const withoutData = /^(?:ping|replconf|publish|spublish|script|multi|exec|select|pfcount|pfdebug)$/
+const ofMovingSlots = /^(?:restore-asking|trimslots|cluster)$/
 
 /** Applies the writes of one master, each once. */
 export class Follower {
@@ -61,11 +65,9 @@ export class Follower {
   async #take(words: Buffer[], bytes: number): Promise<void> {
     const name = words[0]?.toString('latin1', 0, 40).toLowerCase() ?? 'ping'
     const isFlush = name === 'flushall' || name === 'flushdb'
-    if (name === 'restore-asking' || (isFlush && !this.#isOnlyMaster)) {
+    if (ofMovingSlots.test(name) || (isFlush && !this.#isOnlyMaster)) {
       await this.#commit(undefined)
-      throw new ConnectionError(
-        `${this.#master.replica.source.name} ${isFlush ? 'was flushed' : 'gets keys from another master'}`,
-      )
+      throw new ConnectionError(`${this.#master.replica.source.name} ${isFlush ? 'was flushed' : 'is moving slots'}`)
     }
     if (isFlush) await this.#flush(name)
     const from = this.#place
@@ -73,35 +75,45 @@ export class Follower {
     this.#place = { id: from.id, offset: from.offset + bytes, database }
     if (name === 'multi' || name === 'exec') this.#multi = name === 'multi' ? { from, hasWrites: false } : undefined
     if (isFlush || withoutData.test(name)) return
-    const keys = this.#keysOf(name, words)
+    const { steps, problem, warning } = translate(name, words)
+    if (warning !== undefined) this.#rules.onWarning(`the key ${keyLabel(database, words[1]!)}: ${warning}`)
     const multi = this.#multi
-    const isJoined = multi?.hasWrites === true
-    const write = {
-      name,
-      database,
-      words,
-      keys: keys ?? [],
-      from: multi === undefined || isJoined ? from : multi.from,
-      isJoined,
+    let isJoined = multi?.hasWrites === true
+    const start = multi === undefined || isJoined ? from : multi.from
+    for (const step of steps) {
+      const keys = step.keys ?? this.#keysOf(step)
+      const write = {
+        name: step.name,
+        database,
+        words: withHeldExpiry(step.words),
+        keys: keys ?? [],
+        from: start,
+        isJoined,
+      }
+      const unfit =
+        problem ??
+        (keys === undefined
+          ? 'Caskade lacks this command'
+          : this.#problemOf(step.keys ? words : step.words, keys, database))
+      if (unfit !== undefined) this.#rules.onUnfit(`${writeLabel({ ...write, name })}: ${unfit}`)
+      else {
+        this.#batch.push(write)
+        isJoined = true
+      }
     }
-    const problem = keys === undefined ? 'Caskade lacks this command' : this.#problemOf(words, keys, database)
-    if (problem !== undefined) return this.#rules.onUnfit(`${writeLabel(write)}: ${problem}`)
-    if (multi !== undefined) multi.hasWrites = true
-    // The source has checked the condition of MSETNX, and MSET can be divided.
-    if (name === 'msetnx') this.#batch.push({ ...write, name: 'mset', words: ['MSET', ...words.slice(1)] })
-    else this.#batch.push({ ...write, words: withHeldExpiry(withoutLimit(name, words)) })
+    if (multi !== undefined) multi.hasWrites = isJoined
     this.#bytes += bytes
   }
 
   /** `undefined`: there is no such command over keys. */
-  #keysOf(name: string, words: Buffer[]): Buffer[] | undefined {
+  #keysOf({ name, words }: Step): Buffer[] | undefined {
     const command = this.#table.findText(name)
     const args = argumentsOf(words)
     const chosen = command?.children?.findText(args.text(1)) ?? command
-    return chosen?.runOnKeys === undefined ? undefined : keyIndexes(chosen, args).map((at) => words[at]!)
+    return chosen?.runOnKeys === undefined ? undefined : keyIndexes(chosen, args).map((at) => words[at] as Buffer)
   }
 
-  #problemOf(words: Buffer[], keys: Buffer[], database: number): string | undefined {
+  #problemOf(words: readonly Word[], keys: Buffer[], database: number): string | undefined {
     if (database >= databaseCount) return `there are only ${databaseCount} databases`
     const { valueBytesMax } = this.#rules
     if (words.some(({ length }) => length > valueBytesMax))
@@ -126,17 +138,4 @@ export class Follower {
     this.#batch = []
     this.#bytes = 0
   }
-}
-
-/** A master sends the exact length to which it has trimmed a stream, and leaves the LIMIT of the inexact form in the command. */
-function withoutLimit(name: string, words: Buffer[]): Buffer[] {
-  if (name !== 'xadd' && name !== 'xtrim') return words
-  for (let at = 2; at < words.length; ) {
-    const option = words[at]!.toString('latin1', 0, 20).toLowerCase()
-    if (option === 'limit') return words.toSpliced(at, 2)
-    if (option === 'nomkstream') at++
-    else if (option === 'maxlen' || option === 'minid') at += /^[=~]$/.test(`${words[at + 1]}`) ? 3 : 2
-    else break
-  }
-  return words
 }

@@ -1,6 +1,7 @@
 import type { Word } from '../../rdb/rdb-format.js'
 import type { RedisConnection } from '../files/redis-connection.js'
 import { scanKeys } from './key-scan.js'
+import { lower } from './source-writes.js'
 
 /*
  * While an import follows its source, a key must not expire here: its renewal may still be on the way. The source sends a DEL when
@@ -26,8 +27,6 @@ const unitOfCommand: Record<string, string> = {
   setex: 'ex',
   psetex: 'px',
 }
-const lower = (word: Word | undefined) =>
-  word === undefined || word.length > 20 ? '' : Buffer.from(word).toString().toLowerCase()
 
 function held(unit: string, amount: Word): string {
   const [ms, isRelative] = units[unit]!

@@ -9,7 +9,7 @@ import type { NodeClient } from '../node-client.js'
 import { Attempts } from './attempts.js'
 import { FollowRun } from './follow-run.js'
 import { ImportReport } from './import-report.js'
-import { KeyLoader, type LoadCounts, type LoadRules, type RdbFile } from './key-loader.js'
+import { KeyLoader, type LoadCounts, type LoadRules, NewerFile, type RdbFile } from './key-loader.js'
 import { expiryTimes, keyLabel, scanKeys } from './key-scan.js'
 import { RedisSource } from './redis-source.js'
 import { NoReplication, Replica } from './replica.js'
@@ -18,9 +18,10 @@ import { NoReplication, Replica } from './replica.js'
 
 /** Commands of operators and replicas, which programs do not need. */
 const ofOperators =
-  /^(?:psync|sync|replconf|replicaof|slaveof|role|monitor|debug|shutdown|bgrewriteaof|cluster|config|latency|memory|module|client\|(?:un)?pause)(?:\||$)/
+  /^(?:psync|sync|replconf|replicaof|slaveof|role|monitor|debug|shutdown|bgrewriteaof|cluster|config|hotkeys|trimslots|latency|memory|module|client\|(?:un)?pause)(?:\||$)/
 /** So many values of a scan are in memory at once. */
 const dumpedAtOnce = 20
+const scanWarning = 'keys are scanned: stop the writers, or their writes may be missed'
 
 async function checkCommands(sources: readonly RedisSource[], report: ImportReport): Promise<void> {
   const table = new CommandTable()
@@ -50,7 +51,7 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
         if (payload === null || time === -2) continue
         try {
           const value = dumpedValue(payload, key, rules.valueBytesMax)
-          if (value === undefined) throw new RdbError('its format is newer than this release knows')
+          if (value === undefined) throw new RdbError('the checksum of its DUMP is wrong')
           await loader.load({ database, expiresAt: time < 0 ? undefined : time, value })
         } catch (error) {
           if (!(error instanceof RdbError)) throw error
@@ -72,9 +73,7 @@ async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFi
     )
   } catch (error) {
     if (!(error instanceof NoReplication)) throw error
-    report.say(
-      `${replica.source.name} refuses PSYNC (${error.message}), so its keys are scanned: stop its writers, or their writes may be missed`,
-    )
+    report.say(`${replica.source.name} refuses PSYNC (${error.message}), so its ${scanWarning}`)
     return undefined
   } finally {
     replica.stop()
@@ -99,7 +98,13 @@ async function copy(
       else if (scans) await report.during('scanning', () => scan(sources[i]!, loader, rules))
     return loader.counts
   }
-  const checked = await pass('checking', undefined, report.rules, node === undefined)
+  const check = () => pass('checking', undefined, report.rules, node === undefined)
+  const checked = await check().catch((error: unknown) => {
+    if (!(error instanceof NewerFile && report.goesOn)) throw error
+    report.beginAgain(`the snapshot has a type that this release does not know, so the ${scanWarning}`)
+    files.fill(undefined)
+    return check()
+  })
   if (node === undefined) return checked
   const counts = await pass('importing', node, files.includes(undefined) ? report.rules : report.rulesAfterCheck, true)
   if ((await slotsNow()) !== slots) throw new ConnectionError('the source has moved slots meanwhile')

@@ -10,11 +10,12 @@ import { KeyLoader, type RdbFile } from './key-loader.js'
 import { Spool } from './spool.js'
 
 /** What comes from a pipe or is compressed goes to a temporary file. */
-async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile> {
+async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile & { close(): void }> {
   if (stamp !== undefined) {
     const [descriptor, start] = [openSync(name, 'r'), Buffer.alloc(9)]
     readSync(descriptor, start)
-    if (isRdb(start.toString('latin1'))) return { name, descriptor, size }
+    const read = (into: Buffer, position: number) => readSync(descriptor, into, 0, into.length, position)
+    if (isRdb(start.toString('latin1'))) return { name, size, read, close: () => closeSync(descriptor) }
     closeSync(descriptor)
   }
   const spool = new Spool()
@@ -24,7 +25,7 @@ async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile
     spool.close()
     throw error
   }
-  return { name, descriptor: spool.descriptor, size: spool.size }
+  return { name, size: spool.size, read: (into, position) => spool.read(into, position), close: () => spool.close() }
 }
 
 /** The file is read twice, so that nothing is written if it is damaged, or has something that does not fit. */
@@ -50,7 +51,7 @@ export async function importRdb(
       })
     return report.end(loader.counts)
   } finally {
-    closeSync(file.descriptor)
+    file.close()
     node.close()
   }
 }

@@ -5,13 +5,18 @@ import { createProgress, type Progress } from '../progress.js'
 import { printable } from '../terminal-text.js'
 import type { LoadCounts, LoadRules } from './key-loader.js'
 
+const warningsMax = 100
+
 /** What an import from Redis tells its user. */
 export class ImportReport {
   readonly isDry: boolean
+  /** What does not fit stops nothing. */
+  readonly goesOn: boolean
   readonly rules: LoadRules
   /** For a file that was read before: what does not fit has been told. */
   readonly rulesAfterCheck: LoadRules
   #unfit = 0
+  readonly #warnings = new Set<string>()
   #progress: Progress | undefined
   readonly #context: CommandContext
   readonly #startMs = performance.now()
@@ -19,10 +24,13 @@ export class ImportReport {
   constructor(context: CommandContext, valueBytesMax: number, holdsExpiry: boolean) {
     this.#context = context
     this.isDry = context.config.boolean('dry-run')
+    this.goesOn = this.isDry || context.config.boolean('skip')
     this.rules = {
       valueBytesMax,
       holdsExpiry,
-      onUnfit: (message) => this.#noteUnfit(message),
+      onUnfit: (message, isDamaged) => this.#noteUnfit(message, isDamaged),
+      onRefused: (message) => this.#noteUnfit(message),
+      onWarning: (message) => this.#warn(message),
       onProgress: (done, total, keys) => this.#progress?.update(done, total, keys),
     }
     this.rulesAfterCheck = { ...this.rules, onUnfit() {} }
@@ -46,10 +54,21 @@ export class ImportReport {
     return work().finally(() => this.#progress?.stop())
   }
 
-  #noteUnfit(message: string): void {
-    if (!this.isDry && !this.#context.config.boolean('skip'))
+  /** What does not fit will be found again. */
+  beginAgain(reason: string): void {
+    this.say(reason)
+    this.#unfit = 0
+  }
+
+  #warn(message: string): void {
+    if (this.#warnings.size > warningsMax || this.#warnings.has(message)) return
+    this.say(`warning: ${this.#warnings.add(message).size > warningsMax ? 'further warnings are not shown' : message}`)
+  }
+
+  #noteUnfit(message: string, isDamaged = false): void {
+    if (!this.goesOn)
       throw new CliError(
-        exitCode.failed,
+        isDamaged ? exitCode.corruption : exitCode.failed,
         `cannot keep ${printable(message)}\n--dry-run lists all that does not fit, and --skip leaves it out`,
       )
     this.#unfit++

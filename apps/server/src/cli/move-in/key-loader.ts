@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { databaseCount } from '@caskade/engine'
 import { keyProblem } from '../../keyspace/keys.js'
-import { RdbError, type Word } from '../../rdb/rdb-format.js'
-import { RdbInput } from '../../rdb/rdb-input.js'
-import { type RdbKey, readRdb } from '../../rdb/rdb-reader.js'
+import { RdbError, UnknownType, type Word } from '../../rdb/rdb-format.js'
+import { type RdbBytes, RdbInput } from '../../rdb/rdb-input.js'
+import { isIntact, type RdbKey, readRdb } from '../../rdb/rdb-reader.js'
 import type { TypeName } from '../../rdb/value-reader.js'
 import { expiresAtMax } from '../../redis/expire-time.js'
 import { CliError, exitCode } from '../exit-code.js'
@@ -17,7 +17,11 @@ export interface LoadRules {
   /** See `heldMs`. */
   readonly holdsExpiry: boolean
   /** Hears of what cannot be kept. It may throw. */
-  onUnfit(message: string): void
+  onUnfit(message: string, isDamaged?: boolean): void
+  /** The same for a key that the node refuses, which no check finds before. */
+  onRefused(message: string): void
+  /** Hears of a key that is kept with a difference. */
+  onWarning(message: string): void
   onProgress(done: number, total: number, keys: number): void
 }
 
@@ -27,12 +31,22 @@ export interface LoadCounts {
   readonly types: Partial<Record<TypeName, number>>
 }
 
-export interface RdbFile {
+export interface RdbFile extends RdbBytes {
   /** For messages. */
   readonly name: string
-  readonly descriptor: number
-  readonly size: number
 }
+
+/** The file is sound, but cannot be read to its end. */
+export class NewerFile extends CliError {}
+
+const newerAdvice =
+  'The file is not damaged, but newer than this release. "caskade import --from URL --skip", without --follow, copies the other keys from a server that has loaded it'
+
+/** Errors that are about a write. Others, such as that of a full disk, are about the node: --skip leaves out nothing for them. */
+export const isRefusal = ({ message }: RedisError): boolean =>
+  /^(?:ERR|EXECABORT|WRONGBUCKET|NOPERM) /.test(message) && !/CASKADE_(?!TOO_LARGE)|internal error/.test(message)
+
+const labelOf = ({ database, value }: RdbKey) => `the key ${keyLabel(database, value.key)}`
 
 const batchCommands = 2000
 const batchBytes = 1 << 20
@@ -50,6 +64,9 @@ export class KeyLoader {
   #keys: RdbKey[] = []
   #bytes = 0
   #sent: Promise<void> = Promise.resolve()
+  /** They may be written in part. */
+  #refused: { database: number; key: Buffer; typeName: TypeName }[] = []
+  #lastRefused: RdbKey | undefined
 
   constructor(node: RedisConnection | undefined, rules: LoadRules) {
     this.#node = node
@@ -57,8 +74,10 @@ export class KeyLoader {
   }
 
   /** Returns the database that the next writes of its master are for. */
-  async loadFile({ name, descriptor, size }: RdbFile): Promise<number> {
-    const input = new RdbInput(descriptor, size)
+  async loadFile(file: RdbFile): Promise<number> {
+    const { name, size } = file
+    const input = new RdbInput(file)
+    let isKnownIntact = false
     let [streamDatabase, isInKey] = [0, false]
     let current: RdbKey | undefined
     try {
@@ -72,19 +91,22 @@ export class KeyLoader {
             await this.#send()
             this.#rules.onProgress(input.offset, size, this.counts.keys)
           }
+          if (found.value.damage !== undefined) {
+            isKnownIntact ||= isIntact(file)
+            if (!isKnownIntact) throw new RdbError(found.value.damage)
+          }
+          this.#tell(found)
           isInKey = false
         }
       }
     } catch (error) {
       if (!(error instanceof RdbError)) throw error
       const where =
-        current === undefined
-          ? ', before the first key'
-          : `, ${isInKey ? 'in' : 'after'} the key ${keyLabel(current.database, current.value.key)}`
-      throw new CliError(
-        exitCode.corruption,
-        `${name} cannot be read at offset ${input.offset}${where}: ${error.message}`,
-      )
+        current === undefined ? ', before the first key' : `, ${isInKey ? 'in' : 'after'} ${labelOf(current)}`
+      const message = `${name} cannot be read at offset ${input.offset}${where}: ${error.message}`
+      if (error instanceof UnknownType && isIntact(file))
+        throw new NewerFile(exitCode.failed, `${message}\n${newerAdvice}`)
+      throw new CliError(exitCode.corruption, message)
     }
     await this.finish()
     return streamDatabase
@@ -92,6 +114,23 @@ export class KeyLoader {
 
   async load(key: RdbKey): Promise<void> {
     for (const _ of this.#write(key)) await this.#send()
+    this.#tell(key)
+  }
+
+  #hasExpired({ expiresAt }: RdbKey): boolean {
+    return !this.#rules.holdsExpiry && expiresAt !== undefined && expiresAt <= Date.now()
+  }
+
+  #tell(found: RdbKey): void {
+    const { problem, damage, warnings } = found.value
+    if (this.#hasExpired(found)) return
+    if (problem !== undefined) this.#rules.onUnfit(`${labelOf(found)}: ${problem}`, damage !== undefined)
+    else for (const warning of warnings) this.#rules.onWarning(`${labelOf(found)}: ${warning}`)
+  }
+
+  #count(typeName: TypeName, change: number): void {
+    this.counts.keys += change
+    this.counts.types[typeName] = (this.counts.types[typeName] ?? 0) + change
   }
 
   /** Yields when the batch is full. */
@@ -104,7 +143,7 @@ export class KeyLoader {
     if (expiresAt !== undefined && expiresAt > expiresAtMax - (holdsExpiry ? heldMs : 0))
       value.problem ??= 'it expires in more than 140,000 years'
     if (holdsExpiry && isPlaceKey(database, key)) value.problem ??= 'the import needs this name'
-    const hasExpired = !holdsExpiry && expiresAt !== undefined && expiresAt <= Date.now()
+    const hasExpired = this.#hasExpired(found)
     const expiry = expiresAt === undefined ? undefined : `${Math.max(0, expiresAt) + (holdsExpiry ? heldMs : 0)}`
     let hasWritten = false
     for (const command of value.commands()) {
@@ -119,11 +158,9 @@ export class KeyLoader {
     if (hasExpired) this.counts.expired++
     else if (value.problem !== undefined) {
       if (hasWritten) this.#add(found, ['DEL', key])
-      this.#rules.onUnfit(`the key ${keyLabel(database, key)}: ${value.problem}`)
     } else {
       if (hasWritten && typeName !== 'string' && expiry !== undefined) this.#add(found, ['PEXPIREAT', key, expiry])
-      this.counts.keys++
-      this.counts.types[typeName] = (this.counts.types[typeName] ?? 0) + 1
+      this.#count(typeName, 1)
     }
   }
 
@@ -147,10 +184,17 @@ export class KeyLoader {
     this.#bytes = 0
     await this.#sent
     this.#sent = this.#node!.answers(batch).then((answers) => {
-      const at = answers.findIndex((answer) => answer instanceof RedisError)
-      if (at < 0) return
-      const { database, value } = keys[at]!
-      throw new RedisError(`${(answers[at] as RedisError).message} (for the key ${keyLabel(database, value.key)})`)
+      for (const [at, answer] of answers.entries()) {
+        const found = keys[at]!
+        if (!(answer instanceof RedisError) || found === this.#lastRefused) continue
+        if (!isRefusal(answer) || batch[at]![0] === 'SELECT')
+          throw new RedisError(`${answer.message} (for ${labelOf(found)})`)
+        this.#rules.onRefused(`${labelOf(found)}: the node answers ${answer.message}`)
+        this.#lastRefused = found
+        const { database, value } = found
+        if (value.problem === undefined)
+          this.#refused.push({ database, key: Buffer.from(value.key), typeName: value.typeName })
+      }
     })
     // The next call reports it.
     this.#sent.catch(() => {})
@@ -159,6 +203,15 @@ export class KeyLoader {
   async finish(): Promise<void> {
     await this.#send()
     await this.#sent
+    for (const { database, key, typeName } of this.#refused) {
+      this.#count(typeName, -1)
+      if (typeName !== 'string')
+        await this.#node!.pipeline([
+          ['SELECT', `${database}`],
+          ['DEL', key],
+        ])
+    }
+    this.#refused = []
     this.#database = -1
   }
 }

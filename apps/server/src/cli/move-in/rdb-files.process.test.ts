@@ -12,6 +12,7 @@ import {
   sourcePrograms,
   startSource,
   TestLink,
+  valkey,
 } from '../../testing/redis-data.js'
 import type { RedisSettings } from '../../testing/redis-process.js'
 import { places, temporaryDirectory, testNode } from '../../testing/test-node.js'
@@ -70,14 +71,14 @@ async function addLargeCollections(link: TestLink) {
   ])
 }
 
-describe.for(sourcePrograms)('$program', ({ program, isThere }) => {
+describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
   test.skipIf(!isThere).for(Object.keys(encodings))(
     'a file of random commands arrives equal, and so does its export: %s',
     async (name) => {
       const { redis, link, save, url } = await startSource(encodings[name], program)
       // Longer elements get a node of their own.
       if (name === 'plain') await link.run('DEBUG QUICKLIST-PACKED-THRESHOLD 1000')
-      await link.answers(new RandomWrites(name.length + program.length).next(rounds(20_000, 3000)))
+      await link.answers(new RandomWrites(name.length + server.length).next(rounds(20_000, 3000)))
       await addLargeCollections(link)
       const expected = await contentOf(redis.port)
       expect(Object.keys(expected).length).toBeGreaterThan(100)
@@ -160,7 +161,7 @@ test.skipIf(!hasRedis)('RESTORE has the replies and the events of Redis', async 
 })
 
 test.for(sourcePrograms)(
-  'an element of 16,378 bytes, which they pack in different ways, arrives from $program',
+  'an element of 16,378 bytes, which they pack in different ways, arrives from $name',
   async ({ program, isThere }, { skip }) => {
     skip(!isThere)
     const { redis, link, save } = await startSource({}, program)
@@ -212,7 +213,7 @@ test.skipIf(!hasRedis)('the encodings of Redis 2 give the same as in redis-serve
   expect(await contentOf(respPort)).toEqual(await contentOf((await startWith(file)).redis.port))
 })
 
-test.skipIf(!sourcePrograms[1]!.isThere)(
+test.skipIf(!valkey.isThere)(
   'what does not fit is named before anything is written, and --skip leaves it out',
   async () => {
     const { link, save } = await startSource({ databases: 20 }, 'valkey-server')

@@ -129,7 +129,7 @@ export class Replica {
     }
     return {
       name: `the snapshot of ${this.source.name}`,
-      descriptor: snapshot.descriptor,
+      read: (into, position) => snapshot.read(into, position),
       size: snapshot.size - (mark?.length ?? 0),
     }
   }

@@ -34,7 +34,7 @@ function startLoad(port: number) {
   }
 }
 
-describe.for(cells(sourcePrograms, -1))('$program', ({ program, isThere }) => {
+describe.for(cells(sourcePrograms, -1))('$name', ({ program, isThere }) => {
   test.skipIf(!isThere)(
     'under load, nothing is lost or applied twice when the import, the connection or the node is killed',
     async () => {

@@ -38,6 +38,10 @@ const itemsOf = new Map(
   ).flatMap(([names, first, step]) => names.split(' ').map((name) => [name, { first, step }] as const)),
 )
 
+/** A name, an option or a number, in lower case. Anything longer gives the empty text. */
+export const lower = (word: Word | undefined): string =>
+  word === undefined || word.length > 20 ? '' : Buffer.from(word).toString().toLowerCase()
+
 export const bytesOf = ({ words }: SourceWrite): number => words.reduce((sum, { length }) => sum + length, 0)
 
 export function isLarge(writes: readonly SourceWrite[]): boolean {

@@ -1,40 +1,64 @@
+import { createCipheriv, randomBytes } from 'node:crypto'
 import { closeSync, ftruncateSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const chunkBytes = 256 << 10
+const blockBytes = 16
 
-/** Bytes that wait in a temporary file, first in, first out. The file has no name, so it goes with the process. */
+/**
+ * Bytes that wait in a temporary file, first in, first out. The file has no name, so it goes with the process. So does the key with
+ * which it is encrypted.
+ */
 export class Spool {
-  readonly descriptor: number
+  readonly #descriptor: number
+  #key = randomBytes(32)
   /** Of the file. */
   size = 0
   #taken = 0
 
   constructor() {
     const directory = mkdtempSync(join(tmpdir(), 'caskade-import-'))
-    this.descriptor = openSync(join(directory, 'spool'), 'w+', 0o600)
+    this.#descriptor = openSync(join(directory, 'spool'), 'w+', 0o600)
     rmSync(directory, { recursive: true })
   }
 
-  add(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.descriptor, bytes, at, bytes.length - at, this.size + at)
+  /** Encrypts or decrypts: with a counter, they are the same. */
+  #crypt(bytes: Buffer, position: number): Buffer {
+    const counter = Buffer.alloc(blockBytes)
+    counter.writeBigUInt64BE(BigInt(Math.floor(position / blockBytes)), 8)
+    const cipher = createCipheriv('aes-256-ctr', this.#key, counter)
+    cipher.update(Buffer.alloc(position % blockBytes))
+    return cipher.update(bytes)
+  }
+
+  read(into: Buffer, position: number): number {
+    const read = readSync(this.#descriptor, into, 0, into.length, position)
+    return read === 0 ? 0 : this.#crypt(into.subarray(0, read), position).copy(into)
+  }
+
+  add(plain: Buffer): void {
+    const bytes = this.#crypt(plain, this.size)
+    for (let at = 0; at < bytes.length; )
+      at += writeSync(this.#descriptor, bytes, at, bytes.length - at, this.size + at)
     this.size += bytes.length
   }
 
   /** The next bytes, at least `wanted` if so many wait. Empty: none do. */
   take(wanted = 0): Buffer {
     const bytes = Buffer.allocUnsafe(Math.min(Math.max(wanted, chunkBytes), this.size - this.#taken))
-    const read = readSync(this.descriptor, bytes, 0, bytes.length, this.#taken)
+    const read = this.read(bytes, this.#taken)
     this.#taken += read
     if (this.#taken === this.size && read > 0) {
-      ftruncateSync(this.descriptor)
+      ftruncateSync(this.#descriptor)
       this.size = this.#taken = 0
+      // No position is used twice with one key.
+      this.#key = randomBytes(32)
     }
     return bytes.subarray(0, read)
   }
 
   close(): void {
-    closeSync(this.descriptor)
+    closeSync(this.#descriptor)
   }
 }

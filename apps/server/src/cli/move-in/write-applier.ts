@@ -2,7 +2,7 @@ import type { Word } from '../../rdb/rdb-format.js'
 import { defaultLimits } from '../../redis/resp-limits.js'
 import { ConnectionError } from '../exit-code.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
-import type { LoadRules } from './key-loader.js'
+import { isRefusal, type LoadRules } from './key-loader.js'
 import type { Replica } from './replica.js'
 import {
   betweenTransactions,
@@ -24,10 +24,6 @@ export interface Master {
   /** What the node has under its `placeKey`. */
   stored: string
 }
-
-/** Errors that are about a write. Others, such as that of a full disk, are about the node: --skip leaves out nothing for them. */
-const isRefusal = ({ message }: RedisError) =>
-  /^(?:ERR|EXECABORT|WRONGBUCKET|NOPERM) /.test(message) && !/CASKADE_(?!TOO_LARGE)|internal error/.test(message)
 
 /** The length of a word in RESP, and two ends of lines. */
 const frameBytes = 15

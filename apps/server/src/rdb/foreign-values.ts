@@ -1,0 +1,44 @@
+import { RdbError } from './rdb-format.js'
+import type { RdbInput } from './rdb-input.js'
+
+/* Passes over what Caskade has no type for. */
+
+function skipModuleParts(input: RdbInput): void {
+  for (let kind = input.length(); kind !== 0; kind = input.length()) {
+    if (kind <= 2) input.number()
+    else if (kind <= 4) input.bytes(kind === 3 ? 4 : 8)
+    else if (kind === 5) input.string(0)
+    else throw new RdbError('the data of a module is damaged')
+  }
+}
+
+/** Returns the name of the module's type: the first nine letters of its id in base64url. */
+export function skipModuleData(input: RdbInput): string {
+  const id = Buffer.alloc(8)
+  id.writeBigUInt64BE(input.number())
+  skipModuleParts(input)
+  return id.toString('base64url').slice(0, 9)
+}
+
+/** What modules have attached to the next key, each with an id of four bytes. */
+export function skipKeyMetadata(input: RdbInput): void {
+  for (let left = input.length(); left > 0; left--) {
+    input.skip(4)
+    skipModuleParts(input)
+  }
+}
+
+const elementKind = { string: 0, integer: 1, float: 2, shortString: 3 } as const
+
+/** A count, the place of the next ARINSERT if it has one, and each element with its index and kind. */
+export function skipArray(input: RdbInput): void {
+  const count = input.length()
+  if (input.length() !== 0) input.number()
+  for (let left = count; left > 0; left--) {
+    input.number()
+    const kind = input.length()
+    if (kind === elementKind.integer || kind === elementKind.float) input.skip(8)
+    else if (kind === elementKind.string || kind === elementKind.shortString) input.string(0)
+    else throw new RdbError('an array is damaged')
+  }
+}
