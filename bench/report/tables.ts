@@ -140,6 +140,16 @@ export const tables: Record<string, Table[]> = {
   tls: [{ subject: '', pipeline: 'pipeline', plainUs: 'without TLS', tlsUs: 'with TLS', '1/ratio': 'ratio' }],
   encryption: [costs],
   users: [costs],
+  eviction: [
+    {
+      subject: '',
+      opsPerSec: 'writes a second',
+      liveAtEnd: 'times the limit: at the end',
+      liveLater: 'later',
+      diskMaxBytes: 'most disk',
+    },
+    { subject: '', keys: 'keys', hitPercent: '% hits', peerKeys: 'Redis: keys', peerHitPercent: '% hits' },
+  ],
   files: [{ bench: '', records: 'records', cpuSeconds: 'command', nodeCpuSeconds: 'node', peakRssBytes: 'memory' }],
   'test-cluster': [{ nodes: 'nodes', importMs: 'import', firstMs: 'first call', laterMs: 'later', closeMs: 'close' }],
   micro: [rate],

@@ -81,3 +81,8 @@ test.skipIf(lacksRedis)('bench:holds has a ratio for each command, alone and on 
   const { page } = await run('redis', 'holds --members 200 --rounds 1')
   expect(page.match(/\| redis \| \*\*/g)).toHaveLength(2 * 16)
 })
+
+test.skipIf(lacksRedis)('bench eviction has a burst in each place, and hit rates beside those of Redis', async () => {
+  const { page } = await run('redis', 'eviction --keys 1000 --seconds 0.1')
+  expect(page).toMatch(/\| open\(\) \|.*\| caskade-3 \|.*Redis.*\| caskade-3 \|/s)
+})

@@ -29,6 +29,7 @@ const partNames: Record<CopiedPart, string> = {
   indexes: 'index',
   history: 'history',
   users: 'users',
+  eviction: 'eviction',
   buckets: 'bucket',
 }
 const urlOf = ({ http }: Node): string[] => ['--url', `http://127.0.0.1:${http.port}`]
@@ -53,6 +54,7 @@ async function ask(node: Node, ...words: string[]): Promise<unknown> {
 }
 
 const addUser = (node: Node) => ask(node, 'ACL', 'SETUSER', 'reader', 'on', '>password-of-a-test', '~record:*', '+get')
+const addLimit = (node: Node) => ask(node, 'CONFIG', 'SET', 'maxmemory', '1gb', 'maxmemory-policy', 'allkeys-lru')
 const addBucket = (node: Node) => ask(node, 'CASKADE.BACKUP', 'BUCKET', 'unused:', '{"kind":"strong","ttlSeconds":60}')
 
 async function partsOf(node: Node): Promise<Parts> {
@@ -65,6 +67,7 @@ async function partsOf(node: Node): Promise<Parts> {
     indexes: some(definitionsIn(catalog)),
     history: catalog?.history && [catalog.history.keepMs, catalog.history.bytesMax],
     users: some(users.filter((line) => !line.startsWith('user default '))),
+    eviction: catalog?.eviction,
     buckets: some(buckets),
   }
 }
@@ -96,13 +99,16 @@ export class Copies {
 
   async ofCluster(node: Node): Promise<void> {
     await addUser(node)
+    await addLimit(node)
     await addBucket(node)
     await this.#backUp('cluster', await partsOf(node), urlOf(node))
   }
 
   /** Each way comes once while the database has all parts that it can have there. */
   async ofDirectory(data: string): Promise<void> {
-    const alone = await this.#withNode(data, async (node) => addUser(node).then(() => partsOf(node)))
+    const alone = await this.#withNode(data, async (node) =>
+      Promise.all([addUser(node), addLimit(node)]).then(() => partsOf(node)),
+    )
     await this.#backUp('checkpoint', alone, ['--data-dir', data])
     await this.#encrypt(await this.#convert('toLsm', alone, data))
     const member = await this.#withNode(data, async (node) => {

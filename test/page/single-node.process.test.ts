@@ -69,6 +69,13 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(problems).toEqual([])
   })
 
+  test('it says that eviction is on', async () => {
+    const { url } = await start({ maxmemory: 100 << 20, maxmemoryPolicy: 'volatile-lru' })
+    const { page, problems } = await openPage(browser, url)
+    await card(page, 'Eviction').getByText('It is on: keys with an expiry are deleted above 100 MiB').waitFor()
+    expect(problems).toEqual([])
+  })
+
   test('an index is listed, and its form finds records', async () => {
     const { url, put } = await start()
     await put('order:1', '{"value": {"customer": "ada", "total": 5}}')

@@ -1,78 +1,10 @@
-import { hiddenPrefix, hiddenSpace, historyKeys, type KeyRange, pageKeys } from '@caskade/engine'
+import { hiddenPrefix, hiddenSpace, historyKeys, pageKeys } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
-import { openInline, PowerCutStorage, SimulatedRuntime } from '@caskade/engine/testing'
-import { RespClient } from '@caskade/loadgen/testing'
-import { RespServer, Router, UserCatalog } from '@caskade/server/simulated'
-import { describe, expect, onTestFinished, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
-import { collectionPlan } from './collection-plans.js'
-import { Trace } from './trace.js'
-import { modelDisk, World } from './world.js'
-
-/** A database in simulated time. */
-interface Place {
-  readonly routers: readonly Router[]
-  command(...words: string[]): Promise<unknown>
-  /** Lets time pass until the call has ended. */
-  use<T>(call: (router: Router) => Promise<T>, node?: number): Promise<T>
-  advance(ms: number): Promise<void>
-}
-
-async function directory(): Promise<Place> {
-  const runtime = new SimulatedRuntime()
-  const options = { runtime, clock: runtime.wallMs, memtableBytes: 1 << 20 }
-  const store = await openInline(new PowerCutStorage({ mapped: false }), options)
-  const router = new Router({ store, runtime })
-  const server = new RespServer({ store, router })
-  const client = await RespClient.connect((await server.listen(0, '127.0.0.1')).port)
-  onTestFinished(async () => {
-    client.close()
-    await runtime.finish(server.close(0))
-    await store.close()
-  })
-  return {
-    routers: [router],
-    command: (...words) => client.call(...words),
-    use: (call) => runtime.finish(call(router)),
-    advance: (ms) => runtime.advance(ms),
-  }
-}
-
-async function cluster(): Promise<Place & { world: World }> {
-  const drawn = collectionPlan(1, [])
-  const plan = { ...drawn, nodes: 3, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
-  const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
-  const world = new World({
-    seed: 1,
-    ...times,
-    ...caskadeCluster(plan),
-    makeDisk: modelDisk,
-    trace: new Trace(undefined),
-  })
-  for (const node of [0, 1, 2].map(() => world.addNode())) node.start()
-  await world.run(3000)
-  onTestFinished(() => expect(world.failures).toEqual([]))
-  const servers = world.nodes.map(({ process }) => process!.server!)
-  async function ended<T>(begin: (end: (result?: T, error?: Error) => void) => void): Promise<T> {
-    let outcome: [T?, Error?] | undefined
-    begin((...given) => (outcome = given))
-    await world.run(world.nowMs + 60_000, () => outcome !== undefined)
-    const [result, error] = outcome!
-    if (error !== undefined) throw error
-    return result!
-  }
-  return {
-    world,
-    routers: servers.map(({ router }) => router),
-    command: (...words) => ended<string>((end) => servers[1]!.call(words, end)),
-    use: (call, node = 0) => ended((end) => servers[node]!.use(call, end)),
-    advance: (ms) => world.run(world.nowMs + ms),
-  }
-}
+import { type Router, UserCatalog } from '@caskade/server/simulated'
+import { describe, expect, test } from 'vitest'
+import { cluster, directory, type Place, stored } from './places.js'
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
-const stored = ({ routers }: Place, range: KeyRange) =>
-  Math.max(...routers.map(({ store }) => [...store.scan(range)].length))
 const statuses = ({ routers }: Place, task: string) => routers.map(({ ground }) => ground.tasks.status(task))
 const elements = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(100, '.'))
 const user = { name: 'reader', id: '1', isOn: true, passwords: [], selectors: [] }

@@ -151,6 +151,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     onWarning: (event, { message }) => log.warn({ event, reason: message }),
   })
   const { ground } = router
+  const { maxmemory, maxmemoryPolicy: policy } = config
+  const flagsTaken = router.eviction.takeFlags({
+    ...(maxmemory !== undefined && { maxmemory }),
+    ...(policy && { policy }),
+  })
   const partitionNotes = keepPartitionNotes(config, savedNotes, partitions, log)
   const scrub = new Scrub({
     store,
@@ -249,6 +254,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       resp,
       traffic: router.traffic,
       warnings,
+      eviction: router.eviction,
       backups,
       log,
     })
@@ -300,6 +306,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           store: { ...store.stats(), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
           backup: backups.target.reported,
           history: router.history.figures(config.clock()),
+          eviction: router.eviction.figures,
           tasks: tasks(),
         }),
       },
@@ -329,6 +336,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
         damage: () => partitions?.node.files?.damage,
         history: () => router.history.figures(config.clock()),
+        eviction: router.eviction,
         tasks,
         scrubbedAt: () => scrub.endedAt,
       })
@@ -341,6 +349,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     // Until then, clients get faster answers from the other nodes.
     await partitions?.catchUp(catchUpMsMax, () => startProbes.waits('it fetches the writes that it has missed'))
     await loadRestoredBuckets(router, directory, config, log)
+    await flagsTaken
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
     ports = await openPorts(config, { resp, http, certificate, freeHttpPorts: () => startProbes.close(), log })
     const respAddress = { host: config.respHost, port: ports.resp }

@@ -35,3 +35,18 @@ export const clockText = (ms: number): string => new Date(ms).toTimeString().sli
 /** What a history really keeps, and its limits. */
 export const historyText = (history: Record<'keptMs' | 'keepMs' | 'bytes' | 'bytesMax', number>): string =>
   `keeps ${durationText(history.keptMs)} in ${bytesText(history.bytes)}; at most ${durationText(history.keepMs)} and ${bytesText(history.bytesMax)}`
+
+export function evictionText({
+  maxmemory,
+  policy,
+  bytes,
+}: {
+  maxmemory: number
+  policy: string
+  bytes?: number | undefined
+}): string {
+  const limit = bytesText(maxmemory)
+  if (policy === 'noeviction') return `off: the limit of ${limit} has no effect with the policy noeviction`
+  const used = bytes === undefined ? '' : `; ${bytesText(bytes)} at the last count`
+  return `on: ${policy.startsWith('volatile') ? 'keys with an expiry' : 'keys'} are deleted above ${limit} (${policy})${used}`
+}

@@ -40,6 +40,8 @@ export interface Restored {
   readonly records: number
   /** Prefixes of the buckets that a directory has not got. */
   readonly omittedBuckets: readonly string[]
+  /** The original had a `maxmemory`, which no restore sets. */
+  readonly omitsEviction?: true
 }
 
 /**
@@ -121,7 +123,8 @@ export async function restoreTo(
   await destination.finish(settings)
   const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
-  return { at: new Date(wholeMsOf(sure)), ...beyond, records: plan.records, omittedBuckets }
+  const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
+  return { at: new Date(wholeMsOf(sure)), ...beyond, records: plan.records, omittedBuckets, ...eviction }
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */

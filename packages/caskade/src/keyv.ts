@@ -1,4 +1,5 @@
 import { fromStored, toStored } from './adapter-value-format.js'
+import { caches } from './cache-limit.js'
 import type { Database } from './database.js'
 import { Neighbours, prefixOf } from './keyv-neighbours.js'
 
@@ -64,11 +65,16 @@ export class KeyvCaskade {
   }
 
   async get<T>(key: string): Promise<T | undefined> {
-    return fromStored(await (await this.#database).get(key)) as T | undefined
+    const database = await this.#database
+    return fromStored(await this.#withNote(database, key, database.get(key))) as T | undefined
   }
 
   async getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
-    return (await (await this.#database).getMany(keys)).map(fromStored) as (T | undefined)[]
+    const database = await this.#database
+    const values = keys.some((key) => this.#noteOf(key))
+      ? Promise.all(keys.map((key) => this.#withNote(database, key, database.get(key))))
+      : database.getMany(keys)
+    return (await values).map(fromStored) as (T | undefined)[]
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
@@ -99,6 +105,17 @@ export class KeyvCaskade {
     return notePrefixOf(this.#namespace) + key
   }
 
+  /** `clear` finds a key by its note. So the note is used whenever the key is, and in a cache a key without it counts as evicted. */
+  #withNote<T>(database: Database, key: string, reading: Promise<T>): Promise<T | undefined> {
+    const isCache = caches.has(database)
+    // A server may evict too.
+    const note = isCache || !('getSync' in database) ? this.#noteOf(key) : undefined
+    if (note === undefined) return reading
+    return Promise.all([reading, database.has(note)]).then(([found, hasNote]) =>
+      hasNote || !isCache ? found : undefined,
+    )
+  }
+
   /** Whether all keys had a value. For Keyv 6: whether each had. */
   async deleteMany(keys: string[]): Promise<boolean> {
     const deleted = await Promise.all(keys.map((key) => this.delete(key)))
@@ -106,12 +123,12 @@ export class KeyvCaskade {
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#database).has(key)
+    const database = await this.#database
+    return (await this.#withNote(database, key, database.has(key))) === true
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    const database = await this.#database
-    return Promise.all(keys.map((key) => database.has(key)))
+    return Promise.all(keys.map((key) => this.has(key)))
   }
 
   /** Keyv 6 calls it only if it has no namespace. Otherwise it deletes what `iterator` yields. */

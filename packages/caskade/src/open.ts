@@ -1,11 +1,12 @@
 import { checkOptionsObject, MemoryStore, openStore, type OpenOptions as StoreOptions } from '@caskade/engine'
+import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
 import type { Encodings } from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions } from './remote-database.js'
 import { StoreDatabase } from './store-database.js'
 
 /** Options of the storage engine, and the form in which keys and values are returned. */
-export interface OpenOptions extends StoreOptions, Encodings {}
+export interface OpenOptions extends StoreOptions, Encodings, CacheOptions {}
 
 /** `caskade://[[user]:password@]host[:port][,host[:port]…]`: the Redis ports of one or more nodes. `caskades://`: those with TLS. */
 export type ServerUrl = `caskade://${string}` | `caskades://${string}`
@@ -49,19 +50,22 @@ export function open<V = unknown>(directory: string, options?: OpenOptions): Pro
 export function open<V = unknown>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V>>
 export async function open(place: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
   checkOptionsObject('open', given)
-  const { encoding, keyEncoding, ...options } = given
+  const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))
     if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
   const scheme = /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
+  if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
+    throw new TypeError('maxmemory is an option for a directory: a server takes --maxmemory, or CONFIG SET maxmemory')
   // A program with a directory does not load the client.
   if (scheme === 'caskade' || scheme === 'caskades')
     return (await import('./client-database.js')).openRemote(place, given)
   if (scheme !== undefined)
     throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options
+  const eviction = evictionFrom(given)
   const store =
     place === ':memory:'
       ? new MemoryStore(options)
       : await openStore(place, { ...options, uniqueVersions, segmentGrowth })
-  return new StoreDatabase(store, { encoding, keyEncoding }, options)
+  return new StoreDatabase(store, { encoding, keyEncoding }, options, eviction)
 }

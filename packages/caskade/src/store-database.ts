@@ -1,6 +1,7 @@
 import {
   type BorrowedRecord,
   EventTurn,
+  type EvictionSettings,
   expiryAfter,
   historyOf,
   indexesOf,
@@ -18,6 +19,7 @@ import {
   withoutHead,
 } from '@caskade/engine'
 import { Collector, groundOf } from '@caskade/engine/internal'
+import { caches, startEviction } from './cache-limit.js'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
 import type {
@@ -67,11 +69,21 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #scratch = new Utf8Scratch()
   /** Only a server makes collections, so most directories need none. */
   readonly #collector: Collector | undefined
+  readonly #finishEviction: (() => Promise<void>) | undefined
 
-  constructor(store: Store, encodings: Encodings, options: Pick<OpenOptions, 'onEvent' | 'runtime'>) {
+  constructor(
+    store: Store,
+    encodings: Encodings,
+    options: Pick<OpenOptions, 'onEvent' | 'runtime'>,
+    eviction?: EvictionSettings,
+  ) {
     this.#store = store
     this.#clock = store.clock.now
     this.#decoder = new RecordDecoder(encodings)
+    if (eviction !== undefined && store.stats().readOnlyReason === undefined) {
+      this.#finishEviction = startEviction(store, eviction, options, () => this.#collector?.wake())
+      caches.add(this)
+    }
     if (store.isFormatRaised !== true || store.stats().readOnlyReason !== undefined) return
     const warn = ({ message: reason }: Error) =>
       options.onEvent?.({ level: 'warn', name: 'pages-not-removed', details: { reason } })
@@ -358,7 +370,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   close(): Promise<void> {
     this.#collector?.stop()
-    return this.#store.close()
+    return this.#finishEviction?.().then(() => this.#store.close()) ?? this.#store.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -67,6 +67,15 @@ export interface CatalogUser {
   readonly selectors: readonly CatalogSelector[]
 }
 
+/** Redis's names. Each evicts the least recently used keys: `allkeys` any, `volatile` only those with an expiry. */
+export type EvictionPolicy = `${'allkeys' | 'volatile'}-${'lru' | 'lfu' | 'random'}` | 'volatile-ttl' | 'noeviction'
+
+export interface EvictionSettings {
+  /** Bytes of live keys and values, in one copy. 0: there is no limit. */
+  readonly maxmemory: number
+  readonly policy: EvictionPolicy
+}
+
 /**
  * What a database knows besides its records, as plain JSON. A store alone keeps it in its manifest, a cluster in its
  * topology. A change keeps the fields that it does not know.
@@ -87,6 +96,8 @@ export interface Catalog {
   readonly users?: readonly CatalogUser[]
   /** How often they were changed. */
   readonly userChanges?: number
+  /** Of a server. A store keeps it, and evicts nothing. `flags`: those with which a node has last set it, as JSON. */
+  readonly eviction?: (EvictionSettings & { readonly flags?: string }) | undefined
 }
 
 /** The catalog of a store, and what it switches on. */

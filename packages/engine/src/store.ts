@@ -258,6 +258,10 @@ export interface Store extends AsyncDisposable {
   readonly bareCatalog?: Pick<StoreCatalog, 'value' | 'change'>
   /** Only an LSM store has it. */
   readonly loader?: RecordLoader | undefined
+  /** For eviction: the newest sequence, and the bytes that were written since the open. Much cheaper than `stats`. */
+  readonly logged?: { readonly sequence: number; readonly bytesWritten: number }
+  /** For eviction: called with each key that `borrow` or `getEntry` finds. It must not use the store. */
+  onRead?: ((source: Uint8Array, start: number, end: number) => void) | undefined
 
   /** A copy of the value. `undefined`: there is no record. */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined

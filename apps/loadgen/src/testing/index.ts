@@ -2,4 +2,5 @@
 
 export { encodeCommand, RespClient, stringsIn } from '@caskade/client/internal'
 export { HttpResponseReader } from '../http-response.js'
+export { Zipfian } from '../zipfian.js'
 export { freePort, freePorts } from './free-ports.js'

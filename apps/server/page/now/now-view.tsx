@@ -1,4 +1,4 @@
-import { countOf, countText, latencyText } from '../../src/number-text.js'
+import { countOf, countText, evictionText, latencyText } from '../../src/number-text.js'
 import { kindNames } from '../../src/routing/operation-kinds.js'
 import type { Live } from '../live.js'
 import { Card, Tiles } from '../parts/card.js'
@@ -13,7 +13,7 @@ import { LatencyCard } from './latency-card.js'
 const momentText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toLocaleString())
 
 export function NowView({ live }: { live: Live }) {
-  const { total, byKind, errorsPerSecond, nodes, history, ring, backup } = live
+  const { total, byKind, errorsPerSecond, nodes, history, ring, backup, eviction } = live
   const alive = nodes.filter(({ state }) => state === 'alive').length
   return (
     <>
@@ -46,6 +46,11 @@ export function NowView({ live }: { live: Live }) {
           >
             <RingPicture live={live} />
           </Card>
+          {eviction !== undefined && (
+            <Card title="Eviction">
+              <p>It is {evictionText(eviction)}.</p>
+            </Card>
+          )}
           {backup !== undefined && (backup.restorableAt !== 0 || backup.problems.length > 0) && (
             <Card title="Backup">
               <p>

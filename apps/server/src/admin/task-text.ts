@@ -5,6 +5,7 @@ import type { TaskReport } from './cluster-schema.js'
 /** The tasks of a node, and what their progress counts: docs/engine/tasks.md. */
 export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>> = {
   collector: 'records',
+  evictor: 'records',
   'index-builder': 'records',
   trimmer: 'bytes',
   timelines: undefined,

@@ -2,7 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
 import { taskCells, taskColumns } from '../admin/task-text.js'
 import type { TargetReport } from '../backup/target-state.js'
-import { bytesText, countOf, countText, historyText } from '../number-text.js'
+import { bytesText, countOf, countText, evictionText, historyText } from '../number-text.js'
+import type { EvictionFigures } from '../routing/node-eviction.js'
 import type { HistoryFigures } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
 import { ConnectionError, exitCode } from './exit-code.js'
@@ -26,6 +27,7 @@ interface Status {
   /** Earlier releases have none. */
   backup?: TargetReport
   history?: HistoryFigures
+  eviction?: EvictionFigures
   tasks?: TaskReport[]
   clockMs: number
   store: {
@@ -76,6 +78,7 @@ function nodeText(found: Status): string {
     ['writes', countText(found.store.writes ?? found.store.sequence)],
     ['disk', bytesText(found.store.diskBytes)],
     ...(found.history === undefined ? [] : [['history', historyText(found.history)]]),
+    ...(found.eviction === undefined ? [] : [['eviction', evictionText(found.eviction)]]),
     ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],
     ...(found.backup === undefined ? [] : backupRows(found.backup)),
   ])

@@ -208,7 +208,15 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
     restore(args[0]!, client ?? directory!, { ...options, onProgress }),
   )
   const buckets = result.omittedBuckets.map((prefix) => ({ prefix }))
-  warn(err, leftOutBy(client ? 'targetToServer' : 'targetToDirectory', { history: true, users: 'unknown', buckets }))
+  warn(
+    err,
+    leftOutBy(client ? 'targetToServer' : 'targetToDirectory', {
+      history: true,
+      users: 'unknown',
+      eviction: result.omitsEviction,
+      buckets,
+    }),
+  )
   if (result.inexactUpTo !== undefined)
     err.write(
       'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and of later ones those ' +

@@ -3,13 +3,14 @@ import { type Address, addressFrom, type EtcdOptions, type RunningNodeOptions } 
 import {
   type Durability,
   type EncryptionOptions,
+  type EvictionPolicy,
   encryptedCacheBytes,
   memoryLimitBytes,
   memtableBytesMaxFor,
   type StoreKind,
   sizeForMemory,
 } from '@caskade/engine'
-import { type Runtime, realRuntime } from '@caskade/engine/internal'
+import { evictionPolicies, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { type ClusterSecret, clusterSecretFrom, hasOwnClusterSecret } from './cluster-secret.js'
 import { ConfigError } from './config-error.js'
 import { encryptionFrom } from './encryption-config.js'
@@ -87,6 +88,9 @@ export interface NodeConfig {
   insecure: boolean
   /** The letters of Redis's `notify-keyspace-events`. */
   keyspaceEvents: string
+  /** These two are stored for the whole cluster when they are new. Absent: what is stored stays. */
+  maxmemory?: number | undefined
+  maxmemoryPolicy?: EvictionPolicy | undefined
   /** Clients of Redis Sentinel ask for a master of this name. */
   sentinelName: string
   drainMs: number
@@ -212,6 +216,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     unlockDefaultUser: config.boolean('unlock-default-user'),
     insecure: config.boolean('insecure'),
     keyspaceEvents: keyspaceEventsFrom(config),
+    ...evictionFrom(config),
     sentinelName: sentinelNameFrom(config),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
@@ -301,6 +306,19 @@ function keyspaceEventsFrom(config: Config): string {
   if (readEventClasses(text) === undefined)
     throw new ConfigError(`notify-keyspace-events is "${text}". ${invalidClasses}`)
   return text
+}
+
+function evictionFrom(config: Config): Pick<NodeConfig, 'maxmemory' | 'maxmemoryPolicy'> {
+  const maxmemory = config.optionalNumber('maxmemory')
+  const name = config.optionalText('maxmemory-policy')
+  const maxmemoryPolicy = evictionPolicies.find((policy) => policy === name)
+  if (maxmemoryPolicy !== name)
+    throw new ConfigError(`--maxmemory-policy is one of ${evictionPolicies.join(', ')}, not "${name}"`)
+  if (maxmemory && name === undefined)
+    throw new ConfigError(
+      '--maxmemory needs --maxmemory-policy: allkeys-lru evicts any key, volatile-lru only those with an expiry',
+    )
+  return { maxmemory, maxmemoryPolicy }
 }
 
 /** Messages of a Sentinel separate their fields by blanks. */

@@ -355,6 +355,18 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'maxmemory',
+    type: 'bytes',
+    help: 'for a cache: evict keys above so many bytes of keys and values, or 0 for no limit; stored for the whole cluster',
+    commands: server,
+  },
+  {
+    name: 'maxmemory-policy',
+    type: 'text',
+    help: 'which keys are evicted: allkeys-lru (any), volatile-lru (those with an expiry) or noeviction; stored for the whole cluster',
+    commands: server,
+  },
+  {
     name: 'max-clients',
     type: 'integer',
     min: 1,

@@ -1,6 +1,7 @@
 import { CaskadeError } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { CommandArguments } from './command-arguments.js'
+import { decodeEvictionStep, encodeEvictionStep } from './eviction-step.js'
 import {
   decodeReplies,
   decodeTransaction,
@@ -27,6 +28,13 @@ test('the versions of watched keys, as the page of the format describes them', (
   const reply = encodeVersions([0, 300])
   expect(hex(reply)).toBe('00' + '00' + 'ac02')
   expect(decodeVersions(reply)).toEqual([0, 300])
+})
+
+test('a step of eviction, as the page of the format describes it', () => {
+  const settings = { maxmemory: 300, policy: 'allkeys-lru' } as const
+  const step = encodeEvictionStep({ settings, victims: [{ key: args.view(1), time: 2 ** 49 }] })
+  expect(hex(step)).toBe('15' + 'ac02' + '0b00616c6c6b6579732d6c7275' + '8080808080808001' + '010061')
+  expect(decodeEvictionStep(step)).toEqual({ settings, victims: [{ key: Uint8Array.of(0x61), time: 2 ** 49 }] })
 })
 
 test('a transaction, as the page of the format describes it', () => {

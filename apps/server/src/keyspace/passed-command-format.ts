@@ -39,6 +39,7 @@ export const commandKind = {
   garbageStep: 18,
   members: 19,
   inLane: 20,
+  evictionStep: 21,
 } as const
 
 /** Added to the database of a script: its last argument is the name of its user. */

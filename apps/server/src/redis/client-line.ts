@@ -2,7 +2,8 @@ import type { RespNode, Session } from './session.js'
 
 function flagsOf(session: Session): string {
   return (
-    (session.isSubscribed ? 'P' : '') +
+    (session.isMonitor ? 'O' : '') +
+      (session.isSubscribed ? 'P' : '') +
       (session.transaction === undefined ? '' : 'x') +
       (session.waiter === undefined ? '' : 'b') +
       (session.closeAfterReply ? 'c' : '') +

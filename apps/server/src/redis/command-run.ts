@@ -78,6 +78,24 @@ export function dispatch(
     else enqueue(session, command, args, out)
     return finish(session, out, start)
   }
+  if (!node.monitors.isOn) return runAccepted(session, command, args, out, isInCluster)
+  return node.monitors.watch(
+    session,
+    command,
+    args,
+    runAccepted.bind(undefined, session, command, args, out, isInCluster),
+  )
+}
+
+function runAccepted(
+  session: Session,
+  command: Command,
+  args: CommandArguments,
+  out: ReplyWriter,
+  isInCluster: boolean,
+): Promise<Reply> | undefined {
+  const { node } = session
+  const start = out.length
   const run = isInCluster ? (command.runInCluster ?? command.runSliced) : command.runSliced
   if (run !== undefined) {
     const pending = runSliced(session, command, run, args, out)

@@ -88,7 +88,7 @@ interface CommandDescription {
   summary: string
   /** How it differs from Redis, as Markdown for docs/server/resp.md. */
   differs?: string
-  /** The slow log hides such an argument. */
+  /** The slow log and MONITOR hide such an argument. */
   isSecret?: (index: number, args: CommandArguments) => boolean
   /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
   confirms?: boolean

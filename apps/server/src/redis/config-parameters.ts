@@ -1,4 +1,5 @@
-import { databaseCount } from '@caskade/engine'
+import { databaseCount, type EvictionSettings } from '@caskade/engine'
+import { evictionPolicies, readMemorySize } from '@caskade/engine/internal'
 import { invalidClasses, readEventClasses, shownEventClasses } from '../config/event-classes.js'
 import type { LatencyEvents } from './latency-events.js'
 import type { KeyspaceNotifications } from './pubsub/keyspace/keyspace-notifications.js'
@@ -15,8 +16,15 @@ interface Parameter {
   set?: NumberSetter | Setter
 }
 
-/** Returns what makes the change, or why the value is refused. */
-type Setter = (text: string) => (() => void) | string
+/** Returns what makes the change, or what to store, or why the value is refused. */
+type Setter = (text: string) => (() => void) | Partial<EvictionSettings> | string
+
+export interface ConfigChange {
+  /** To be stored first, which may fail. */
+  readonly eviction: Partial<EvictionSettings> | undefined
+  /** Changes the other parameters. */
+  apply(): void
+}
 
 interface NumberSetter {
   min: number
@@ -25,20 +33,12 @@ interface NumberSetter {
 }
 
 function setNumber({ min, max, apply }: NumberSetter, text: string): ReturnType<Setter> {
-  const value = /^-?[0-9]+$/.test(text) ? Number(text) : readBytes(text)
+  const value = /^-?[0-9]+$/.test(text) ? Number(text) : readMemorySize(text)
   if (Number.isNaN(value)) return "argument couldn't be parsed into an integer"
   return value < min || value > max ? `argument must be between ${min} and ${max} inclusive` : () => apply(value)
 }
 
 const int64Max = 2n ** 63n - 1n
-
-/** A number of bytes with Redis's units, or NaN. */
-function readBytes(text: string): number {
-  const parts = /^([0-9]+)(b|k|kb|m|mb|g|gb)?$/i.exec(text)
-  if (parts === null) return Number.NaN
-  const units: Record<string, number> = { b: 1, k: 1e3, kb: 1024, m: 1e6, mb: 1024 ** 2, g: 1e9, gb: 1024 ** 3 }
-  return Number(parts[1]) * units[(parts[2] ?? 'b').toLowerCase()]!
-}
 
 /** They choose between Redis's encodings of collections. Here there is only one. */
 const encodingLimits = {
@@ -81,6 +81,7 @@ export class ConfigParameters {
     directory: string,
     notifications: KeyspaceNotifications,
     accessLog: AccessLog,
+    eviction: { readonly settings: EvictionSettings },
   ) {
     const fixed = (name: string, value: string): Parameter => ({ name, get: () => value })
     const kept = (name: string, value: string): Parameter => ({ ...fixed(name, value), keepable: true })
@@ -101,8 +102,22 @@ export class ConfigParameters {
       kept('save', ''),
       fixed('databases', String(databaseCount)),
       fixed('cluster-enabled', 'no'),
-      kept('maxmemory', '0'),
-      kept('maxmemory-policy', 'noeviction'),
+      {
+        name: 'maxmemory',
+        get: () => String(eviction.settings.maxmemory),
+        set: (text) => {
+          const maxmemory = readMemorySize(text)
+          return Number.isSafeInteger(maxmemory) ? { maxmemory } : 'argument must be a memory value'
+        },
+      },
+      {
+        name: 'maxmemory-policy',
+        get: () => eviction.settings.policy,
+        set: (text) => {
+          const policy = evictionPolicies.find((name) => name === text.toLowerCase())
+          return policy ? { policy } : `argument(s) must be one of the following: ${evictionPolicies.join(', ')}`
+        },
+      },
       fixed('io-threads', '1'),
       ...Object.entries(encodingLimits).map(([name, value]) => withoutEffect(name, value)),
       fixed('proto-max-bulk-len', String(valueBytesMax)),
@@ -184,8 +199,9 @@ export class ConfigParameters {
     return this.#parameters.filter(({ name }) => matches(name)).map(({ name, get }) => [name, get()])
   }
 
-  /** Makes all changes or none. Returns the error, if there is one. */
-  change(pairs: readonly (readonly [name: string, value: string])[]): string | undefined {
+  /** Changes nothing yet. A text is the error. */
+  prepare(pairs: readonly (readonly [name: string, value: string])[]): ConfigChange | string {
+    let eviction: ConfigChange['eviction']
     const changes: (() => void)[] = []
     const seen = new Set<string>()
     for (const [given, text] of pairs) {
@@ -199,9 +215,14 @@ export class ConfigParameters {
       seen.add(parameter.name)
       const change = typeof set === 'function' ? set(text) : setNumber(set, text)
       if (typeof change === 'string') return refusal(change)
-      changes.push(change)
+      if (typeof change === 'function') changes.push(change)
+      else eviction = { ...eviction, ...change }
     }
-    for (const apply of changes) apply()
-    return undefined
+    return {
+      eviction,
+      apply() {
+        for (const change of changes) change()
+      },
+    }
   }
 }

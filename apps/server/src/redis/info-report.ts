@@ -1,4 +1,5 @@
-import { type Steps, withinWork } from '@caskade/engine/internal'
+import { totalmem } from 'node:os'
+import { evicts, type Steps, withinWork } from '@caskade/engine/internal'
 import { databaseSizes, mayHaveDatabases } from '../keyspace/database-sizes.js'
 import type { RespNode, Session } from './session.js'
 
@@ -54,7 +55,9 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   memory: (node) => {
     const { rss, heapUsed } = process.memoryUsage()
     const { memoryBytes } = node.store.stats()
-    const used = heapUsed + memoryBytes
+    const { settings, bytes } = node.router.eviction
+    // Tools compare it with `maxmemory`.
+    const used = evicts(settings) ? (bytes ?? 0) : heapUsed + memoryBytes
     usedBytesMax = Math.max(usedBytesMax, used)
     return {
       used_memory: used,
@@ -67,9 +70,11 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       used_memory_lua: node.scripts.usedBytes,
       used_memory_scripts: node.scripts.cache.bytes,
       number_of_cached_scripts: node.scripts.cache.bySha.size,
-      maxmemory: 0,
-      maxmemory_human: '0B',
-      maxmemory_policy: 'noeviction',
+      total_system_memory: totalmem(),
+      total_system_memory_human: humanBytes(totalmem()),
+      maxmemory: settings.maxmemory,
+      maxmemory_human: humanBytes(settings.maxmemory),
+      maxmemory_policy: settings.policy,
     }
   },
   persistence: (node) => {
@@ -90,12 +95,14 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       aof_current_size: diskBytes,
     }
   },
-  stats: ({ counters, pubsub }) => ({
+  stats: ({ counters, pubsub, router }) => ({
     total_connections_received: counters.connectionsAccepted,
     total_commands_processed: counters.commands,
+    instantaneous_ops_per_sec: counters.commandsPerSecond,
     total_net_input_bytes: counters.bytesReceived,
     total_net_output_bytes: counters.bytesSent,
     rejected_connections: counters.connectionsRejected,
+    evicted_keys: router.eviction.evictedKeys,
     evicted_clients: counters.clientsEvicted,
     keyspace_hits: counters.keyspaceHits,
     keyspace_misses: counters.keyspaceMisses,

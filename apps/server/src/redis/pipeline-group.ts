@@ -117,6 +117,8 @@ export class PipelineGroup {
     this.#endMs[count - 1] = node.monotonic()
     for (let i = 0; i < count; i++)
       account(node, session, commands[i]!, pipeline.args[first + i]!, node.mark, this.#endMs[i])
+    for (let i = 0; node.monitors.isOn && i < count; i++)
+      node.monitors.show(session, commands[i]!, pipeline.args[first + i]!)
     node.counters.commands += count
     node.counters.keyspaceHits += this.#hits
     node.counters.keyspaceMisses += this.#misses

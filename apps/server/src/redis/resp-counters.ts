@@ -18,8 +18,21 @@ export class RespCounters {
   idleClosed = 0
   /** Closed because all clients together used too much memory. */
   clientsEvicted = 0
+  /** Between the last two calls of `sampleRate`. */
+  commandsPerSecond = 0
+  #sampledCommands = 0
+  #sampledAtMs: number | undefined
+
+  /** Call it once a second. */
+  sampleRate(nowMs: number): void {
+    const ms = nowMs - (this.#sampledAtMs ?? nowMs - 1000)
+    this.commandsPerSecond = Math.round((1000 * (this.commands - this.#sampledCommands)) / ms)
+    this.#sampledCommands = this.commands
+    this.#sampledAtMs = nowMs
+  }
 
   reset(): void {
+    this.#sampledCommands = 0
     for (const name of Object.keys(this) as (keyof this)[]) {
       if (typeof this[name] === 'number') (this[name] as number) = 0
     }

@@ -3,10 +3,12 @@ import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { type Command, type CommandSpec, hasArity, keyIndexes, type Reply } from './command.js'
 import { writeCommandDocs, writeCommandInfo } from './command-description.js'
 import { helpReply, syntaxError } from './command-replies.js'
+import { configSet } from './config-set.js'
 import { Glob } from './glob.js'
 import { infoReport } from './info-report.js'
 import { readInteger } from './integer-text.js'
 import { inSteps } from './key-search.js'
+import { monitorCommand } from './monitors.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
 
@@ -120,31 +122,10 @@ function configGet({ node }: Session, args: CommandArguments, out: ReplyWriter):
   }
 }
 
-function configSet({ node }: Session, args: CommandArguments): Reply {
-  if (args.count % 2 === 1) return (out) => out.error(syntaxError)
-  const pairs: [string, string][] = []
-  for (let i = 2; i < args.count; i += 2) pairs.push([args.text(i), args.text(i + 1)])
-  const refusal = node.config.change(pairs)
-  return (out) => (refusal === undefined ? out.ok() : out.error(`ERR ${refusal}`))
-}
-
-/** By the name before it, also one that only Redis has. With a missing argument, names may stand anywhere. */
-function isSecretValue(index: number, args: CommandArguments): boolean {
-  const mayBeValue = index % 2 === 1 || args.count % 2 === 1
-  return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.shown(index - 1, 64))
-}
-
-/** Leaders make the keyspace notifications, so the reply waits until all nodes know which are wanted. */
-function configSetInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const { notifications } = session.node
-  const { setting } = notifications
-  const reply = configSet(session, args)
-  return notifications.setting === setting ? void reply(out) : notifications.spread().then(() => reply)
-}
-
 function configResetstat({ node }: Session, _: CommandArguments, out: ReplyWriter): void {
   node.counters.reset()
   node.statistics.reset()
+  node.router.eviction.evictedKeys = 0
   node.errorCounts.clear()
   out.ok()
 }
@@ -372,14 +353,12 @@ const configSubcommands: readonly CommandSpec[] = [
     tips: 'request_policy:all_nodes response_policy:all_succeeded',
     since: '2.0.0',
     complexity: 'O(N) where N is the number of parameters.',
-    summary: 'Change parameters until the next start',
+    summary: 'Change parameters',
     differs:
       'changes limits, slow log, latency and script parameters of this node until its next start, and ' +
-      '`notify-keyspace-events` of all nodes. Setting `save`, `appendonly`, `maxmemory` or `maxmemory-policy` ' +
-      'to their present values is no error',
-    run: (session, args, out) => configSet(session, args)(out),
-    runInCluster: configSetInCluster,
-    isSecret: isSecretValue,
+      '`notify-keyspace-events` of all nodes. [`maxmemory` and `maxmemory-policy`](../guides/cache.md) are stored for the cluster, ' +
+      'and cannot change in `MULTI`. Setting `save` or `appendonly` to their present values is no error',
+    ...configSet,
     isAudited: true,
   },
   {
@@ -397,7 +376,7 @@ const configSubcommands: readonly CommandSpec[] = [
     'GET <pattern> [<pattern> ...]',
     '    Return parameters matching the glob-like <pattern> and their values.',
     'SET <directive> <value> [<directive> <value> ...]',
-    '    Set the configuration <directive> to <value>, until the next start.',
+    '    Set the configuration <directive> to <value>.',
     'RESETSTAT',
     '    Reset statistics reported by the INFO command.',
   ]),
@@ -557,6 +536,7 @@ export const serverCommands: readonly CommandSpec[] = [
     summary: 'Get the time of the server in seconds and microseconds',
     run: time,
   },
+  monitorCommand,
   {
     name: 'slowlog',
     arity: -2,

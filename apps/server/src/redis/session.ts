@@ -13,6 +13,7 @@ import type { Command, CommandContext, LeaderContext } from './command.js'
 import type { CommandTable } from './command-table.js'
 import type { ConfigParameters } from './config-parameters.js'
 import type { LatencyEvents } from './latency-events.js'
+import type { Monitors } from './monitors.js'
 import type { PartitionReplies } from './partition-replies.js'
 import type { KeyspaceNotifications } from './pubsub/keyspace/keyspace-notifications.js'
 import type { PubSub } from './pubsub/pubsub.js'
@@ -35,6 +36,7 @@ export interface RespNode extends CommandContext {
   readonly partitions: Partitions | undefined
   readonly backups: Backups
   readonly pubsub: PubSub
+  readonly monitors: Monitors
   readonly sentinel: Sentinel
   readonly notifications: KeyspaceNotifications
   readonly effects: Effects
@@ -186,7 +188,7 @@ export class Session {
   gatheredBytes = 0
   closed = false
   lastCommand: Command | undefined
-  /** Since its first subscription. */
+  /** Since its first subscription or MONITOR. */
   subscriber: Subscriber | undefined
   /** Only on the cluster client port. */
   redirects: Redirector | undefined
@@ -224,6 +226,10 @@ export class Session {
     return this.subscriber !== undefined && this.subscriber.namesBytes > 0
   }
 
+  get isMonitor(): boolean {
+    return this.subscriber !== undefined && this.node.monitors.has(this.subscriber)
+  }
+
   /** In a cluster: the `writeState` of each partition. Writes of a node alone may be in any. */
   get writeStates(): Uint8Array {
     this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(
@@ -238,7 +244,8 @@ export class Session {
   }
 
   /** The command will not run through `dispatch`. Returns whether CLIENT REPLY drops its reply. */
-  beginSubmitted(command: Command): boolean {
+  beginSubmitted(command: Command, args: CommandArguments): boolean {
+    if (this.node.monitors.isOn) this.node.monitors.show(this, command, args)
     this.node.counters.commands++
     this.lastCommand = command
     const isSilent = this.replies !== 'on'

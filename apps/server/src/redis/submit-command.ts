@@ -54,7 +54,7 @@ export function submitCommand(
   if (refused(session, command, args, false) !== undefined) return false
   if (isMessage) {
     node.statistics.add(command.number, 0)
-    submitMessage(node, args, replies, session.beginSubmitted(command))
+    submitMessage(node, args, replies, session.beginSubmitted(command, args))
     return true
   }
   const request = submitted.of(session, command, args)
@@ -66,7 +66,7 @@ export function submitCommand(
   if (!isInLane) replies.scripts?.overtake(site)
   if (site === severalPartitions || hasOtherKeys(node, command, args)) return submitAcross(session, request, replies)
   if (replies.hasReserved) return false
-  const isSilent = session.beginSubmitted(command)
+  const isSilent = session.beginSubmitted(command, args)
   const asker = askerOf(request, replies)
   if (request.keyCount === 1 && !command.isWrite && command.script === undefined && !isSilent) {
     if (command.records !== undefined && readCopy(session, request, site, asker, replies, out)) return true
@@ -202,7 +202,7 @@ function submitAcross(session: Session, request: CommandRequest, replies: Partit
   const runsAlone = command.merge === undefined && command.records === undefined
   if (runsInParts ? replies.hasReserved : runsAlone ? replies.count > 0 : !replies.reserve(keyNames(request)))
     return false
-  const isSilent = session.beginSubmitted(command)
+  const isSilent = session.beginSubmitted(command, args)
   if (runsInParts) {
     submitParts(session, request, replies, isSilent)
     return true
@@ -272,7 +272,7 @@ function submitParts(
 function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { command, args, keyCount } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
-  const isSilent = session.beginSubmitted(command)
+  const isSilent = session.beginSubmitted(command, args)
   if (keyCount > 1) replies.isClosed = true
   // MGET, DEL and the like may also have keys of strong buckets.
   if (keyCount > 1 && command.merge !== undefined) {

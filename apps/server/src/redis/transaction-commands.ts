@@ -167,9 +167,12 @@ function runQueue(
   session.executing = true
   try {
     out.array(queue.length)
-    for (const { command, args } of queue)
+    const { monitors } = session.node
+    for (const { command, args } of queue) {
+      if (monitors.isOn) monitors.show(session, command, args)
       if (replies !== undefined && isPassed(session.node, command)) out.rawAnyway(replies.next().value)
       else runCommand(session, command, args, out)
+    }
   } finally {
     session.executing = false
   }

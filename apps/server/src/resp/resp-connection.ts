@@ -173,7 +173,12 @@ export class RespConnection implements SessionLink, Replier {
         counters.unfinishedFramesCut++
         this.kill()
       }
-    } else if (limits.idleTimeoutMs > 0 && silence > limits.idleTimeoutMs && !this.session.isSubscribed) {
+    } else if (
+      limits.idleTimeoutMs > 0 &&
+      silence > limits.idleTimeoutMs &&
+      !this.session.isSubscribed &&
+      !this.session.isMonitor
+    ) {
       counters.idleClosed++
       this.kill()
     }

@@ -18,6 +18,7 @@ import { ConfigParameters } from '../redis/config-parameters.js'
 import { ThreadRunner } from '../redis/large/thread-runner.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
+import { Monitors } from '../redis/monitors.js'
 import type { PartitionNotes } from '../redis/partition-notes/partition-notes.js'
 import { answerAboutChannels, type ChannelQuestion } from '../redis/pubsub/channel-commands.js'
 import { KeyspaceNotifications, type NotificationSetting } from '../redis/pubsub/keyspace/keyspace-notifications.js'
@@ -141,6 +142,7 @@ export class RespServer {
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
       pubsub: new PubSub(partitions),
+      monitors: new Monitors(),
       sentinel: new Sentinel(options.sentinelName ?? 'mymaster', () => this.#node),
       notifications,
       effects: router.effects,
@@ -165,6 +167,7 @@ export class RespServer {
         store.directory,
         notifications,
         users.log,
+        router.eviction,
       ),
       errorCounts: new Map(),
       sessions: new Map(),
@@ -309,7 +312,7 @@ export class RespServer {
     this.#node.notifications.stopExpiries()
     this.#node.sentinel.stop()
     const { router } = this.#node
-    if (this.#ownsRouter) router.garbage.stop()
+    if (this.#ownsRouter) for (const task of [router.garbage, router.eviction]) task.stop()
     if (this.#servers.length === 0) {
       if (drainMs === 0) for (const connection of [...this.#connections.values()]) connection.kill()
       return
@@ -373,6 +376,7 @@ export class RespServer {
   #sweep(): void {
     const now = this.#node.monotonic()
     for (const connection of this.#connections.values()) connection.sweep(now)
+    this.#node.counters.sampleRate(now)
     void this.#node.notifications.spread()
   }
 }

@@ -143,6 +143,7 @@ export class Partitions {
   onJoining: (() => void) | undefined
   /** What the command sees that `runHere` is running. */
   running: PartitionStore | undefined
+  runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
   isClosed = false
 
   /** A command without an answer after `timeoutMs` gets an error. */
@@ -373,6 +374,7 @@ export class Partitions {
     if (command[0] === commandKind.indexWork) return runIndexWork(whole, command, this.node.topology!.catalog?.value)
     if (command[0] === commandKind.members) return runMembersRead(whole, command)
     if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(whole, command)
+    if (command[0] === commandKind.evictionStep) return this.runEvictionStep(whole, command)
     if (command[0] === commandKind.inLane)
       return this.lanes.run(whole, command, partition, (inner) => this.runHere(whole, inner, partition))
     const store = this.#enter(whole)

@@ -36,6 +36,8 @@ export interface KeyObserver {
   readonly observe: Observe
   /** All records of the database are deleted without events. `undefined`: of all databases. */
   flushed(database: number | undefined): void
+  /** `isDirect`: the deletion has gone through no journal. */
+  evicted?(key: Uint8Array, isDirect: boolean): void
 }
 
 /** The way to the keys outside of multi-master buckets: that of a node alone, or that of a cluster. */

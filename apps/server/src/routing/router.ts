@@ -16,6 +16,7 @@ import type { EntryPage } from './buckets/bucket-listing.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
 import { checkedWrites, MultiMasterRoute, type Quorum, type QuorumWrite, type Written } from './multi-master-route.js'
+import { NodeEviction } from './node-eviction.js'
 import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
@@ -61,6 +62,7 @@ export class Router {
   readonly indexes: NodeIndexes
   readonly history: NodeHistory
   readonly garbage: Collector
+  readonly eviction: NodeEviction
   /** These two are absent if this node can have no others. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
@@ -75,6 +77,11 @@ export class Router {
     this.ground = new NodeGround(store, partitions, this.runtime)
     this.traffic = new Traffic(this.runtime)
     this.garbage = new Collector(this.ground, (error) => onWarning?.('pages-not-removed', error))
+    this.eviction = new NodeEviction(this.ground, partitions, {
+      observer,
+      onGarbage: () => this.garbage.wake(),
+      onError: (error) => onWarning?.('keys-not-evicted', error),
+    })
     this.effects = partitions?.effects ?? new Effects()
     this.history = new NodeHistory(this.ground, partitions)
     this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)

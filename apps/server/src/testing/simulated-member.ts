@@ -89,6 +89,11 @@ function engineOver({ records }: ModelStrongStore, runtime: Runtime): Store {
       const record = records.borrow(source, start, end)
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
     },
+    getEntry: (key: Uint8Array) => records.getEntry(key),
+    // The model has no log. This is as if it always took writes.
+    get logged() {
+      return { bytesWritten: runtime.nowMs() }
+    },
     borrowRange,
     scan: (range: ScanOptions) => Array.from(borrowRange(range), ({ keyBytes }) => records.getEntry(keyBytes)),
     approximateSize: (range: KeyRange) => [...borrowRange(range)].reduce((sum, { bytes }) => sum + bytes.length, 0),

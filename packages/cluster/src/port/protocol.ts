@@ -27,6 +27,8 @@ export const largeCommandProtocol = 7
 export const redisCommandsProtocol = 7
 /** From this one on, members can be out or in maintenance. */
 export const recopyProtocol = 7
+/** From this one on, leaders know the walks and steps of eviction. */
+export const evictionProtocol = 7
 
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 
@@ -58,6 +60,7 @@ const mends: readonly ProtocolMend[] = [
   { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
   { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
   { protocol: 7, text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.' },
+  { protocol: 7, text: 'Eviction can be switched on, with maxmemory.' },
   { protocol: 7, text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.' },
 ]
 

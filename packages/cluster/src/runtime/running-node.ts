@@ -11,7 +11,14 @@ import { partitionsRefusal } from '../node/node-card.js'
 import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
-import { catalogProtocol, highestProtocol, lowestProtocol, protocolOf, timelineProtocol } from '../port/protocol.js'
+import {
+  catalogProtocol,
+  evictionProtocol,
+  highestProtocol,
+  lowestProtocol,
+  protocolOf,
+  timelineProtocol,
+} from '../port/protocol.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -382,11 +389,11 @@ export class RunningNode extends NodeRequests {
     const labels = this.#self
     // A node of the release before may be the first that joins.
     const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // A catalog, collections and timelines each need a protocol, so a node without it is refused then.
+    // A catalog, collections, timelines and eviction each need a protocol, so a node without it is refused then.
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
     const needed = isPlain ? lowestProtocol : catalog?.history?.timelines ? timelineProtocol : catalogProtocol
-    const protocol = Math.max(needed, Math.min(highestProtocol, ...spoken))
+    const protocol = Math.max(needed, catalog?.eviction ? evictionProtocol : 0, Math.min(highestProtocol, ...spoken))
     const history = new ClusterHistory(this, store, groundOf(store.records).tasks, ({ message: reason }) =>
       sink.event('history-not-trimmed', { reason }),
     )

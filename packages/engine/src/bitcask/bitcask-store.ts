@@ -249,6 +249,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (!this.#find(source, start, end)) return undefined
+    this.onRead?.(source, start, end)
     return this.#found.lend(this.#borrowed)
   }
 
@@ -347,6 +348,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
     checkKey(key)
     if (!this.#find(key, 0, key.length, checkedSnapshot(options))) return undefined
+    this.onRead?.(key, 0, key.length)
     return this.#found.ownedEntry(key)
   }
 

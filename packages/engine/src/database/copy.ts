@@ -7,7 +7,7 @@ import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 
 /** `renewed`: the copy has the same settings, and makes the rest itself. `left out`: the command says so. */
 export type Fate = 'kept' | 'renewed' | 'left out'
-export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'buckets'
+export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
 /** Each field shares the fate of its part. */
 const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
@@ -20,20 +20,21 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   lastSwitch: 'history',
   users: 'users',
   userChanges: 'users',
+  eviction: 'eviction',
 }
 
 /** The first three ways keep the files, and so the catalog. An open renews the id and the history of a checkpoint. */
 // biome-ignore format: a table
 export const copyRules = {
-  inPlace:           { id: 'kept',    indexes: 'kept',     history: 'kept',     users: 'kept',     buckets: 'kept' },
-  checkpoint:        { id: 'renewed', indexes: 'kept',     history: 'renewed',  users: 'kept',     buckets: 'kept' },
-  stoppedMember:     { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     buckets: 'left out' },
-  cluster:           { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     buckets: 'kept' },
-  toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     buckets: 'left out' },
-  toBitcask:         { id: 'renewed', indexes: 'left out', history: 'left out', users: 'kept',     buckets: 'left out' },
-  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', buckets: 'left out' },
-  targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', buckets: 'kept' },
-  export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', buckets: 'left out' },
+  inPlace:           { id: 'kept',    indexes: 'kept',     history: 'kept',     users: 'kept',     eviction: 'kept',     buckets: 'kept' },
+  checkpoint:        { id: 'renewed', indexes: 'kept',     history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
+  stoppedMember:     { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
+  cluster:           { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
+  toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
+  toBitcask:         { id: 'renewed', indexes: 'left out', history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'left out' },
+  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
+  targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
+  export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
 } as const satisfies Record<string, Record<CopiedPart, Fate>>
 
 export type CopyWay = keyof typeof copyRules
@@ -85,17 +86,22 @@ export async function stuckIndex(indexes: StoreIndexes, pause: () => Promise<voi
 export interface PresentParts {
   readonly indexes?: readonly { readonly name: string }[] | 'unknown' | undefined
   readonly history?: unknown
+  readonly eviction?: unknown
   readonly users?: readonly { readonly name: string }[] | 'unknown' | undefined
   readonly buckets?: readonly { readonly prefix: string }[] | 'unknown' | undefined
 }
 
 /** A sentence for each thing that the copy lacks. */
-export function leftOutBy(way: CopyWay, { indexes = [], history, users = [], buckets = [] }: PresentParts): string[] {
+export function leftOutBy(
+  way: CopyWay,
+  { indexes = [], history, users = [], eviction, buckets = [] }: PresentParts,
+): string[] {
   const sentences: Record<CopiedPart, string[]> = {
     id: [],
     indexes: indexes === 'unknown' ? ['any indexes are'] : indexes.map(({ name }) => `the index ${name} is`),
     history: history ? ['the history and its settings are'] : [],
     users: users === 'unknown' ? ['any users are'] : users.length > 0 ? ['the users are'] : [],
+    eviction: eviction ? ['the settings of eviction are'] : [],
     buckets:
       buckets === 'unknown'
         ? ['any buckets are']

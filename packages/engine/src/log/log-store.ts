@@ -21,6 +21,7 @@ import type {
   ChangesOptions,
   Durability,
   KeyRange,
+  Store,
   StoreEvent,
   VerifyReport,
   WriteOptions,
@@ -90,6 +91,7 @@ const clockBehindMsMax = 1000
  * closing. A backend adds its index, and with it reading, compaction and statistics.
  */
 export abstract class LogStore<S extends SegmentWriter> {
+  onRead: Store['onRead'] = undefined
   readonly directory: string
   readonly clock: ExpiryClock
   readonly #clockFile: ClockFile
@@ -180,6 +182,10 @@ export abstract class LogStore<S extends SegmentWriter> {
       'the clock is behind the time that this store has reached, so nothing expires until it is there. ' +
       `If that time was wrong, close the store and remove ${clockPath(this.directory)}`
     this.#base.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs: latestMs, message } })
+  }
+
+  get logged(): NonNullable<Store['logged']> {
+    return this.log
   }
 
   putMark(key: Uint8Array): number {

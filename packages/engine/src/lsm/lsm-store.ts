@@ -320,7 +320,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    return this.#open.borrow(source, start, end)
+    const record = this.#open.borrow(source, start, end)
+    if (record !== undefined) this.onRead?.(source, start, end)
+    return record
   }
 
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
@@ -339,7 +341,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
-    return this.#open.getEntry(key, options)
+    const entry = this.#open.getEntry(key, options)
+    if (entry !== undefined) this.onRead?.(key, 0, key.length)
+    return entry
   }
 
   snapshot(): Snapshot {

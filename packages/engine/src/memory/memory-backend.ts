@@ -86,6 +86,8 @@ export class MemoryBackend implements Store {
   readonly #feed: ChangeFeed
   #sorted: string[] | undefined
   #sequence = 0
+  #bytesWritten = 0
+  onRead: Store['onRead']
   #closed = false
   #atomicDepth = 0
   readonly clock: StoreClock
@@ -158,6 +160,7 @@ export class MemoryBackend implements Store {
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
     checkKey(key)
     const stored = this.#live(toText(key), this.#recordsAt(options))
+    if (stored !== undefined) this.onRead?.(key, 0, key.length)
     return stored && entryOf(stored, new Uint8Array(key), stored.value.slice())
   }
 
@@ -171,6 +174,10 @@ export class MemoryBackend implements Store {
 
   async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     return keys.map((key) => this.getSync(key, options))
+  }
+
+  get logged(): NonNullable<Store['logged']> {
+    return { sequence: this.#sequence, bytesWritten: this.#bytesWritten }
   }
 
   putMark(key: Uint8Array): number {
@@ -189,6 +196,7 @@ export class MemoryBackend implements Store {
     checkKeyLength(end - start)
     const stored = this.#live(toText(source, start, end))
     if (stored === undefined) return undefined
+    this.onRead?.(source, start, end)
     const { value, sequence, expiresAt, tag, stamp } = stored
     const writtenAt = writtenAtOf(stored)
     return { bytes: value, valueStart: 0, valueEnd: value.length, sequence, expiresAt, tag, stamp, writtenAt }
@@ -226,6 +234,7 @@ export class MemoryBackend implements Store {
     const value = new Uint8Array(valueSource.subarray(valueStart, valueEnd))
     const stored = { value, sequence: ++this.#sequence, expiresAt, tag, stamp }
     records.set(text, stored)
+    this.#bytesWritten += text.length + value.length
     const key = new Uint8Array(keySource.subarray(keyStart, keyEnd))
     this.#changed({ type: 'put', ...entryOf(stored, key, new Uint8Array(value)), batchEnd: false })
     return this.#sequence

@@ -1,5 +1,5 @@
 import { CaskadeError } from '@caskade/engine'
-import { type AddedTask, type Ground, isListedIn, paging, type Round } from '@caskade/engine/internal'
+import { type AddedTask, type Ground, isListedIn, paging, type Round, unnoticed } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { highest, rankedKeysMax } from './hot-keys.js'
@@ -53,7 +53,8 @@ export class BigKeys {
   }
 
   #measure(key: Uint8Array): void {
-    const record = this.#ground.store.borrow(key, 0, key.length)
+    const { store } = this.#ground
+    const record = unnoticed(store, () => store.borrow(key, 0, key.length))
     if (record !== undefined) this.#note(key, record.valueEnd - record.valueStart, record.tag)
   }
 

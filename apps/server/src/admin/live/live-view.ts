@@ -4,6 +4,7 @@ import { type Cancel, type Ground, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
+import type { NodeEviction } from '../../routing/node-eviction.js'
 import type { Partitions } from '../../routing/partitions.js'
 import type { Traffic } from '../../routing/traffic.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -23,6 +24,7 @@ export interface LiveSources {
   traffic: Traffic
   warnings: RecentWarnings
   backups: Pick<Backups, 'target'>
+  eviction: Pick<NodeEviction, 'figures'>
   log: Logger
 }
 
@@ -87,7 +89,7 @@ export class LiveView {
 
   async #send(builder: UpdateBuilder): Promise<void> {
     const { ring, ...built } = await builder.next()
-    const rest = { ...built, backup: this.#sources.backups.target.reported }
+    const rest = { ...built, backup: this.#sources.backups.target.reported, eviction: this.#sources.eviction.figures }
     const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
     const short = event(rest)
     let whole: Buffer | undefined

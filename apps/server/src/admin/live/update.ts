@@ -21,6 +21,8 @@ export interface Update {
   warnings: (Warning & { node: number })[]
   /** In milliseconds since the epoch, as `caskade backup run` has reported them. 0: it has not. */
   backup?: { restorableAt: number; provenAt: number; problems: readonly string[] }
+  /** Absent: there is no limit. */
+  eviction?: { maxmemory: number; policy: string; bytes?: number }
   /** Absent: it is as in the update before. */
   ring?: Ring
 }

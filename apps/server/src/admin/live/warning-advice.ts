@@ -81,7 +81,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the free space of the data directory, and in a cluster that most nodes are alive.',
   ],
   [
-    /^(index-not-built|pages-not-removed)$/,
+    /^(index-not-built|pages-not-removed|keys-not-evicted)$/,
     'A background task has failed. The node tries again.',
     'See its last error under Storage. Check the free disk space, and in a cluster that most nodes are alive.',
   ],

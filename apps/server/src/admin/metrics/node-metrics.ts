@@ -4,6 +4,7 @@ import type { TaskStatus } from '@caskade/engine/internal'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../../backup/backups.js'
 import type { RespCounters } from '../../redis/resp-counters.js'
+import type { NodeEviction } from '../../routing/node-eviction.js'
 import type { HistoryFigures } from '../../routing/node-history.js'
 import type { CommandFigures, HttpFigures, RespFigures } from '../port-figures.js'
 import { clusterGauges, damageGauges, recopyLabels } from './cluster-gauges.js'
@@ -53,6 +54,7 @@ export interface MetricSources {
   certificateExpiresAt: () => number
   /** `undefined`: history is off. */
   history: () => HistoryFigures | undefined
+  eviction: Pick<NodeEviction, 'settings' | 'bytes' | 'evictedKeys'>
 }
 
 /** Prometheus asks for base units in names. */
@@ -232,6 +234,19 @@ export function createMetrics(sources: MetricSources): Metrics {
     ['readers', 'Readers of change streams that wait for changes at this node.', 'readers', 1],
   ] as const)
     gauge(`caskade_history_${name}`, help, () => (sources.history()?.[field] ?? 0) / perUnit)
+
+  const { eviction } = sources
+  gauge(
+    'caskade_eviction_limit_bytes',
+    'The setting maxmemory. 0: there is no limit.',
+    () => eviction.settings.maxmemory,
+  )
+  gauge(
+    'caskade_eviction_live_bytes',
+    'Keys and values of the whole database at the last count. 0: eviction is off.',
+    () => eviction.bytes ?? 0,
+  )
+  counter('caskade_evicted_keys_total', 'Keys that this node has evicted.', () => eviction.evictedKeys)
 
   gauge(
     'caskade_certificate_expiry_timestamp_seconds',

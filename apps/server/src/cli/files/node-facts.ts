@@ -35,7 +35,9 @@ export async function presentParts(client: NodeClient): Promise<PresentParts> {
       .catch(() => 'unknown')
   }
   const users = await field<{ name: string }[]>('users')
+  const eviction = await field<object>('status', 'eviction')
   return {
+    eviction: eviction !== 'unknown' && eviction,
     indexes: await field<{ name: string }[]>('indexes'),
     history: await field<boolean>('history', 'isOn'),
     users: users === 'unknown' ? users : users?.filter(({ name }) => name !== 'default'),

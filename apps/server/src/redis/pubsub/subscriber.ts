@@ -7,6 +7,7 @@ export type SubscriptionKind = (typeof subscriptionKinds)[number]
 
 /** An empty inbox keeps at most so much memory. */
 const keptBytes = 4096
+const arrayMark = 0x2a
 const pushMark = 0x3e
 
 /** Estimated memory of a subscription. A compiled pattern has a table for each `[`. */
@@ -53,9 +54,10 @@ export class Subscriber {
     this.session.node.clientBytes += bytes
   }
 
-  /** Ends all subscriptions, and drops the messages that wait. */
+  /** Ends all subscriptions and MONITOR, and drops the messages that wait. */
   clear(): void {
     for (const kind of subscriptionKinds) for (const name of this.names[kind]) this.remove(kind, name)
+    this.session.node.monitors.remove(this)
     this.take()
   }
 
@@ -65,7 +67,7 @@ export class Subscriber {
     link.kill()
   }
 
-  /** `message` is an array of RESP2. The connection is closed if too much waits for it already. */
+  /** `message` is an array of RESP2, or a line for MONITOR. The connection is closed if too much waits for it already. */
   receive(message: Uint8Array): void {
     const { node, link, protocol } = this.session
     const inbox = this.#inbox
@@ -76,7 +78,7 @@ export class Subscriber {
       return
     }
     inbox.bytes(message)
-    if (protocol === 3) inbox.buffer[length] = pushMark
+    if (protocol === 3 && message[0] === arrayMark) inbox.buffer[length] = pushMark
     if (length === 0) this.session.node.router.runtime.soon(() => link.sendMessages())
     node.clientBytes += message.length
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()

@@ -90,6 +90,9 @@ export class ScriptClient {
     const refusal = command ? this.#refused(command, args) : 'ERR Unknown Redis command called from script'
     out.clear()
     node.counters.commands++
+    // At a leader, the script may be of a client of another node, and may run several times.
+    if (this.#context.partition === undefined && node.monitors.isOn && refusal === undefined)
+      node.monitors.show(this.#session, command!, args)
     if (refusal !== undefined) refuse(this.#session, command?.name === 'exec' ? undefined : command, refusal, out)
     else if (command!.usesStore === true && this.#context.partition !== undefined)
       listAtLeader(node, command!, this.#session.database, args, out)

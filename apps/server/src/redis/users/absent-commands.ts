@@ -11,7 +11,7 @@ const names: ReadonlySet<string> = new Set(
   function|dump function|kill function|list function|load function|restore function|stats geoadd geodist geohash
   geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore hexpire
   hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
-  latency|graph lolwut memory|doctor memory|malloc-stats memory|purge memory|stats migrate module monitor msetex
+  latency|graph lolwut memory|doctor memory|malloc-stats memory|purge memory|stats migrate module msetex
   pfdebug pfselftest psync replconf replicaof restore-asking script|debug script|show
   sentinel sflush shutdown slaveof stralgo swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember
   vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`.split(/\s+/),

@@ -4,7 +4,7 @@ import type { Command } from '../command.js'
 import type { Session } from '../session.js'
 import type { Origin } from './access-log.js'
 import type { Denial, User } from './user.js'
-import { noUses } from './uses.js'
+import { noUses, readsAllKeys } from './uses.js'
 
 /* The rights of Redis connections and scripts. */
 
@@ -53,6 +53,7 @@ export function refusedToUser(
 function exceedsRights(session: Session): boolean {
   const { user, reading, subscriber, node } = session
   if (!user.isRestricted) return false
+  if (session.isMonitor && user.denial(node.commands.named('monitor')!, readsAllKeys()) !== undefined) return true
   if (reading !== undefined && denialOf(user, session, reading.command, reading.args) !== undefined) return true
   return Object.entries(subscriber?.names ?? {}).some(([kind, names]) => {
     const command = node.commands.named(subscribing[kind as keyof typeof subscribing])!

@@ -5,6 +5,7 @@ import { type ListPage, paging } from '../../listing.js'
 import { kindOf } from '../../spaces.js'
 import type { Store } from '../../store.js'
 import { type GarbageStep, type Ground, pagesOf } from '../ground.js'
+import { unnoticed } from '../recent-reads.js'
 import type { AddedTask, Round } from '../tasks.js'
 import { inSpace } from './collection-format.js'
 import { isHeadOf } from './stored-collections.js'
@@ -76,13 +77,13 @@ export class Collector {
     const ground = this.#ground
     const { store } = ground
     const suspects: Uint8Array[] = []
+    const headAt = (key: Uint8Array) => unnoticed(store, () => store.borrow(key, 0, key.length))
     let after: Uint8Array | undefined
     do {
       const range = { prefix: owners, after, limit: recordsPerStep, workMax: 16 * recordsPerStep }
       const { entries, last }: ListPage = await round.through(paging(store, range))
       for (const { key: ownerKey, value: key, tag } of entries)
-        if (isPage(tag) && ground.leads(ownerKey) && !isHeadOf(ownerKey, key, store.borrow(key, 0, key.length)))
-          suspects.push(ownerKey)
+        if (isPage(tag) && ground.leads(ownerKey) && !isHeadOf(ownerKey, key, headAt(key))) suspects.push(ownerKey)
       round.done += entries.length
       after = last
       if (after === undefined || suspects.length >= recordsPerStep) await this.#remove(suspects.splice(0), round)

@@ -64,6 +64,11 @@ export class KeyspaceNotifications {
     this.#node().effects.add(() => this.#expiries?.flushed(database))
   }
 
+  evicted(key: Uint8Array, isDirect: boolean): void {
+    if (isDirect) this.#expiries?.written(latin1(key), 0, this.#node().clock())
+    if (this.#wants('e')) this.#publish(['e', 'evicted', latin1(key)])
+  }
+
   /** Calls `run`, and publishes the events of what it does with the store: in a cluster, when that is committed. */
   readonly observe = <T>(store: CommandStore, run: (store: CommandStore) => T, cause?: Cause): T => {
     if (!this.isOn) return run(store)

@@ -1,0 +1,231 @@
+import type { PartitionStore } from '@caskade/cluster'
+import { sharedVersionOf } from '@caskade/cluster/internal'
+import { CaskadeError, type EvictionSettings } from '@caskade/engine'
+import {
+  areSameSettings,
+  type Census,
+  deleteVictims,
+  type EvictedDatabase,
+  evictorName,
+  type Ground,
+  type Round,
+  unnoticed,
+  type Victim,
+  type WalkedPart,
+  type WalkOrder,
+  walk,
+} from '@caskade/engine/internal'
+import { decodeEvictionStep, encodeEvictionStep } from '../keyspace/eviction-step.js'
+import { loadKeys } from '../keyspace/key-loading.js'
+import { decodeVersions, encodeFailure, encodeVersions } from '../keyspace/passed-command-format.js'
+import { RequestError } from '../keyspace/request-error.js'
+import { indexesByPartition, type Partitions } from './partitions.js'
+import { WriteSteps } from './write-steps.js'
+
+export interface EvictingNode extends Pick<WalkedPart, 'reads' | 'onGarbage'> {
+  readonly settings: EvictionSettings
+  /** Of the whole database, at the last count. */
+  bytes: number | undefined
+  onEvicted(key: Uint8Array): void
+}
+
+/** Asks how many bytes a store has taken since its start, and tells the last count. */
+interface WritesQuestion {
+  readonly about: 'eviction-writes'
+  readonly bytes: number | undefined
+}
+
+/** The first one with its id begins a walk, and ends the earlier walk for that asker. */
+interface WalkQuestion {
+  readonly about: 'eviction-walk'
+  readonly asker: number
+  readonly id: string
+  readonly order: WalkOrder
+  readonly partitions: readonly number[]
+}
+
+/** Empty while the walk goes on. */
+interface WalkAnswer {
+  census?: Census
+  error?: string
+}
+
+const pollMsMax = 100
+/** The evictor goes on without a leader that has not answered for so long. */
+const silenceMsMax = 5000
+const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
+
+/** Eviction at one member. One of them runs the evictor, which has each leader walk its own keys. */
+export class ClusterEviction implements EvictedDatabase {
+  readonly #ground: Ground
+  readonly #partitions: Partitions
+  readonly #node: EvictingNode
+  readonly #steps: WriteSteps
+  readonly #writtenByMember = new Map<number, number>()
+  #writtenBytes = 0
+  /** By asker. */
+  readonly #walks = new Map<number, { id: string; answer: WalkAnswer; stopping: AbortController }>()
+
+  constructor(ground: Ground, partitions: Partitions, node: EvictingNode) {
+    this.#ground = ground
+    this.#partitions = partitions
+    this.#node = node
+    this.#steps = new WriteSteps(ground.runtime)
+    partitions.runEvictionStep = (store, command) => this.#runStep(store, command)
+    partitions.topics
+      .set('eviction-walk', (question: WalkQuestion) => this.#answerWalk(question))
+      .set('eviction-writes', ({ bytes }: WritesQuestion) => {
+        node.bytes = bytes
+        return ground.store.logged!.bytesWritten
+      })
+  }
+
+  /** It leads the first partition that works. In a cut network two may run it: a cutoff evicts the same keys however often it is used. */
+  get runsEvictor(): boolean {
+    const { count, node } = this.#partitions
+    for (let partition = 0; partition < count; partition++)
+      if (node.strong?.works(partition) === true) return this.#leads(partition)
+    return false
+  }
+
+  // For the evictor
+
+  async writtenBytes(): Promise<number> {
+    const { node, livingOthers } = this.#partitions
+    const copies = node.topology!.rows[0]!.at(-1)!.owners.length
+    const add = async (member: number) => {
+      const total = await this.#ask<number>(member, { about: 'eviction-writes', bytes: this.#node.bytes })
+      if (total === undefined) return
+      // A member that starts again counts from 0, and what it took before that is not known.
+      const added = total - (this.#writtenByMember.get(member) ?? 0)
+      this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / copies
+      this.#writtenByMember.set(member, total)
+    }
+    await Promise.all([node.member, ...livingOthers].map(add))
+    return this.#writtenBytes
+  }
+
+  async walk(order: WalkOrder, round: Round): Promise<(Census | Error)[]> {
+    const { node, runtime } = this.#partitions
+    const { rows } = node.topology!
+    const id = runtime.uniqueName()
+    const beganMs = runtime.nowMs()
+    const walkAt = async ([leader, partitions]: [number, number[]]): Promise<(Census | Error)[]> => {
+      const question: WalkQuestion = { about: 'eviction-walk', asker: node.member, id, order, partitions }
+      const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
+      for (let heardAtMs = beganMs; isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax; ) {
+        const answer = await this.#ask<WalkAnswer>(leader, question)
+        if (answer !== undefined) heardAtMs = runtime.nowMs()
+        const { census, error } = answer ?? {}
+        const results = [census ?? [], error === undefined ? [] : unavailable(`node ${leader}: ${error}`)].flat()
+        if (results.length > 0) return results
+        await runtime.sleep(Math.min(2 + (runtime.nowMs() - beganMs) / 8, pollMsMax))
+        await round.pause(0)
+      }
+      return [unavailable('the leader of some partitions does not answer')]
+    }
+    const byLeader = indexesByPartition(rows.keys(), (partition) => rows[partition]!.at(-1)!.leader ?? 0)
+    const results = await Promise.all(Array.from(byLeader, walkAt))
+    round.done = this.#ground.tasks.status(evictorName).done
+    return results.flat()
+  }
+
+  async #ask<Answer>(member: number, question: WritesQuestion | WalkQuestion): Promise<Answer | undefined> {
+    const partitions = this.#partitions
+    return member === partitions.node.member
+      ? (partitions.topics.get(question.about)!(question as never) as Answer)
+      : partitions.askNode<Answer>(member, question)
+  }
+
+  // At each leader
+
+  stopWalks(): void {
+    for (const { stopping } of this.#walks.values()) stopping.abort()
+  }
+
+  /** `undefined`: the two nodes have different settings. One of them will get the newer ones. */
+  #answerWalk(question: WalkQuestion): WalkAnswer | undefined {
+    const earlier = this.#walks.get(question.asker)
+    if (earlier?.id === question.id) return earlier.answer
+    earlier?.stopping.abort()
+    if (!areSameSettings(question.order.settings, this.#node.settings)) return undefined
+    const answer: WalkAnswer = {}
+    const stopping = new AbortController()
+    this.#walks.set(question.asker, { id: question.id, answer, stopping })
+    const run = async (round: Round) => void Object.assign(answer, await this.#walkHere(question, round))
+    this.#ground.tasks
+      .runOnce(evictorName, 'shared', run, stopping.signal)
+      .catch(({ message }: Error) => (answer.error = message))
+    return answer
+  }
+
+  async #walkHere({ order, partitions: asked }: WalkQuestion, round: Round): Promise<WalkAnswer> {
+    const partitions = this.#partitions
+    // The walk must not submit commands while the node handles a message.
+    await round.pause(0)
+    // The copy of a follower may be behind, and have keys that are gone.
+    const led = new Set(asked.filter((partition) => this.#leads(partition)))
+    let error = led.size < asked.length ? 'some partitions are changing their leader' : undefined
+    const partitionOf = (key: Uint8Array) => partitions.of(key, 0, key.length)
+    const evictIn = async (partition: number, victims: readonly Victim[]) => {
+      if (!led.has(partition)) return
+      try {
+        decodeVersions((await partitions.ask(partition, encodeEvictionStep({ ...order, victims }), true)).reply)
+      } catch (failure) {
+        if ((failure as RequestError).code === 'CASKADE_TOO_LARGE') throw failure
+        // The other partitions go on.
+        led.delete(partition)
+        error = (failure as Error).message
+      }
+    }
+    const evictSome = (victims: readonly Victim[]) => {
+      const parts = indexesByPartition(victims.keys(), (i) => partitionOf(victims[i]!.key))
+      return Promise.all(
+        Array.from(parts, ([partition, chosen]) =>
+          evictIn(
+            partition,
+            chosen.map((i) => victims[i]!),
+          ),
+        ),
+      )
+    }
+    const part: WalkedPart = {
+      reads: this.#node.reads,
+      onGarbage: this.#node.onGarbage,
+      timeOf: sharedVersionOf,
+      victimsPerStep: order.isUrgent ? 8192 : 512,
+      has: (key) => led.has(partitionOf(key)),
+      evict: (victims) => this.#steps.run(victims, evictSome),
+    }
+    return { census: await walk(this.#ground, part, order, round), ...(error !== undefined && { error }) }
+  }
+
+  #runStep(store: PartitionStore, command: Uint8Array): Uint8Array {
+    const { settings, victims } = decodeEvictionStep(command)
+    const done = encodeVersions([])
+    if (!areSameSettings(settings, this.#node.settings)) return done
+    // The step runs again when its keys have come from the disk.
+    if (
+      store.loader &&
+      loadKeys(
+        store.loader,
+        victims.map(({ key }) => key),
+      )
+    )
+      return done
+    const deleted: Uint8Array[] = []
+    const run = () => deleteVictims(store, victims, sharedVersionOf, (key) => deleted.push(Buffer.from(key)))
+    try {
+      unnoticed(this.#ground.store, () => store.atomic(run))
+    } catch (error) {
+      if (error instanceof CaskadeError) return encodeFailure(error)
+      throw error
+    }
+    if (deleted.length > 0) store.afterCommit(() => deleted.forEach(this.#node.onEvicted))
+    return done
+  }
+
+  #leads(partition: number): boolean {
+    return this.#partitions.node.strong?.status(partition)?.leads === true
+  }
+}

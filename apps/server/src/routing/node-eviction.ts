@@ -1,0 +1,157 @@
+import { protocolOf } from '@caskade/cluster'
+import { evictionProtocol } from '@caskade/cluster/internal'
+import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
+import {
+  type AddedTask,
+  areSameSettings,
+  Evictor,
+  evictedStore,
+  evictorName,
+  evicts,
+  type Ground,
+  noEviction,
+  RecentReads,
+} from '@caskade/engine/internal'
+import { RequestError } from '../keyspace/request-error.js'
+import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
+import { asRequestError } from './node-ground.js'
+import { becomingMember } from './partition-error.js'
+import type { Partitions } from './partitions.js'
+import type { KeyObserver } from './route.js'
+
+export interface EvictionFigures extends EvictionSettings {
+  /** Of live keys and values in the whole database, at the last count. */
+  readonly bytes?: number | undefined
+}
+
+type StoredSettings = NonNullable<Catalog['eviction']>
+
+export interface EvictionHooks {
+  observer(): KeyObserver
+  onGarbage(): void
+  onError(error: Error): void
+}
+
+/** The settings of eviction in the catalog, and the work that they switch on. */
+export class NodeEviction implements EvictingNode {
+  settings: EvictionSettings = noEviction
+  bytes: number | undefined
+  /** By this node, since its start or the latest CONFIG RESETSTAT. */
+  evictedKeys = 0
+  readonly reads: RecentReads
+  readonly onGarbage: () => void
+  readonly #ground: Ground
+  readonly #partitions: Partitions | undefined
+  readonly #hooks: EvictionHooks
+  readonly #cluster: ClusterEviction | undefined
+  #evictors: Evictor[] = []
+  /** While flags wait to be stored. */
+  #storingFlags: AddedTask | undefined
+
+  constructor(ground: Ground, partitions: Partitions | undefined, hooks: EvictionHooks) {
+    const { store } = ground
+    this.#ground = ground
+    this.#partitions = partitions
+    this.#hooks = hooks
+    this.onGarbage = hooks.onGarbage
+    // A read comes after all writes of its millisecond.
+    this.reads = new RecentReads(store, () =>
+      this.#isShared ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
+    )
+    this.#cluster = partitions && new ClusterEviction(ground, partitions, this)
+    ground.onChange((catalog) => this.#adopt(catalog))
+    this.#adopt(ground.catalog)
+  }
+
+  get #isShared(): boolean {
+    return this.#partitions?.areShared === true
+  }
+
+  /** `undefined`: there is no limit. */
+  get figures(): EvictionFigures | undefined {
+    return this.settings.maxmemory === 0 ? undefined : { ...this.settings, bytes: this.bytes }
+  }
+
+  readonly onEvicted = (key: Uint8Array): void => {
+    this.evictedKeys++
+    this.#hooks.observer().evicted?.(key, !this.#isShared)
+  }
+
+  /** Resolves when the result is on disk, and in force at all living nodes. */
+  set(change: Partial<EvictionSettings>): Promise<void> {
+    this.#dropFlags()
+    return this.#change((stored) => ({ ...stored, ...change })).catch(asRequestError)
+  }
+
+  /**
+   * Stores the flags of this node if they are new or switch eviction off. So a restart never undoes a CONFIG SET that has switched
+   * it off. A member must start also without the others, so it stores them in the background.
+   */
+  async takeFlags(change: Partial<EvictionSettings>): Promise<void> {
+    const flags = JSON.stringify(change)
+    if (flags === '{}') return
+    const edit = (stored: StoredSettings): StoredSettings => {
+      const next = { maxmemory: stored.maxmemory, policy: stored.policy, ...change }
+      if (change.maxmemory === 0 || change.policy === 'noeviction') return next
+      return stored.flags === flags ? stored : { ...next, flags }
+    }
+    const run = () => this.#change(edit).then(() => this.#dropFlags())
+    this.#storingFlags = this.#ground.tasks.add({ name: evictorName, run, onError: this.#hooks.onError })
+    // If it fails, the task tries again and reports the error.
+    if (!this.#isShared) await run().catch(() => {})
+    this.#storingFlags?.wake()
+  }
+
+  #dropFlags(): void {
+    this.#storingFlags?.stop()
+    this.#storingFlags = undefined
+  }
+
+  stop(): void {
+    for (const evictor of this.#evictors.splice(0)) evictor.stop()
+    this.#cluster?.stopWalks()
+  }
+
+  async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
+    const ground = this.#ground
+    const topology = this.#partitions?.node.topology
+    const needsUpgrade = topology !== undefined && protocolOf(topology) < evictionProtocol
+    if (!needsUpgrade) await ground.catchUp()
+    const stored = ground.catalog?.eviction ?? noEviction
+    // Programs set the defaults to be sure, and that is no reason for a first catalog.
+    if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
+      if (needsUpgrade)
+        throw new RequestError(
+          'CASKADE_UPGRADE_NEEDED',
+          `eviction needs protocol ${evictionProtocol}: run all nodes with this release, then run "caskade upgrade finish"`,
+        )
+      await ground.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
+    }
+    await ground.spread()
+  }
+
+  #adopt(catalog: Catalog | undefined): void {
+    const { maxmemory, policy } = catalog?.eviction ?? noEviction
+    const settings = { maxmemory, policy }
+    if (areSameSettings(settings, this.settings)) return
+    this.stop()
+    this.settings = settings
+    this.bytes = undefined
+    if (!evicts(settings)) return void this.reads.stop()
+    this.reads.start(maxmemory)
+    const { tasks } = this.#ground
+    const { reads, onGarbage, onEvicted } = this
+    const admit = () => {
+      if (this.#isShared) throw becomingMember()
+    }
+    const rules = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
+    // The times of a directory and of a cluster cannot be compared, so each has its own evictor.
+    const alone = evictedStore(this.#ground, { reads, onGarbage, onEvicted, admit })
+    const cluster = this.#cluster
+    this.#evictors = [new Evictor(tasks, settings, alone, { ...rules, isWanted: () => !this.#isShared })]
+    if (cluster === undefined) return
+    // The flags may raise the limit.
+    const isWanted = () => this.#isShared && this.#storingFlags === undefined && cluster.runsEvictor
+    this.#evictors.push(new Evictor(tasks, settings, cluster, { ...rules, isWanted }))
+  }
+}

@@ -1,0 +1,55 @@
+import type { EvictionPolicy, EvictionSettings, OpenOptions, Store } from '@caskade/engine'
+import {
+  Evictor,
+  evictedStore,
+  evictionPolicies,
+  evicts,
+  groundOf,
+  RecentReads,
+  readMemorySize,
+} from '@caskade/engine/internal'
+
+/** They make a directory a cache, for as long as it is open. */
+export interface CacheOptions {
+  /**
+   * Above so many bytes of keys and values, the least recently used keys are deleted in the background. Also a text such as
+   * `'100mb'`. 0 or absent: nothing is evicted.
+   */
+  maxmemory?: number | string | undefined
+  /** Default `allkeys-lru`. `volatile-lru` spares keys without an expiry. Redis's other policies do the same as these two. */
+  maxmemoryPolicy?: EvictionPolicy | undefined
+}
+
+/** `undefined`: eviction is off. */
+export function evictionFrom({
+  maxmemory: size = 0,
+  maxmemoryPolicy: policy = 'allkeys-lru',
+}: CacheOptions): EvictionSettings | undefined {
+  const maxmemory = typeof size === 'string' ? readMemorySize(size) : size
+  if (!Number.isSafeInteger(maxmemory) || maxmemory < 0)
+    throw new RangeError(`maxmemory is a whole number of bytes, or a text such as '100mb', not ${String(size)}`)
+  if (!evictionPolicies.includes(policy))
+    throw new TypeError(`maxmemoryPolicy is one of ${evictionPolicies.join(', ')}, not ${String(policy)}`)
+  return evicts({ maxmemory, policy }) ? { maxmemory, policy } : undefined
+}
+
+/** The databases that were opened with eviction. */
+export const caches: WeakSet<object> = new WeakSet()
+
+/** Returns what to await before the store is closed. It does not reject. */
+export function startEviction(
+  store: Store,
+  settings: EvictionSettings,
+  { runtime, onEvent }: Pick<OpenOptions, 'onEvent' | 'runtime'>,
+  onGarbage: () => void,
+): () => Promise<void> {
+  const ground = groundOf(store, runtime)
+  const reads = new RecentReads(store, () => store.logged!.sequence)
+  reads.start(settings.maxmemory)
+  const onError = ({ message: reason }: Error) =>
+    onEvent?.({ level: 'warn', name: 'keys-not-evicted', details: { reason } })
+  const rules = { onError, endsWithProcess: true }
+  const evictor = new Evictor(ground.tasks, settings, evictedStore(ground, { reads, onGarbage }), rules)
+  let finished: Promise<void> | undefined
+  return () => (finished ??= evictor.finish().catch(onError))
+}

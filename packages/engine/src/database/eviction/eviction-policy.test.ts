@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest'
+import { SeededRandom } from '../../testing/seeded-random.js'
+import { CensusBuilder, isUpTo, planEviction, restMsAfter } from './eviction-policy.js'
+
+const limit = 1_000_000
+const times: Record<string, (i: number) => number> = {
+  'in the order of their age': (i) => i,
+  'old and new in turn': (i) => (i % 2) * 1e7 + i,
+  'all of one time': () => 7,
+}
+
+test.each(Object.keys(times).flatMap((order) => [1.1, 10].map((size) => ({ order, size }))))(
+  'of $size times the limit in three parts, with keys $order, about the limit is left',
+  ({ order, size }) => {
+    const random = new SeededRandom(1)
+    const keys = Array.from({ length: (size * limit) / 50 }, (_, i) => [times[order]!(i), random.next()] as const)
+    const builders = [0, 1, 2].map(() => new CensusBuilder(limit, () => random.next()))
+    for (const [i, key] of keys.entries()) builders[Math.floor(3 * (i / keys.length) ** 4)]!.add(...key, 50)
+    const parts = builders.map((builder) => builder.finish())
+    const { bytes, cutoff } = planEviction(parts, limit)
+    expect(bytes).toBe(50 * keys.length)
+    expect((50 * keys.filter((key) => !isUpTo(cutoff!, ...key)).length) / limit).toBeCloseTo(1, 1)
+    for (const { samples } of parts) expect(samples.length).toBeLessThan(5000)
+  },
+)
+
+test('nothing goes at the limit, and something with one byte more', () => {
+  const builder = new CensusBuilder(limit, () => 0.5)
+  builder.spare(limit - 1000)
+  for (let i = 0; i < 1000; i++) builder.add(i, 0, 1)
+  expect(planEviction([builder.finish()], limit).cutoff).toBeUndefined()
+  builder.spare(1)
+  expect(planEviction([builder.finish()], limit).cutoff).toEqual([0, 0])
+})
+
+test('keys that cannot be evicted are no reason to walk all the time', () => {
+  const plan = planEviction([{ bytes: 50 * limit, sparedBytes: 50 * limit, chosenBytes: 0, samples: [] }], limit)
+  expect([0, limit, 11 * limit].map((written) => restMsAfter(plan, written, 1000))).toEqual([100_000, 20_000, 0])
+})

@@ -1,0 +1,152 @@
+import type { EvictionSettings } from '../../catalog.js'
+
+/* Which keys are evicted, and when they are counted: docs/engine/tasks.md#the-evictor. */
+
+/** When a key was last written or read. Its hash orders the keys with the same time. */
+export type LastUse = readonly [time: number, hash: number]
+
+/** One key that stands for so many bytes. */
+type Sample = readonly [time: number, hash: number, bytes: number]
+
+/** What a walk has left in a store. It is sent as JSON. */
+export interface Census {
+  /** Of live keys and values. */
+  readonly bytes: number
+  /** The part of them that the policy does not let go. */
+  readonly sparedBytes: number
+  /** Of the keys that the walk has chosen to evict. They are no part of `bytes`. */
+  readonly chosenBytes: number
+  /** Samples of the keys that may be evicted: the newest that fit within the limit, and one more. */
+  readonly samples: readonly Sample[]
+}
+
+/** So many samples stand for data of the size of the limit. The cutoff is then right to about 2 % of it. */
+const sampleCount = 4096
+
+export const isUpTo = (cutoff: LastUse, time: number, hash: number): boolean =>
+  time < cutoff[0] || (time === cutoff[0] && hash <= cutoff[1])
+
+/** Sorts them, the newest first. Returns the index of the first that does not fit, or -1. */
+function firstBeyond(samples: Sample[], bytesMax: number): number {
+  let bytes = 0
+  samples.sort((a, b) => b[0] - a[0] || b[1] - a[1])
+  return samples.findIndex((sample) => {
+    bytes += sample[2]
+    return bytes > bytesMax
+  })
+}
+
+/** Its memory does not grow with the number of keys. */
+export class CensusBuilder {
+  readonly #limit: number
+  readonly #random: () => number
+  readonly #samples: Sample[] = []
+  #bytes = 0
+  #sparedBytes = 0
+  #chosenBytes = 0
+  /** Since the last sample. */
+  #passedBytes = 0
+  #gapBytes = 0
+
+  constructor(limit: number, random: () => number) {
+    this.#limit = limit
+    this.#random = random
+  }
+
+  spare(bytes: number): void {
+    this.#bytes += bytes
+    this.#sparedBytes += bytes
+  }
+
+  choose(bytes: number): void {
+    this.#chosenBytes += bytes
+  }
+
+  add(time: number, hash: number, bytes: number): void {
+    this.#bytes += bytes
+    this.#passedBytes += bytes
+    if (this.#passedBytes < this.#gapBytes) return
+    if (this.#samples.push([time, hash, this.#passedBytes]) > 2 * sampleCount) this.#dropOldest()
+    this.#passedBytes = 0
+    // With equal gaps, the samples could be in step with a pattern of old and new keys.
+    this.#gapBytes = ((0.5 + this.#random()) * this.#limit) / sampleCount
+  }
+
+  finish(): Census {
+    this.#dropOldest()
+    const [newest, ...others] = this.#samples
+    const samples: Sample[] = newest ? [[newest[0], newest[1], newest[2] + this.#passedBytes], ...others] : []
+    return { bytes: this.#bytes, sparedBytes: this.#sparedBytes, chosenBytes: this.#chosenBytes, samples }
+  }
+
+  #dropOldest(): void {
+    const last = firstBeyond(this.#samples, this.#limit)
+    if (last >= 0) this.#samples.length = last + 1
+  }
+}
+
+export interface EvictionPlan {
+  readonly bytes: number
+  readonly chosenBytes: number
+  /** What eviction can reach: the limit, or more if the spared keys take more. */
+  readonly targetBytes: number
+  /** The keys up to this one must go. `undefined`: none. */
+  readonly cutoff: LastUse | undefined
+}
+
+/** From the censuses of all parts of a database. */
+export function planEviction(parts: readonly Census[], limit: number): EvictionPlan {
+  const sum = (field: 'bytes' | 'sparedBytes' | 'chosenBytes') => parts.reduce((total, part) => total + part[field], 0)
+  const samples = parts.flatMap((part) => part.samples)
+  const first = samples[firstBeyond(samples, limit - sum('sparedBytes'))]
+  return {
+    bytes: sum('bytes'),
+    chosenBytes: sum('chosenBytes'),
+    targetBytes: Math.max(limit, sum('sparedBytes')),
+    cutoff: first && [first[0], first[1]],
+  }
+}
+
+/** If the data exceeds its target by this part, a round begins at once. */
+export const toleratedExcess = 0.2
+/** If it does so by this part, the evictor takes the time that it needs to keep up with the writers. */
+export const urgentExcess = 0.5
+
+/** By which part the data exceeds its target, if all that was written since the plan has added to it. */
+export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0): number =>
+  (bytes + writtenBytes) / targetBytes - 1
+
+/** It is sent as JSON. */
+export interface WalkOrder {
+  readonly settings: EvictionSettings
+  /** Absent: the walk only counts. */
+  readonly cutoff?: LastUse | undefined
+  /** Only writes count as uses. */
+  readonly ignoresReads?: boolean | undefined
+  readonly isUrgent?: boolean
+}
+
+/** The next walk of a round, if any. `before` and `plan` are the plans before and after the walk for `order`. */
+export function nextWalk(
+  order: WalkOrder,
+  plan: EvictionPlan,
+  before: EvictionPlan | undefined,
+): WalkOrder | undefined {
+  const { settings, ignoresReads } = order
+  const hasEvicted = order.cutoff !== undefined
+  if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
+  // Clients may use all keys again between two walks.
+  const isStuck = hasEvicted && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10
+  if (isStuck) return ignoresReads ? undefined : { settings, ignoresReads: true }
+  return { settings, ignoresReads, cutoff: plan.cutoff, isUrgent: excessOf(plan) > urgentExcess }
+}
+
+/** How long to wait after a walk that took `walkMs`. Keys expire also without writes. */
+export function restMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
+  // The round has given up.
+  if (excessOf(plan) > toleratedExcess) return 4 * walkMs
+  const excess = excessOf(plan, writtenBytes)
+  if (excess > toleratedExcess) return 0
+  if (excess > 0) return 20 * walkMs
+  return Math.max(100 * walkMs, writtenBytes > 0 ? 1000 : 60_000)
+}

@@ -1,0 +1,32 @@
+import type { EvictionPolicy, EvictionSettings } from '../../catalog.js'
+
+export const evictionPolicies: readonly EvictionPolicy[] = [
+  'volatile-lru',
+  'volatile-lfu',
+  'volatile-random',
+  'volatile-ttl',
+  'allkeys-lru',
+  'allkeys-lfu',
+  'allkeys-random',
+  'noeviction',
+]
+
+export const noEviction: EvictionSettings = { maxmemory: 0, policy: 'noeviction' }
+
+/** A policy of a later release evicts nothing. */
+export const evicts = ({ maxmemory, policy }: EvictionSettings): boolean =>
+  maxmemory > 0 && policy !== 'noeviction' && evictionPolicies.includes(policy)
+
+export const mayEvict = ({ policy }: EvictionSettings, expiresAt: number): boolean =>
+  expiresAt !== 0 || policy.startsWith('allkeys-')
+
+export const areSameSettings = (a: EvictionSettings, b: EvictionSettings): boolean =>
+  a.maxmemory === b.maxmemory && a.policy === b.policy
+
+/** A number of bytes with Redis's units, or NaN. */
+export function readMemorySize(text: string): number {
+  const parts = /^([0-9]+)(b|k|kb|m|mb|g|gb)?$/i.exec(text)
+  if (parts === null) return Number.NaN
+  const units: Record<string, number> = { b: 1, k: 1e3, kb: 1024, m: 1e6, mb: 1024 ** 2, g: 1e9, gb: 1024 ** 3 }
+  return Number(parts[1]) * units[(parts[2] ?? 'b').toLowerCase()]!
+}

@@ -1,0 +1,122 @@
+import { compareBytes } from '../../bytes/bytes.js'
+import { stampOf } from '../../bytes/hybrid-time.js'
+import { hashKey } from '../../bytes/key-hash.js'
+import { hiddenSpace } from '../../hidden-key-format.js'
+import { listing, Pause } from '../../listing.js'
+import { isOfCollection, isPageKey } from '../../spaces.js'
+import type { BorrowedRecord, Entry, Store } from '../../store.js'
+import { inSpace } from '../collections/collection-format.js'
+import { restoreKey } from '../collections/collector.js'
+import { isHeadOf } from '../collections/stored-collections.js'
+import type { Ground } from '../ground.js'
+import { type RecentReads, unnoticed } from '../recent-reads.js'
+import type { Round } from '../tasks.js'
+import { type Census, CensusBuilder, isUpTo, urgentExcess, type WalkOrder } from './eviction-policy.js'
+import { mayEvict } from './eviction-settings.js'
+
+/** A key to delete, if its record still has this time. */
+export interface Victim {
+  readonly key: Uint8Array
+  readonly time: number
+}
+
+type TimeOf = (record: Pick<BorrowedRecord, 'sequence' | 'stamp'>) => number
+
+/** The keys in the store of this process that one walk is about. */
+export interface WalkedPart {
+  readonly reads: RecentReads
+  /** It grows with each write of the key: the sequence in a directory, the version in a cluster. */
+  readonly timeOf: TimeOf
+  readonly victimsPerStep: number
+  has(key: Uint8Array): boolean
+  /** Calls `deleteVictims` where the keys are led. */
+  evict(victims: readonly Victim[]): Promise<void> | void
+  /** Collections have been evicted. */
+  onGarbage(): void
+}
+
+const stepMs = 2
+/** An urgent step takes so many times as long as the other work before it. */
+const urgentWeight = 4
+const urgentStepMsMax = 40
+const keyBytesPerStep = 1 << 20
+const restoreKeyBytes = Buffer.from(restoreKey)
+
+/** Evicts the keys up to the cutoff, and counts the others as they were at the start. Pages count with their head. */
+export async function walk(
+  { store, runtime }: Pick<Ground, 'store' | 'runtime'>,
+  part: WalkedPart,
+  { settings, cutoff, ignoresReads, isUrgent }: WalkOrder,
+  round: Round,
+): Promise<Census> {
+  const census = new CensusBuilder(settings.maxmemory, () => runtime.random())
+  const victims: Victim[] = []
+  let keyBytes = 0
+  let leavesPages = false
+  const visit = (entry: Entry) => {
+    const owner = isPageKey(entry.key) ? unnoticed(store, () => headOf(store, entry.key)) : entry
+    if (owner === undefined) return
+    const { key, sequence, expiresAt } = owner
+    const bytes = entry.key.length + entry.value.length
+    if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.spare(bytes)
+    const hash = hashKey(key, 0, key.length)
+    const time = part.timeOf({ sequence, stamp: stampOf(owner) })
+    const readAt = ignoresReads ? 0 : part.reads.timeOf(hash)
+    // A record above the limit goes first, or it would take all older ones with it.
+    const usedAt = bytes > settings.maxmemory ? 0 : Math.max(time, readAt)
+    if (cutoff === undefined || !isUpTo(cutoff, usedAt, hash)) return census.add(usedAt, hash, bytes)
+    census.choose(bytes)
+    if (owner !== entry) return
+    victims.push({ key, time })
+    keyBytes += key.length
+    leavesPages ||= isOfCollection(entry.tag)
+  }
+  const evict = async () => {
+    await part.evict(victims.splice(0))
+    if (leavesPages) part.onGarbage()
+    keyBytes = 0
+    leavesPages = false
+  }
+  const urgentFrom = isUrgent ? 0 : store.logged!.bytesWritten + urgentExcess * settings.maxmemory
+  round.done = 0
+  let stepEndMs = runtime.nowMs() + stepMs
+  for (const step of listing(store, { purpose: 'copied', sortsAhead: false })) {
+    if (!(step instanceof Pause)) {
+      round.done++
+      if (part.has(step.key)) visit(step)
+      continue
+    }
+    if (victims.length >= part.victimsPerStep || keyBytes >= keyBytesPerStep) await evict()
+    const pausedAtMs = runtime.nowMs()
+    if (pausedAtMs < stepEndMs) continue
+    const isBehind = store.logged!.bytesWritten >= urgentFrom
+    if (isBehind) round.pace = 'full'
+    await round.pause()
+    const nowMs = runtime.nowMs()
+    stepEndMs = nowMs + stepMs + (isBehind ? Math.min(urgentWeight * (nowMs - pausedAtMs), urgentStepMsMax) : 0)
+  }
+  if (victims.length > 0) await evict()
+  return census.finish()
+}
+
+/** Of a page or an owner record. `undefined`: it is garbage. */
+function headOf(store: Store, pageKey: Uint8Array): Entry | undefined {
+  const ownerKey = inSpace(pageKey, hiddenSpace.owner)
+  const key = store.getEntry(ownerKey)?.value
+  return key && isHeadOf(ownerKey, key, store.borrow(key, 0, key.length)) ? store.getEntry(key) : undefined
+}
+
+/** Spares the keys that have been written since the walk. A new expiry is a write too. */
+export function deleteVictims(
+  store: Pick<Store, 'borrow' | 'deleteSync'>,
+  victims: readonly Victim[],
+  timeOf: TimeOf,
+  onDeleted: (key: Uint8Array) => void,
+): void {
+  for (const { key, time } of victims) {
+    const record = store.borrow(key, 0, key.length)
+    if (record === undefined || timeOf(record) !== time) continue
+    store.deleteSync(key)
+    onDeleted(key)
+  }
+}

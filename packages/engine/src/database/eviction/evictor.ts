@@ -1,0 +1,140 @@
+import type { EvictionSettings } from '../../catalog.js'
+import type { Ground } from '../ground.js'
+import { unnoticed } from '../recent-reads.js'
+import type { AddedTask, Round, Task, Tasks } from '../tasks.js'
+import {
+  type Census,
+  type EvictionPlan,
+  excessOf,
+  nextWalk,
+  planEviction,
+  restMsAfter,
+  toleratedExcess,
+  type WalkOrder,
+} from './eviction-policy.js'
+import { deleteVictims, type WalkedPart, walk } from './eviction-walk.js'
+
+export const evictorName = 'evictor'
+
+/** What the evictor needs of a directory or a cluster. */
+export interface EvictedDatabase {
+  /** About so many bytes were written to one copy. It only grows. */
+  writtenBytes(): number | Promise<number>
+  /** Walks all parts of the database. No key is in two of them. */
+  walk(order: WalkOrder, round: Round): Promise<(Census | Error)[]>
+}
+
+const lookMs = 200
+const retryMs = 1000
+
+/** Keeps a database within its limit: docs/engine/tasks.md#the-evictor. Other settings need a new one. */
+export class Evictor {
+  readonly #tasks: Tasks
+  readonly #settings: EvictionSettings
+  readonly #database: EvictedDatabase
+  readonly #task: AddedTask
+  readonly #onCounted: ((bytes: number) => void) | undefined
+  /** Of the last walk. `writtenBytes`: at its start. */
+  #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
+  /** How long the last round took, if it has failed. */
+  #failedMs: number | undefined
+
+  constructor(
+    tasks: Tasks,
+    settings: EvictionSettings,
+    database: EvictedDatabase,
+    rules: Pick<Task, 'isWanted' | 'onError' | 'endsWithProcess'> & { onCounted?(bytes: number): void },
+  ) {
+    this.#tasks = tasks
+    this.#settings = settings
+    this.#database = database
+    this.#onCounted = rules.onCounted
+    this.#task = tasks.add({
+      ...rules,
+      name: evictorName,
+      everyMs: () => (this.#failedMs === undefined ? lookMs : Math.max(retryMs, this.#failedMs)),
+      run: async (round) => {
+        round.done = this.#last?.records ?? 0
+        if (await this.#isDue()) await this.#evict(round)
+      },
+    })
+  }
+
+  stop(): void {
+    this.#task.stop()
+  }
+
+  /**
+   * Stops, and evicts what the task has had no time for. A short program may never count its keys. It then counts with a chance
+   * that grows with its writes, so many of them together count as often as one long program.
+   */
+  async finish(): Promise<void> {
+    this.stop()
+    const last = this.#last
+    const written = (await this.#database.writtenBytes()) - (last?.writtenBytes ?? 0)
+    const excess = last === undefined ? written / this.#settings.maxmemory : excessOf(last.plan, written)
+    const tolerated = toleratedExcess * (last === undefined ? this.#tasks.runtime.random() : 1)
+    if (excess > tolerated) await this.#tasks.runOnce(evictorName, 'full', (round) => this.#evict(round, true))
+  }
+
+  async #isDue(): Promise<boolean> {
+    const last = this.#last
+    if (last === undefined || this.#failedMs !== undefined) return true
+    const written = (await this.#database.writtenBytes()) - last.writtenBytes
+    return this.#tasks.runtime.nowMs() >= last.endedAtMs + restMsAfter(last.plan, written, last.walkMs)
+  }
+
+  /** It counts first: since the last round, keys may have gone by themselves. */
+  async #evict(round: Round, evictsOnce = false): Promise<void> {
+    const { runtime } = this.#tasks
+    const settings = this.#settings
+    const roundBeganMs = runtime.nowMs()
+    try {
+      for (let order: WalkOrder | undefined = { settings }; order !== undefined; await round.pause(0)) {
+        const writtenBytes = await this.#database.writtenBytes()
+        const beganMs = runtime.nowMs()
+        const parts = await this.#database.walk(order, round)
+        const endedAtMs = runtime.nowMs()
+        // Without a part, fewer keys are evicted than with it.
+        const failure = parts.find((part) => part instanceof Error)
+        const censuses = parts.filter((part): part is Census => !(part instanceof Error))
+        const plan = planEviction(censuses, settings.maxmemory)
+        const next = nextWalk(order, plan, this.#last?.plan)
+        this.#last = { plan, writtenBytes, endedAtMs, walkMs: endedAtMs - beganMs, records: round.done }
+        if (failure === undefined) this.#onCounted?.(plan.bytes)
+        else if (order.cutoff !== undefined || next === undefined) throw failure
+        order = evictsOnce && order.cutoff !== undefined ? undefined : next
+      }
+      this.#failedMs = undefined
+    } catch (error) {
+      this.#failedMs = Math.min(runtime.nowMs() - roundBeganMs, 10 * retryMs)
+      throw error
+    }
+  }
+}
+
+export interface StoreEvictionHooks extends Pick<WalkedPart, 'reads' | 'onGarbage'> {
+  /** Called before each step. It throws if no key may be deleted now. */
+  admit?(): void
+  onEvicted?(key: Uint8Array): void
+}
+
+/** A database that is one store. */
+export function evictedStore(
+  ground: Ground,
+  { admit, onEvicted = () => {}, ...hooks }: StoreEvictionHooks,
+): EvictedDatabase {
+  const { store } = ground
+  const timeOf: WalkedPart['timeOf'] = ({ sequence }) => sequence
+  return {
+    writtenBytes: () => store.logged!.bytesWritten,
+    async walk(order, round) {
+      const evict: WalkedPart['evict'] = (victims) => {
+        round.signal.throwIfAborted()
+        admit?.()
+        unnoticed(store, () => deleteVictims(store, victims, timeOf, onEvicted))
+      }
+      return [await walk(ground, { ...hooks, timeOf, victimsPerStep: 64, has: () => true, evict }, order, round)]
+    },
+  }
+}
