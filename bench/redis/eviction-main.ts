@@ -9,7 +9,7 @@ import { option, rounded, startBench, sum, temporaryDirectory } from '../runner/
 import { startRedis } from './measured-server.js'
 
 const { options, report, save } = startBench('eviction', {
-  keys: option.count(200_000, 'that fit within the limit'),
+  keys: option.count(100_000, 'that fit within the limit'),
   times: option.count(10, 'the limit is written'),
   seconds: option.amount(30, 'after the last write'),
 })
@@ -68,7 +68,7 @@ const cachedKeys = keys / 4
 /** Reads of ten times as many keys as fit, and a write after each miss. The first half warms the cache up. */
 async function hits(client: RespClient): Promise<{ hitPercent: number; keys: number }> {
   const zipfian = new Zipfian(new Random(2), 10 * cachedKeys)
-  const batches = Math.ceil(cachedKeys / 2)
+  const batches = Math.ceil(cachedKeys / 4)
   const counts: number[] = []
   let misses = 0
   for (let batch = -batches; batch < batches; batch++) {
