@@ -64,7 +64,13 @@ function keyFieldsOf(config: Config): string[] | undefined {
 /** A dry run can do without a node. */
 async function factsOf({ config, err }: CommandContext, client: NodeClient): Promise<NodeFacts> {
   try {
-    return await nodeFacts(client)
+    const facts = await nodeFacts(client)
+    if (facts.isCache)
+      err.write(
+        'warning: eviction is on, so keys may be deleted during the import, and a collection may arrive in part. ' +
+          'To keep all, first run CONFIG SET maxmemory 0\n',
+      )
+    return facts
   } catch (error) {
     if (!config.boolean('dry-run') || !(error instanceof ConnectionError)) throw error
     err.write(

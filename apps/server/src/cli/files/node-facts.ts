@@ -1,4 +1,5 @@
-import type { PresentParts } from '@caskade/engine/internal'
+import type { EvictionSettings } from '@caskade/engine'
+import { evicts, type PresentParts } from '@caskade/engine/internal'
 import type { NodeClient } from '../node-client.js'
 
 /** What import and export need to know of a node. */
@@ -11,18 +12,21 @@ export interface NodeFacts {
   keysEstimate: number
   /** Only then a listing by prefix is cheap. */
   isOrdered: boolean
+  isCache?: boolean
 }
 
 export async function nodeFacts(client: NodeClient): Promise<NodeFacts> {
-  const { directory, clockMs, valueBytesMax, store } = await client.json<{
+  const { directory, clockMs, valueBytesMax, store, eviction } = await client.json<{
     directory: string
     clockMs?: number
     valueBytesMax?: number
+    eviction?: EvictionSettings
     store: { keysEstimate: number; details: object }
   }>('/api/v1/status')
   const place = `${client.url.hostname} ${directory}`
   const isOrdered = Object.keys(store.details).some((name) => name.startsWith('lsm.'))
-  return { place, clockMs: clockMs ?? Date.now(), valueBytesMax, keysEstimate: store.keysEstimate, isOrdered }
+  const isCache = eviction !== undefined && evicts(eviction)
+  return { place, clockMs: clockMs ?? Date.now(), valueBytesMax, keysEstimate: store.keysEstimate, isOrdered, isCache }
 }
 
 /** What the database has besides its records, as far as this user may see it. */
