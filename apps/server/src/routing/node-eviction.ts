@@ -96,7 +96,11 @@ export class NodeEviction implements EvictingNode {
       return stored.flags === flags ? stored : { ...next, flags }
     }
     const run = () => this.#change(edit).then(() => this.#dropFlags())
-    this.#storingFlags = this.#ground.tasks.add({ name: evictorName, run, onError: this.#hooks.onError })
+    const onError = (error: Error) => {
+      // At a start, the other members may not be there yet.
+      if ((error as RequestError).code !== 'CASKADE_UNAVAILABLE') this.#hooks.onError(error)
+    }
+    this.#storingFlags = this.#ground.tasks.add({ name: evictorName, run, onError })
     // If it fails, the task tries again and reports the error.
     if (!this.#isShared) await run().catch(() => {})
     this.#storingFlags?.wake()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../testing/seeded-random.js'
-import { CensusBuilder, isUpTo, planEviction, restMsAfter } from './eviction-policy.js'
+import { CensusBuilder, isUpTo, nextWalk, planEviction, restMsAfter } from './eviction-policy.js'
 
 const limit = 1_000_000
 const times: Record<string, (i: number) => number> = {
@@ -31,6 +31,15 @@ test('nothing goes at the limit, and something with one byte more', () => {
   expect(planEviction([builder.finish()], limit).cutoff).toBeUndefined()
   builder.spare(1)
   expect(planEviction([builder.finish()], limit).cutoff).toEqual([0, 0])
+})
+
+test('reads are ignored only after a large excess has stayed, and only for one cutoff', () => {
+  const order = { settings: { maxmemory: limit, policy: 'allkeys-lru' }, cutoff: [1, 0] } as const
+  const plan = (size: number, chosenBytes = 0) => ({ ...order, bytes: size * limit, targetBytes: limit, chosenBytes })
+  expect(nextWalk(order, plan(3), plan(1.01))!.ignoresReads).toBeUndefined()
+  expect(nextWalk(order, plan(3, limit), plan(3))!.ignoresReads).toBeUndefined()
+  expect(nextWalk(order, plan(3), plan(3))!.ignoresReads).toBe(true)
+  expect(nextWalk({ ...order, ignoresReads: true }, plan(3, limit), plan(3))).toBeUndefined()
 })
 
 test('keys that cannot be evicted are no reason to walk all the time', () => {

@@ -135,9 +135,11 @@ export function nextWalk(
   const { settings, ignoresReads } = order
   const hasEvicted = order.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
-  // Clients may use all keys again between two walks.
-  const isStuck = hasEvicted && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10
-  if (isStuck) return ignoresReads ? undefined : { settings, ignoresReads: true }
+  if (hasEvicted && ignoresReads) return undefined
+  // Clients may read all keys again between two walks. After a small excess, that may have been chance.
+  const wasFarAbove = hasEvicted && excessOf(before!) > toleratedExcess
+  if (wasFarAbove && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10)
+    return { settings, ignoresReads: true }
   return { settings, ignoresReads, cutoff: plan.cutoff, isUrgent: excessOf(plan) > urgentExcess }
 }
 
