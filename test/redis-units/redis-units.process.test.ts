@@ -9,7 +9,7 @@ const units: [unit: string, passed: number][] = [
   ['type/incr', 24],
   ['bitops', 44],
   ['scripting', 92],
-  ['pubsub', 29],
+  ['pubsub', 30],
   ['acl', 64],
   ['acl-v2', 25],
 ]
