@@ -162,6 +162,8 @@ export class Membership implements Liveness {
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
     const { sequence, target, rumours } = decodeMembership(body)
+    // After a pause, messages may come before the timer.
+    this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
     // Before the message's rumours are applied: a node that runs on an old copy of its disk must learn of its later
     // process, and not get its own assertion back.
     if (type === membershipType.pushPull) this.#sendAll(from, membershipType.pushPullReply)
@@ -363,7 +365,8 @@ export class Membership implements Liveness {
 
   #arm(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
-    if (!this.#queue.isEmpty) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
+    // Only a late timer shows a pause, so there are many during a suspicion.
+    if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
     for (const { endsAtMs, notifyAtMs } of this.#suspects.values()) wakeAtMs = Math.min(wakeAtMs, endsAtMs, notifyAtMs)
     this.#wakeAtMs = Math.max(wakeAtMs, now.monotonicMs)
   }

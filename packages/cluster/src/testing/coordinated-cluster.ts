@@ -21,7 +21,7 @@ interface Machine {
   readonly strong: StrongOptions
 }
 
-/** Complete nodes, numbered from 1. Frames take 1 ms and are never lost, unless `link` returns false. */
+/** Complete nodes, numbered from 1. Frames take `frameMs` and are never lost, unless `link` returns false. */
 export class CoordinatedCluster {
   nowMs = 1000
   readonly events: string[] = []
@@ -29,6 +29,7 @@ export class CoordinatedCluster {
   readonly changes = new Map<number, ChangeResult>()
   readonly first: Topology
   link: (from: number, to: number) => boolean = () => true
+  frameMs = 1
   readonly #machines: Machine[] = []
   #wire: { from: number; to: number; frame: Uint8Array; atMs: number }[] = []
   #ids = 0
@@ -114,8 +115,14 @@ export class CoordinatedCluster {
     }
   }
 
+  /** The machine of all nodes stands still: no node runs, and no frame gets on. */
+  pause(ms: number): void {
+    this.nowMs += ms
+    for (const sent of this.#wire) sent.atMs += ms
+  }
+
   #send(from: number, to: number, frame: Uint8Array): void {
-    if (this.link(from, to)) this.#wire.push({ from, to, frame, atMs: this.nowMs + 1 })
+    if (this.link(from, to)) this.#wire.push({ from, to, frame, atMs: this.nowMs + this.frameMs })
   }
 
   #now() {

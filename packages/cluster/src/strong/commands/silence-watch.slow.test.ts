@@ -7,6 +7,9 @@ function settledCluster(nodes: number) {
   return { cluster, rows: () => cluster.node(3).topology!.rows.map((rows) => rows.at(-1)!) }
 }
 
+const deadAtAny = (cluster: CoordinatedCluster) =>
+  cluster.first.members.flatMap(({ number }) => cluster.node(number).strong!.dead)
+
 test.for([
   [3, 1],
   [3, 2],
@@ -29,7 +32,9 @@ test.for([3, 5])('of %i nodes that were all cut off a moment ago, others lead ju
     cluster.run(9000)
     cluster.link = () => true
     const waiting = () => rows().filter(({ leader, settled }) => leader === cut || !settled)
-    for (let ms = 0; ms < 3000 || (ms < 20_000 && waiting().length === 0); ms += 100) cluster.run(100)
+    // Nodes that still take each other for dead would first have to find each other again.
+    const isWhole = () => waiting().length > 0 && deadAtAny(cluster).length === 0
+    for (let ms = 0; ms < 3000 || (ms < 20_000 && !isWhole()); ms += 100) cluster.run(100)
     expect(waiting()).not.toEqual([])
     cluster.link = (from, to) => from !== cut && to !== cut
     cluster.run(4500)
@@ -43,4 +48,25 @@ test('two nodes that reach all but each other keep their partitions', () => {
   cluster.link = (from, to) => from === 3 || to === 3
   cluster.run(10_000)
   expect(rows()).toEqual(before)
+})
+
+test.for([700, 1200, 4000])('nodes whose turns all take %i ms take no other for dead', (pauseMs) => {
+  const { cluster } = settledCluster(3)
+  // As behind a long value, which is read in several turns.
+  cluster.frameMs = 6
+  for (let turn = 0; turn < 30; turn++) {
+    cluster.pause(pauseMs)
+    cluster.run(1)
+    expect(deadAtAny(cluster)).toEqual([])
+  }
+})
+
+test('nodes whose turns all take a second still find one that is cut off', () => {
+  const { cluster } = settledCluster(3)
+  cluster.link = (from, to) => from !== 1 && to !== 1
+  for (let turn = 0; turn < 12; turn++) {
+    cluster.pause(1000)
+    cluster.run(1)
+  }
+  expect(cluster.node(3).strong!.dead).toEqual([1])
 })

@@ -8,6 +8,8 @@ const probeAfterMs = 700
 const silentMsMin = 2000
 /** A suspect that can be reached refutes within this time. */
 const suspectMsMin = 500
+/** A longer time between two looks is a pause of this node, in which it has read no messages. It counts only so much. */
+const gapMsMax = 250
 
 /**
  * Finds members that are cut off or paused, seconds before membership declares them dead: their heartbeats are missing,
@@ -16,17 +18,20 @@ const suspectMsMin = 500
  */
 export class SilenceWatch {
   readonly #liveness: Liveness
+  /** These two have times of `#listenedMs`. */
   readonly #heardAtMs = new Map<MemberNumber, number>()
   readonly #suspectSinceMs = new Map<MemberNumber, number>()
   readonly #unreachable = new Set<MemberNumber>()
   #lookedAtMs = 0
+  /** A clock that stands still during the pauses of this node. As of the last look. */
+  #listenedMs = 0
 
   constructor(liveness: Liveness) {
     this.#liveness = liveness
   }
 
-  heard(member: MemberNumber, { monotonicMs }: Now): void {
-    this.#heardAtMs.set(member, monotonicMs)
+  heard(member: MemberNumber, now: Now): void {
+    this.#heardAtMs.set(member, this.#listenedMsAt(now))
   }
 
   isUnreachable(member: MemberNumber): boolean {
@@ -35,20 +40,25 @@ export class SilenceWatch {
 
   /** Call it in each turn. Returns whether `isUnreachable` has changed for a member. */
   look(members: ReadonlyMap<MemberNumber, NodeId>, now: Now): boolean {
-    const nowMs = now.monotonicMs
-    if (nowMs < this.#lookedAtMs + lookEveryMs) return false
+    if (now.monotonicMs < this.#lookedAtMs + lookEveryMs) return false
+    const nowMs = this.#listenedMsAt(now)
     let hasChanged = false
     for (const [member, id] of members) {
       const heardAtMs = this.#heardAtMs.get(member) ?? Number.NEGATIVE_INFINITY
       const probeAtMs = heardAtMs + probeAfterMs
-      if (this.#lookedAtMs < probeAtMs && probeAtMs <= nowMs) this.#liveness.probeSoon?.(id, now)
+      if (this.#listenedMs < probeAtMs && probeAtMs <= nowMs) this.#liveness.probeSoon?.(id, now)
       const isUnreachable = this.#suspectForMs(member, id, nowMs) >= suspectMsMin && nowMs - heardAtMs >= silentMsMin
       hasChanged ||= isUnreachable !== this.#unreachable.has(member)
       if (isUnreachable) this.#unreachable.add(member)
       else this.#unreachable.delete(member)
     }
-    this.#lookedAtMs = nowMs
+    this.#lookedAtMs = now.monotonicMs
+    this.#listenedMs = nowMs
     return hasChanged
+  }
+
+  #listenedMsAt({ monotonicMs }: Now): number {
+    return this.#listenedMs + Math.min(monotonicMs - this.#lookedAtMs, gapMsMax)
   }
 
   #suspectForMs(member: MemberNumber, id: NodeId, nowMs: number): number {
