@@ -365,7 +365,7 @@ export class Membership implements Liveness {
 
   #arm(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
-    // Only a late timer shows a pause, so there are many during a suspicion.
+    // This node notices its own pauses by late timers. So it wakes often while it suspects another.
     if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
     for (const { endsAtMs, notifyAtMs } of this.#suspects.values()) wakeAtMs = Math.min(wakeAtMs, endsAtMs, notifyAtMs)
     this.#wakeAtMs = Math.max(wakeAtMs, now.monotonicMs)
