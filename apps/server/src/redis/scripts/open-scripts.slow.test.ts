@@ -1,10 +1,12 @@
 import { rounds } from '@caskade/engine/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeLaneCommand, encodeRedisCommand } from '../../keyspace/passed-command-format.js'
 import { laneState } from '../../routing/reply-lanes.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { argumentsOf } from '../blocking/waiter.js'
+import { postponed } from '../command.js'
+import { ScriptTime } from './script-time.js'
 
 async function threeNodes() {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
@@ -45,6 +47,23 @@ test.each([
     await cluster.restart(leader)
     await cluster.ready()
   }
+})
+
+test('long pipelines of scripts get no error while the leader has no time for scripts', async () => {
+  const cluster = await threeNodes()
+  const { run } = ScriptTime.prototype
+  let calls = 0
+  const spy = vi.spyOn(ScriptTime.prototype, 'run').mockImplementation(function (this: ScriptTime, ...args) {
+    if (++calls % 1500 < 20) throw postponed
+    run.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const expected = Array.from({ length: 3000 }, (_, i) => `:${i + 1}`)
+  const pipelines = cluster.nodes.map(async ({ server }, number) => {
+    const client = await redisClient(server)
+    expect(await client.all(...expected.map(() => `${counts} 1 {a}${number}`))).toEqual(expected)
+  })
+  await Promise.all(pipelines)
 })
 
 test('a script is not sent again after a later command of its pipeline may have run', async () => {

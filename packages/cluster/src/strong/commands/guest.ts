@@ -27,6 +27,8 @@ export class Guest {
   effect: (() => void) | undefined
   /** The lock that it has met last. */
   lock: OpenRecord | undefined
+  /** Then it keeps its place, also in a full queue. */
+  hasWaited = false
   #isReplyBorrowed = false
 
   begin(from: MemberNumber, source: Command | PassedCommand, nowMs: number, deadlineMs: number): void {
@@ -68,5 +70,6 @@ export class Guest {
     this.command = undefined
     this.effect = undefined
     this.lock = undefined
+    this.hasWaited = false
   }
 }

@@ -67,7 +67,7 @@ export class Guests {
   /** By node: the routes for which one of its commands was refused here. Later ones must not overtake it. */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #guestBytes = 0
-  /** By partition: commands that wait for transactions. */
+  /** By partition: commands that wait. */
   readonly #held = new Map<number, HeldGuests>()
   #heldBytes = 0
   /** Partitions in which some of them wait for the disk, and when they are tried again. */
@@ -275,14 +275,14 @@ export class Guests {
     this.#finish(guest, status)
   }
 
-  // Commands that wait for a transaction or for the disk
+  // Commands that wait for a transaction, for the disk or for their turn
 
   get holdsAny(): boolean {
     return this.#held.size > 0
   }
 
   holdsIn(partition: number): boolean {
-    return this.#held.size > 0 && (this.#held.get(partition)?.all.length ?? 0) > 0
+    return this.#held.size > 0 && this.#held.get(partition)?.isEmpty === false
   }
 
   get ownHeld(): Command[] {
@@ -324,10 +324,11 @@ export class Guests {
     const others = this.#held.get(guest.partition) ?? new HeldGuests()
     // The others may wait for the transaction of such a step.
     const waitsForNoLock = guest.isStep && !guest.lock?.keys.length
-    if (!waitsForNoLock && (others.isFull || this.#heldBytes > guestBytesMax)) {
+    if (!guest.hasWaited && !waitsForNoLock && (!others.hasRoomFor(guest) || this.#heldBytes > guestBytesMax)) {
       this.#tell(guest, 'locked')
       return
     }
+    guest.hasWaited = true
     guest.dropReply()
     others.add(guest)
     if (guest.lock === diskLock) this.#loading.add(guest.partition)
@@ -335,11 +336,19 @@ export class Guests {
     this.#heldBytes += guest.body.length
   }
 
-  /** `visit` may hold them again. */
+  /** `visit` may hold them again. Then later ones of the same client stay without a visit, while they have time. */
   #takeHeld(partition: number, visit: (guest: Guest) => void): void {
-    const guests = this.#held.get(partition)?.take(this.#host.now.monotonicMs) ?? []
-    for (const { body } of guests) this.#heldBytes -= body.length
-    for (const guest of guests) visit(guest)
+    const nowMs = this.#host.now.monotonicMs
+    for (const batch of this.#held.get(partition)?.take(nowMs) ?? [])
+      for (; batch.first < batch.guests.length; batch.first++) {
+        const guest = batch.guests[batch.first]!
+        if (guest.heldUntilMs > nowMs && this.#mustFollow(guest)) {
+          this.#held.get(partition)!.addRest(batch)
+          break
+        }
+        this.#heldBytes -= guest.body.length
+        visit(guest)
+      }
     if (!this.holdsIn(partition)) this.#held.delete(partition)
   }
 
@@ -351,8 +360,8 @@ export class Guests {
 
   /** See `CommandRouter.extend`. */
   extend(partitions: ReadonlySet<number>, ms: number): void {
-    for (const [partition, { all }] of this.#held)
-      for (const guest of partitions.has(partition) ? all : []) {
+    for (const partition of partitions)
+      for (const guest of this.#held.get(partition)?.all ?? []) {
         guest.deadlineMs += ms
         guest.heldUntilMs += ms
         if (guest.command !== undefined) guest.command.deadlineMs += ms

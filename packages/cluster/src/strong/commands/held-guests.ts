@@ -1,31 +1,52 @@
 import type { OpenRecord } from '../journal/locks.js'
 import type { Guest } from './guest.js'
 
-/** So many commands wait for the transactions of a partition. Others are refused: they would have to wait for too long. */
-const countMax = 1000
-/** The limit from the lock of a large command on, until none waits any more. */
-const behindLargeMax = 50_000
-/** A longer queue than `countMax` is looked through at this rate. */
+/** So many commands wait in a partition. Others are refused. */
+const countMax = 50_000
+/** So many of them may be steps of transactions, except behind a large command. They get a lock one by one, so more would wait too long. */
+const stepsMax = 1000
+/** Behind a large command, a queue with more batches than `manyBatches` is looked through at the rate `looksPerMs`. */
+const manyBatches = 1000
 const looksPerMs = 100
 
 const senderOf = ({ from, client }: Guest): number => client * 2 ** 16 + from
 
-/** The commands that wait at the leader of one partition. */
+/** Commands of one client that have arrived one after another. None has less time than the one before it. */
+export interface HeldBatch {
+  readonly guests: Guest[]
+  /** Those before this index have left. */
+  first: number
+}
+
+const continues = (guest: Guest, last: Guest): boolean =>
+  guest.client !== 0 && senderOf(guest) === senderOf(last) && guest.heldUntilMs >= last.heldUntilMs
+
+/** The commands that wait at the leader of one partition. They are in batches, so that a look can skip a long pipeline. */
 export class HeldGuests {
   /** Oldest first. */
-  all: Guest[] = []
+  #batches: HeldBatch[] = []
+  #count = 0
+  #steps = 0
   readonly #senders = new Set<number>()
   #largeLock: OpenRecord | undefined
   #takenAtMs = 0
 
-  get isFull(): boolean {
-    return this.all.length >= (this.#largeLock === undefined ? countMax : behindLargeMax)
+  get all(): Guest[] {
+    return this.#batches.flatMap(({ guests, first }) => guests.slice(first))
+  }
+
+  get isEmpty(): boolean {
+    return this.#count === 0
+  }
+
+  hasRoomFor({ isStep }: Guest): boolean {
+    return this.#count < countMax && (!isStep || this.#steps < stepsMax || this.#largeLock !== undefined)
   }
 
   /** While this lock is open, it is too early for another look at all of them. */
   restsFor(nowMs: number): OpenRecord | undefined {
-    const { length } = this.all
-    return length > countMax && nowMs < this.#takenAtMs + length / looksPerMs ? this.#largeLock : undefined
+    const { length } = this.#batches
+    return length > manyBatches && nowMs < this.#takenAtMs + length / looksPerMs ? this.#largeLock : undefined
   }
 
   hasClientOf(guest: Guest): boolean {
@@ -33,17 +54,28 @@ export class HeldGuests {
   }
 
   add(guest: Guest): void {
-    this.all.push(guest)
+    const latest = this.#batches.at(-1)?.guests
+    if (latest !== undefined && continues(guest, latest.at(-1)!)) latest.push(guest)
+    else this.#batches.push({ guests: [guest], first: 0 })
+    this.#count++
+    if (guest.isStep) this.#steps++
     this.#senders.add(senderOf(guest))
     if (guest.lock?.isEarly) this.#largeLock = guest.lock
   }
 
-  /** Empties the queue, and keeps its limit. */
-  take(nowMs: number): readonly Guest[] {
+  /** Puts back the rest of a batch from `take`. An earlier command of its client must be in the queue. */
+  addRest(batch: HeldBatch): void {
+    this.#batches.push(batch)
+    this.#count += batch.guests.length - batch.first
+  }
+
+  /** Empties the queue. */
+  take(nowMs: number): readonly HeldBatch[] {
     this.#takenAtMs = nowMs
-    const { all } = this
-    this.all = []
+    const batches = this.#batches
+    this.#batches = []
+    this.#count = this.#steps = 0
     this.#senders.clear()
-    return all
+    return batches
   }
 }

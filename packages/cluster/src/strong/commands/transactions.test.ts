@@ -584,6 +584,65 @@ test('thousands of commands can wait for a large one, and keep their order', () 
   expect(waiting.flat()).toEqual(waiting.map((_, i) => `ok ${i + 1}`))
 })
 
+test.each([
+  ['one client', () => 1],
+  ['pipelines', (i: number) => 1 + Math.floor(i / 1024)],
+  ['clients of their own', (i: number) => 1 + i],
+  ['no client', () => 0],
+])('5,000 commands of %s can wait for their turn, and keep their order', (_, clientOf) => {
+  const { submit, turn } = node()
+  let left = 0
+  let count = 0
+  const script = (store: PartitionStore) => (left-- > 0 ? `${++count}` : void store.postpone())
+  const waiting = Array.from({ length: 5000 }, (_, i) => submit(a, script, clientOf(i)))
+  for (let round = 0; round < 10; round++) {
+    left = 700
+    turn(10)
+  }
+  expect(waiting.flat()).toEqual(waiting.map((_, i) => `ok ${i + 1}`))
+})
+
+test('5,000 commands can wait for a transaction, and are refused when half of their time is over', () => {
+  const { submit, transact, turn } = node([1])
+  transact([a, b], () => undefined)
+  turn(10)
+  const waiting = Array.from({ length: 5000 }, (_, i) => submit(a, (store) => read(store, a), 1 + (i >> 10)))
+  turn(4900)
+  expect(waiting.flat()).toEqual([])
+  turn(120)
+  expect(waiting.flat()).toEqual(waiting.map(() => 'unavailable'))
+})
+
+test('a command with less time than the one before it is refused in time', () => {
+  const { submit, turn, begin, partitions, now } = node()
+  const before = [1, 2].map(() => submit(a, (store) => void store.postpone(), 1))
+  const { name, asker, answers } = begin(() => 'ran', 1)
+  partitions.submit(new Command(asker, 0, 0, name, true, now.monotonicMs + 100), now)
+  turn(70)
+  expect([before.flat(), answers]).toEqual([[], ['unavailable']])
+})
+
+test('50,000 commands wait in a partition. The next one is refused at once, and the room is there again later', () => {
+  const { submit, turn } = node()
+  for (let round = 0; round < 2; round++) {
+    let isLate = false
+    const script = (store: PartitionStore) => (isLate ? 'ran' : void store.postpone())
+    const waiting = Array.from({ length: 50_001 }, (_, i) => submit(a, script, 1 + (i >> 10)))
+    turn(100)
+    expect([waiting.flat().length, waiting.pop()]).toEqual([1, ['unavailable']])
+    isLate = true
+    turn(500)
+    expect(waiting.filter(([answer]) => answer === 'ok ran').length).toBe(50_000)
+  }
+})
+
+test('only 1,000 transactions wait for a lock, because they get it one after another', () => {
+  const { transact, turn } = node()
+  const answers = Array.from({ length: 1100 }, () => transact([a, b], (store) => void write(store, a, 'x')))
+  turn(20)
+  expect(answers.flat().filter((answer) => answer === 'unavailable').length).toBe(99)
+})
+
 test('a transaction moves to its largest collection', () => {
   const { transact, turn, store, homes } = node()
   store.partitions = 4
