@@ -2,7 +2,7 @@ import { Collector } from '@caskade/engine/internal'
 import { SlowDisk } from '@caskade/engine/testing'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 
 const members = Array.from({ length: 1000 }, (_, i) => `${i}`.padEnd(300, '.'))
 const lastOf = async (commands: ReturnType<Redis['multi']>) => (await commands.exec())!.at(-1)![1]
@@ -22,6 +22,20 @@ const requests: Record<string, ['sadd' | 'rpush', (redis: Redis, key: string) =>
     'rpush',
     (redis, key) => lastOf(redis.pipeline().rpush(`${key}2`, 'a', 'b').rpoplpush(`${key}2`, key).rpush(key, 'c')),
     1002,
+  ],
+  'a crowd of 1,200 reads': [
+    'rpush',
+    async (redis, key) => {
+      const clients = Array.from({ length: 40 }, () => redis.duplicate())
+      onTestFinished(() => {
+        for (const client of clients) client.disconnect()
+      })
+      // A new connection submits only a few commands together.
+      await Promise.all(clients.map((client) => client.hset('{a}warm', 'field', 1)))
+      const reads = clients.map((client) => client.pipeline(Array(30).fill(['lindex', key, 500])).exec())
+      return new Set((await Promise.all(reads)).flatMap((replies) => replies!.map(([error, reply]) => error ?? reply)))
+    },
+    new Set([members[500]]),
   ],
   EXEC: ['sadd', (redis, key) => lastOf(redis.multi().incr(`${key}2`).spop(key).spop(key).get(`${key}2`)), '1'],
   'a script': [
@@ -51,12 +65,15 @@ describe.each([1, 3])('%i nodes with a slow disk', (nodes) => {
     for (const { server } of cluster.nodes) await server.collectPages()
     for (const collector of collecting.mock.contexts as Collector[]) collector.stop()
     collecting.mockRestore()
-    const { port, server } = nodes === 1 ? cluster.node(1) : cluster.leaderOf('{a}')
+    const { port } = nodes === 1 ? cluster.node(1) : cluster.leaderOf('{a}')
     redis = new Redis(port)
     other = new Redis(port)
     for (const [name, [fill]] of Object.entries(requests)) await redis[fill](`{a}${name}`, ...members)
-    await vi.waitUntil(() => Object.keys(requests).every((name) => server.store.getSync(Buffer.from(`{a}${name}`))))
-    await server.store.flush()
+    // At all nodes: a later flush would open its table, which counts as blocking reads too.
+    for (const { server } of cluster.nodes) {
+      await vi.waitUntil(() => Object.keys(requests).every((name) => server.store.getSync(Buffer.from(`{a}${name}`))))
+      await server.store.flush()
+    }
     // The heads are in memory again.
     for (const name of Object.keys(requests)) await redis.expire(`{a}${name}`, 100_000)
   })
