@@ -5,12 +5,14 @@ import type { changeTopology } from '../coordination/topology-change.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { planRecopy } from '../rebalance/recopy-policy.js'
 import type { runStep } from '../strong/commands/transaction-steps.js'
+import type { Locks } from '../strong/journal/locks.js'
 import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { TransactionModules } from './transaction-world.js'
 
 interface Modules extends StrongModules, TransactionModules {
   readonly runStep: typeof runStep
+  readonly Locks: typeof Locks
 }
 
 export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
@@ -19,6 +21,7 @@ export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
     ['strong/journal', 'strong/commands', 'port'],
     [
       'strong/journal/strong-node',
+      'strong/journal/locks',
       'port/row',
       'strong/commands/strong-partitions',
       'strong/commands/transaction-steps',

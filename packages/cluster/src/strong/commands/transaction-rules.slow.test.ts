@@ -8,30 +8,71 @@ import { transactionBugs } from '../../testing/transaction-bugs.js'
 import { runTransactionHistory } from '../../testing/transaction-world.js'
 import { withStrongBug } from '../../testing/with-bug.js'
 import { CommandView } from '../journal/command-view.js'
-import { hiddenKind, Locks } from '../journal/locks.js'
+import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
 import { Owner } from '../journal/owner.js'
 import { PartitionJournal } from '../journal/partition-journal.js'
 import { attemptId, readResult, writeLock, writeStep } from '../journal/transaction-format.js'
 import { runStep } from './transaction-steps.js'
 
+const id = attemptId(1, 1)
+const nothing = new Uint8Array()
+const limitMs = 1_800_000_600_000
+
+/** Of the empty partition 1. */
+function viewAt(nowMs: number): CommandView {
+  const storage = new ModelJournalStorage()
+  const store = new ModelStrongStore(storage)
+  const view = new CommandView(store.records, (partition) => store.hiddenPrefix(partition))
+  view.begin(new Owner(1, new PartitionJournal(storage)), undefined, nowMs, new Locks(store.hiddenPrefix(1)))
+  return view
+}
+
 const withoutLimit = 'an attempt has no limit'
 
 test(`an exact history finds that ${withoutLimit}`, async () => {
-  const storage = new ModelJournalStorage()
-  const store = new ModelStrongStore(storage)
-  const owner = new Owner(1, new PartitionJournal(storage))
-  const id = attemptId(1, 1)
-  const nothing = new Uint8Array()
-  const limitMs = 1_800_000_600_000
   /** The attempt arrives after its limit. The mark that it was given up has expired. */
   const runLate = (run: typeof runStep) => {
-    const view = new CommandView(store.records, (partition) => store.hiddenPrefix(partition))
-    view.begin(owner, undefined, limitMs, new Locks(store.hiddenPrefix(1)))
     const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: nothing, lent: [], command: nothing })
-    return readResult(run(view, step, 1, () => nothing)).result
+    return readResult(run(viewAt(limitMs), step, 1, () => nothing)).result
   }
   expect(runLate(runStep)).toBe('over')
   expect(runLate((await withStrongBug(transactionBugs[withoutLimit]!)).runStep)).toBe('done')
+})
+
+const givenUp = 'a large command commits although it was given up'
+
+test(`an exact history finds that ${givenUp}`, async () => {
+  const commit = (run: typeof runStep, isAskedBefore: boolean) => {
+    const view = viewAt(limitMs - 1000)
+    if (isAskedBefore) run(view, writeStep({ kind: 'ask', id, limitMs, partition: 2 }), 1, () => nothing)
+    const step = writeStep({
+      kind: 'commit',
+      id,
+      limitMs,
+      buckets: 0,
+      token: nothing,
+      parts: [],
+      reply: nothing,
+    })
+    return readResult(run(view, step, 1, () => nothing)).result
+  }
+  expect([commit(runStep, false), commit(runStep, true)]).toEqual(['done', 'over'])
+  expect(commit((await withStrongBug(transactionBugs[givenUp]!)).runStep, true)).toBe('done')
+})
+
+const readAfterCommit = 'a lock on all keys lets others read after its commit'
+
+test(`an exact history finds that ${readAfterCommit}`, async () => {
+  /** The attempt locks all keys early, and again before its commit. Whether a read waits after each. */
+  const readWaits = (locks: Locks) =>
+    [true, false].map((isEarly) => {
+      const lock = writeLock({ home: 1, limitMs, isEarly, keys: [everyKey] })
+      locks.add(`${String.fromCharCode(hiddenKind.lock)}large`, lock, 0, lock.length, 0, 0, false)
+      return locks.find(Buffer.from('a'), 0, 1, false) !== undefined
+    })
+  expect(readWaits(new Locks(nothing))).toEqual([false, true])
+  const withBug = await withStrongBug(transactionBugs[readAfterCommit]!)
+  expect(readWaits(new withBug.Locks(nothing))).toEqual([false, false])
 })
 
 const keptLock = 'a leader keeps locks of entries that were never committed'
@@ -67,7 +108,8 @@ test(`an exact history finds that ${keptLock}`, async () => {
   expect(isLockedInTheEnd(await withStrongBug(transactionBugs[keptLock]!))).toBe(true)
 })
 
-const others = Object.entries(transactionBugs).filter(([name]) => name !== withoutLimit && name !== keptLock)
+const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
+const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
 // These test the checks. transactions.test.ts runs the histories without a bug.
 test.each(cells(others, 0))('random histories find that %s', async (_, bug) => {
