@@ -12,10 +12,10 @@ import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
 import { Owner } from '../journal/owner.js'
 import { PartitionJournal } from '../journal/partition-journal.js'
 import { attemptId, readResult, writeLock, writeStep } from '../journal/transaction-format.js'
+import { nothing } from './command.js'
 import { runStep } from './transaction-steps.js'
 
 const id = attemptId(1, 1)
-const nothing = new Uint8Array()
 const limitMs = 1_800_000_600_000
 
 /** Of the empty partition 1. */

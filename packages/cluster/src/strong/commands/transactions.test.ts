@@ -94,8 +94,8 @@ function node(elsewhere: readonly number[] = [], isDead = false, count = 4) {
     }
   }
   turn(600)
-  const begin = (run: Run, client = 0) => {
-    const name = `${commands.size}`
+  const begin = (run: Run, client = 0, length = 0) => {
+    const name = `${commands.size}`.padEnd(length)
     commands.set(name, run)
     const answers: string[] = []
     const asker = {
@@ -634,6 +634,26 @@ test('50,000 commands wait in a partition. The next one is refused at once, and 
     turn(500)
     expect(waiting.filter(([answer]) => answer === 'ok ran').length).toBe(50_000)
   }
+})
+
+test('a full queue stays full after a look, and after a command has waited in another partition', () => {
+  const { submit, turn } = node()
+  for (let i = 0; i < 50_000; i++) submit(a, (store) => void store.postpone(), 1)
+  let postponements = 1
+  const elsewhere = submit(b, (store) => (postponements-- > 0 ? void store.postpone() : 'ran'), 2)
+  turn(100)
+  expect([elsewhere, submit(a, () => 'ran', 1)]).toEqual([['ok ran'], ['unavailable']])
+})
+
+test('commands that wait keep their places when later ones have used up the memory', () => {
+  const { begin, partitions, now, turn } = node()
+  const waiting = [1, ...Array(8).fill(10 << 20)].map((length) => {
+    const { name, asker, answers } = begin((store) => void store.postpone(), 1, length)
+    partitions.submit(new Command(asker, 0, 0, name, true, now.monotonicMs + 10_000), now)
+    return answers
+  })
+  turn(30)
+  expect(waiting).toEqual([...Array(8).fill([]), ['unavailable']])
 })
 
 test('only 1,000 transactions wait for a lock, because they get it one after another', () => {
