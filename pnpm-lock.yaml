@@ -358,6 +358,9 @@ importers:
       preact:
         specifier: 'catalog:'
         version: 11.3.0
+      rolldown:
+        specifier: 'catalog:'
+        version: 1.2.19
       typescript:
         specifier: 'catalog:'
         version: 7.0.2
@@ -461,19 +464,19 @@ importers:
 
   packages/backup:
     dependencies:
+      '@caskade/engine':
+        specifier: workspace:^
+        version: link:../engine
+    devDependencies:
       '@aws-sdk/client-s3':
         specifier: 'catalog:'
         version: 3.1194.0
       '@aws-sdk/credential-provider-node':
         specifier: 'catalog:'
         version: 3.973.2
-      '@caskade/engine':
-        specifier: workspace:^
-        version: link:../engine
       '@smithy/core':
         specifier: 'catalog:'
         version: 3.43.3
-    devDependencies:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

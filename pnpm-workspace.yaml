@@ -11,7 +11,6 @@ catalog:
   # Releases from January 2027 on need Node 22.
   "@aws-sdk/client-s3": ~3.1194.0
   "@aws-sdk/credential-provider-node": ~3.973.2
-  # With a narrower range than the SDK has, npm installs it once for each package of the SDK.
   "@smithy/core": ^3.43.2
   "@biomejs/biome": 2.6.8
   "@changesets/cli": ^2.29.0

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { env, pnpm, root, run } from './pnpm.mjs'
 
 const stampPath = join(root, '.tools', 'installed.json')
+const server = join(root, 'apps/server')
 
 // What an install depends on. Another platform needs other prebuilt binaries.
 function fingerprint() {
@@ -74,11 +75,11 @@ export function compile(project) {
     .find(existsSync)
   const result = spawnSync(process.execPath, [compiler, '-b', project], { cwd: root, env, stdio: ['inherit', 2, 2] })
   if (result.status !== 0) process.exit(result.status ?? 1)
+  if (projectsBelow(join(root, project)).has(server)) bundleCommand()
 }
 
 /** Builds the admin page if one of its sources is newer. It also imports files of the server. */
 export function buildPage() {
-  const server = join(root, 'apps/server')
   const timeOf = (...path) => statSync(join(server, ...path), { throwIfNoEntry: false })?.mtimeMs ?? 0
   const sources = readdirSync(join(server, 'page'), { recursive: true }).map((name) => timeOf('page', name))
   if (timeOf('bundle/index.html.gz') > Math.max(timeOf('dist/.tsbuildinfo'), ...sources)) return
@@ -87,12 +88,34 @@ export function buildPage() {
   })
 }
 
+/** Bundles the compiled command `caskade`, if one of its inputs has changed. */
+export function bundleCommand() {
+  // The compiler's build information has a hash of each source. File times would change with each use of turbo's cache.
+  const inputs = [...projectsBelow(server)].map((project) => join(project, 'dist/.tsbuildinfo'))
+  inputs.push(join(server, 'rolldown.config.mjs'), join(root, 'scripts/bundle-plugins.mjs'))
+  const hash = createHash('sha256').update(fingerprint())
+  for (const path of inputs) hash.update(readFileSync(path))
+  const [digest, digestPath] = [hash.digest('hex'), join(server, 'dist/bundle/.inputs')]
+  if (existsSync(digestPath) && readFileSync(digestPath, 'utf8') === digest) return
+  run(process.execPath, ['node_modules/rolldown/bin/cli.mjs', '--config'], { cwd: server, stdout: 'on failure' })
+  writeFileSync(digestPath, digest)
+}
+
+/** The directory of a TypeScript project, and those of all projects that it refers to. */
+function projectsBelow(project, found = new Set()) {
+  found.add(project)
+  const { references = [] } = JSON.parse(readFileSync(join(project, 'tsconfig.json'), 'utf8'))
+  for (const { path } of references) projectsBelow(join(project, path), found)
+  return found
+}
+
 /** Removes compiled files whose source is gone: a stale test would run, a stale worker would ship. */
 export function prune(project) {
   const outDir = join(project, 'dist')
   if (!existsSync(outDir)) return
   const sourceDir = existsSync(join(project, 'src')) ? join(project, 'src') : project
   for (const name of readdirSync(outDir, { recursive: true })) {
+    if (dirname(name) === 'bundle') continue
     const source = /\.(js|d\.ts|js\.map|d\.ts\.map)$/.test(name) && name.replace(/\.(js|d\.ts)(\.map)?$/, '.ts')
     const compiled = join(outDir, name)
     if (source && !existsSync(join(sourceDir, source)) && statSync(compiled).isFile()) rmSync(compiled)

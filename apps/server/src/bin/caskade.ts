@@ -8,7 +8,7 @@ import { restartWithNodeFlags } from '../node-flags.js'
 if (/^(?:server$|--(?!help|version|url))/.test(process.argv[2] ?? 'server'))
   restartWithNodeFlags(fileURLToPath(import.meta.url))
 if (process.pid === 1) endOnStopSignals((signal) => 128 + constants.signals[signal])
-const { main, withCommand } = await import('../cli/main.js')
+const { main, withCommand } = await import('#command')
 const args = withCommand(process.argv.slice(2))
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

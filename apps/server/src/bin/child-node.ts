@@ -4,7 +4,7 @@ import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { ChildMessage } from '../cli/child-node.js'
 import type { Parent } from '../cli/command-context.js'
-import { main } from '../cli/main.js'
+import { main } from '#command'
 
 const isDemo = process.argv[2] === 'demo'
 // Without a callback it would be an error if the parent has ended.

@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { fileURLToPath } from 'node:url'
 import { mayGroup } from '../collections/write-group.js'
 import type { PartitionNotes } from '../partition-notes/partition-notes.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -15,6 +16,7 @@ import type { StoreClock } from './store-clock.js'
 const keptBytesMax = 64 * 1024
 
 const require = createRequire(import.meta.url)
+const interpreterPath = fileURLToPath(new URL('./interpreter.js', import.meta.url))
 /** Loaded for the first script, so that the node starts faster. A command cannot wait for `import()`. */
 let loaded: typeof import('./interpreter.js') | undefined
 // Node 21 to 22.11 cannot load it with `require`.
@@ -137,7 +139,7 @@ export class Scripts {
     if (this.#interpreter === undefined) {
       const node = this.#node()
       const start = node.monotonic()
-      loaded ??= require('./interpreter.js') as typeof import('./interpreter.js')
+      loaded ??= require(interpreterPath) as typeof import('./interpreter.js')
       this.#interpreter = new loaded.Interpreter(node, () => {
         node.collections.cache.loads.noteWork()
         this.time.check()

@@ -1,0 +1,64 @@
+// Bundles the command `caskade`, its workers and its dependencies into dist/bundle. See docs/design.md#the-command-is-a-bundle.
+import { readFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { defineConfig } from 'rolldown'
+import { asciiOnly, jobWorkerAsText, licenceNotices } from '../../scripts/bundle-plugins.mjs'
+
+const dist = join(import.meta.dirname, 'dist')
+const dir = join(dist, 'bundle')
+const ownModules = { include: /[\\/]dist[\\/].*\.js$/, exclude: /[\\/]node_modules[\\/]\.pnpm[\\/]/ }
+const reference = /new URL\('(\.\.?\/[^']+)', import\.meta\.url\)/g
+
+/**
+ * Keeps each `new URL('…', import.meta.url)` valid. A module in the same folder, such as a worker, becomes an entry of the
+ * bundle. Other files of this package stay where they are.
+ *
+ * @type {import('rolldown').Plugin}
+ */
+const fileUrls = {
+  name: 'file-urls',
+  transform: {
+    filter: { id: ownModules, code: 'import.meta.url' },
+    handler(code, id) {
+      const moved = (_, path) => {
+        if (!id.startsWith(dist)) this.error(`${id} refers to ${path}, which an installed bundle would not find`)
+        const target = join(dirname(id), path)
+        if (/^\.\/.*\.js$/.test(path))
+          return `new URL(import.meta.ROLLUP_FILE_URL_${this.emitFile({ type: 'chunk', id: target })})`
+        const fromBundle = relative(dir, target).replaceAll('\\', '/') + (path.endsWith('/') ? '/' : '')
+        return `new URL('${fromBundle}', import.meta.url)`
+      }
+      return { code: code.replace(reference, moved), map: null }
+    },
+  },
+}
+
+/**
+ * Reads the source maps of the compiler, so that those of the bundle lead to the TypeScript files.
+ *
+ * @type {import('rolldown').Plugin}
+ */
+const compilerMaps = {
+  name: 'compiler-maps',
+  load: {
+    filter: { id: ownModules },
+    handler: (id) => ({ code: readFileSync(id, 'utf8'), map: readFileSync(`${id}.map`, 'utf8') }),
+  },
+}
+
+export default defineConfig({
+  input: join(dist, 'cli/main.js'),
+  platform: 'node',
+  // The load generator reads files of its own dependencies.
+  external: ['@caskade/loadgen'],
+  plugins: [compilerMaps, jobWorkerAsText({ minify: false }), fileUrls, asciiOnly, licenceNotices],
+  output: {
+    dir,
+    cleanDir: true,
+    comments: false,
+    // The hash keeps a running node from loading a part of another release that was installed over it.
+    chunkFileNames: '[name]-[hash].js',
+    sourcemap: true,
+    sourcemapExcludeSources: true,
+  },
+})
