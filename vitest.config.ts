@@ -1,5 +1,7 @@
+import { resolve } from 'node:path'
 import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { compiledPath, readPlan, workers } from './scripts/ci-plan.mjs'
 import beyondCi from './test/beyond-ci.json' with { type: 'json' }
 
 // The suffix of a test file says how it runs. `npm test` has only the project `quick`.
@@ -21,9 +23,6 @@ const apart = [
   '{resp-bounds,held-disks,lsm-scan,soak}.slow',
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
-
-/** Its first hook packs and installs all packages, which takes several times as long beside other files. */
-const packing = 'test/dist/packed/packages.process.test.js'
 
 const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
@@ -57,16 +56,19 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
   },
 })
 
-/** Knowing no durations in a fresh clone, vitest begins with the largest files. These are small, and run for long. */
-const longFiles = /\/(simulator\/seeds|documentation|redis-units|agreement|rolling-upgrade|power-cut\.)/
+const { always, shards } = readPlan()
+/** Knowing no durations in a fresh clone, vitest would begin with the largest files. */
+const listedSeconds = new Map(
+  [always, ...shards].flatMap(Object.entries).map(([path, seconds]) => [resolve(compiledPath(path)), seconds]),
+)
 const projectOrder = ['quick', 'long', 'apart']
 
 /** If a long file began last, the other workers would be idle. A worker keeps its process only within a project. */
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]) {
-    const rank = ({ project, moduleId }: TestSpecification) =>
-      2 * projectOrder.indexOf(project.name) + Number(!longFiles.test(moduleId))
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b))
+    const rank = ({ project }: TestSpecification) => projectOrder.indexOf(project.name)
+    const seconds = ({ moduleId }: TestSpecification) => listedSeconds.get(resolve(moduleId)) ?? 0
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b) || seconds(b) - seconds(a))
   }
 }
 
@@ -75,20 +77,19 @@ export default defineConfig({
   test: {
     projects: [
       project('quick', { include: filesWith(''), exclude: filesWith('.{slow,process,cluster,chaos}') }),
-      project('long', { include: filesWith('.{slow,process}'), exclude: [...apart, packing] }),
+      project('long', { include: filesWith('.{slow,process}'), exclude: apart }),
       project('apart', { include: apart, isolate: true }),
       // Real nodes have the deadlines of the product. Beside another file they get so little of two cores that they take each
       // other for dead. So these files run last, one at a time.
       project('clusters', {
-        include: [...filesWith('.cluster'), packing],
+        include: filesWith('.cluster'),
         sequence: { groupOrder: 1 },
         maxWorkers: 1,
         isolate: true,
       }),
       project('chaos', { include: filesWith('.chaos'), sequence: { groupOrder: 2 }, maxWorkers: 1 }),
     ],
-    // For two cores: many tests wait for leases, disks or the registry.
-    maxWorkers: 4,
+    maxWorkers: workers,
     sequence: { sequencer: LongFilesFirst },
   },
 })

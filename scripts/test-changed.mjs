@@ -5,13 +5,14 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { build } from './build.mjs'
+import { compiledPath } from './ci-plan.mjs'
 import { pnpm, root } from './pnpm.mjs'
 import { install } from './prepare.mjs'
 
 const git = (...args) => execFileSync('git', [...args, '--', '*.test.ts'], { cwd: root, encoding: 'utf8' })
 const listed =
   git('diff', '--name-only', '--diff-filter=d', process.argv[2] ?? 'HEAD') + git('ls-files', '-o', '--exclude-standard')
-const files = listed.match(/.+(?=\.ts$)/gm)?.map((path) => path.replace(/^(.*)\/src\/|^(\w+)\//, '$1$2/dist/'))
+const files = listed.match(/.+/g)?.map(compiledPath)
 if (files === undefined) console.log('No test file has changed.')
 else {
   install('*')

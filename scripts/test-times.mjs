@@ -1,9 +1,15 @@
 // A reporter for vitest: writes how long each test file took, the slowest first. The times of vitest's JSON report leave out
 // the hooks before and after the tests of a file.
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { relative } from 'node:path'
 
 export const timesPath = '.tools/test-times.txt'
+
+/** @returns {Map<string, number>} The seconds of each compiled file in the last run. */
+export function readTimes() {
+  const lines = readFileSync(timesPath, 'utf8').matchAll(/(\S+) s {2}(.+)/g)
+  return new Map(Array.from(lines, ([, seconds, path]) => [path, Number(seconds)]))
+}
 
 export default class {
   onTestRunEnd(files) {

@@ -1,29 +1,42 @@
 // `npm test`: installs, builds, and runs the test files without a suffix (see vitest.config.ts), also in a fresh clone.
-// `npm test -- --ci`: the checks of the sources, and all tests but those of the third tier, with few rounds. `.ci/run` calls it.
+// `npm test -- --ci [--shard N|all]`: the checks of the sources, and the tests that ci-plan.mjs selects. `.ci/run` calls it.
 // `npm run test:all`: the checks of the sources, and all tests with all rounds and fresh seeds.
 // `npm run test:all -- --rest`: only what `npm test` leaves out, with few rounds and fixed seeds.
 // `npm test -- NAMES`: only the test files whose paths contain one of the names, with all of their rounds.
-// At the end stand the slowest files, what was skipped, what failed, and then `N passed, N failed`. That counts tests,
+// At the end stand the slowest files, what was left out or skipped, what failed, and then `N passed, N failed`. That counts tests,
 // and each other step as one. With CASKADE_TEST_SKIPS=listed, a skipped test fails unless it has a listed reason.
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, buildKernel } from './build.mjs'
+import { compiledPath, readPlan, secondsOf, selectRun, testFiles } from './ci-plan.mjs'
 import { env, pnpmCommand, root, status } from './pnpm.mjs'
 import { install } from './prepare.mjs'
 import { allowedSkipsPath, failuresOf, skipsOf } from './test-report.mjs'
 import { timesPath } from './test-times.mjs'
 
 const args = process.argv.slice(2)
+const [shardFlag, shard = shardFlag && ''] = args.includes('--shard') ? args.splice(args.indexOf('--shard'), 2) : []
 const all = args.includes('--all')
 const rest = args.includes('--rest')
-const ci = args.includes('--ci')
+const ci = args.includes('--ci') || shard !== undefined
 const names = args.filter((arg) => !['--all', '--rest', '--ci'].includes(arg))
 const quick = !all && !ci && names.length === 0
 const checksSources = (all || ci) && names.length === 0
 const hasFreshSeeds = all && !rest && !ci
+const plan = readPlan()
+const selected = ci && names.length === 0 && selectOrExit()
+
+function selectOrExit() {
+  try {
+    return selectRun(plan, shard)
+  } catch (error) {
+    console.error(error.message)
+    process.exit(2)
+  }
+}
 
 // See rounds.ts of @caskade/engine/testing.
 if (quick || rest || ci) env.CASKADE_TEST_SHORT = '1'
@@ -35,28 +48,56 @@ const tool = (...command) => status(...pnpmCommand(['exec', ...command]))
 /** The result of a command that is one check. */
 const checked = (code, hint) => (code === 0 ? { passed: 1, failures: [] } : { passed: 0, failures: [hint] })
 
-function runTests() {
-  const reportPath = join(root, '.tools/test-report.json')
+/** With `title`, only the tests that have these words run, and the others do not count as skipped. */
+function vitest(args, { reportName = 'test-report', title, variables } = {}) {
+  const reportPath = join(root, `.tools/${reportName}.json`)
   rmSync(reportPath, { force: true })
-  const reporters = ['default', 'json', './scripts/test-progress.mjs', './scripts/test-times.mjs'].map(
-    (name) => `--reporter=${name}`,
-  )
-  const projects = rest ? ['--project=!quick'] : quick ? ['--project=quick'] : []
-  const code = tool('vitest', 'run', ...projects, ...reporters, `--outputFile.json=${reportPath}`, ...names)
+  const reporters = ['default', 'json', './scripts/test-progress.mjs'].map((name) => `--reporter=${name}`)
+  const flags = [...reporters, `--outputFile.json=${reportPath}`, ...(title ? [`--testNamePattern=${title}`] : [])]
+  const code = status(...pnpmCommand(['exec', 'vitest', 'run', ...flags, ...args]), { variables })
   const report = existsSync(reportPath) && JSON.parse(readFileSync(reportPath, 'utf8'))
-  return report ? resultOf(report, code) : { passed: 0, failures: ['vitest ended before it could report'] }
+  return report ? resultOf(report, code, title) : { passed: 0, failures: ['vitest ended before it could report'] }
 }
 
-function resultOf(report, code) {
+function resultOf(report, code, title = '') {
   const failures = failuresOf(report)
   if (code !== 0 && failures.length === 0) failures.push('an error outside of the tests: see the output of vitest')
+  if (title !== '' && code === 0 && report.numPassedTests === 0) failures.push(`no test with "${title}" has run`)
   const skips = []
-  for (const { test, reason } of skipsOf(report))
+  for (const { test, reason } of skipsOf(report).filter(({ test }) => test.includes(title)))
     if (reason !== undefined) skips.push(`${test}: ${reason}`)
     else if (env.CASKADE_TEST_SKIPS === 'listed') failures.push(`${test}: skipped, and not in ${allowedSkipsPath}`)
     else skips.push(test)
-  const slowest = readFileSync(join(root, timesPath), 'utf8').split('\n', 10).filter(Boolean)
-  return { passed: report.numPassedTests, failures, skips, slowest }
+  return { passed: report.numPassedTests, failures, skips }
+}
+
+function runTests() {
+  const projects = rest ? ['--project=!quick'] : quick ? ['--project=quick'] : []
+  const files = selected ? [...testFiles().first, ...selected.files].map(compiledPath) : names
+  writeFileSync(join(root, timesPath), '')
+  const result = vitest([...projects, '--reporter=./scripts/test-times.mjs', ...files])
+  return { ...result, slowest: readFileSync(join(root, timesPath), 'utf8').split('\n', 10).filter(Boolean) }
+}
+
+/** The step for a sample of the third tier. Its title is the command that repeats it. */
+function sampleStep({ files, title, seed }) {
+  const paths = files.map(compiledPath)
+  const variables = { CASKADE_TEST_SHORT: undefined, CASKADE_TEST_CI: undefined, CASKADE_TEST_SEED: String(seed) }
+  return [
+    `third tier: CASKADE_TEST_SEED=${seed} npm run unit -- ${paths.join(' ')}${title ? ` -t '${title}'` : ''}`,
+    () => vitest(paths, { reportName: 'sample-report', title, variables }),
+  ]
+}
+
+function printLeftOut() {
+  for (const number of selected.shardsLeftOut) {
+    const part = plan.shards[number - 1]
+    const size = `${Object.keys(part).length} files of .ci/plan.json, about ${secondsOf(part)} s`
+    console.log(`LEFT OUT shard ${number} (${size}): \`bash .ci/run --shard ${number}\` runs it`)
+  }
+  console.log(
+    'LEFT OUT the third tier (all rounds, fresh seeds, chaos), but for one sample: `bash .ci/run --all` runs it',
+  )
 }
 
 function simulate(seeds) {
@@ -86,9 +127,11 @@ const steps = [
   checksSources && ['the committed kernel', () => checked(buildKernel('--check'), 'commit what `npm run build` makes')],
   ['build and type-check', () => checked(build(), 'see its output'), true],
   checksSources && ['unused code', () => checked(tool('knip'), '`npm run knip` shows it')],
-  ['unit and integration tests', runTests],
-  // test/simulator/seeds.test.ts has the first ten.
-  checksSources && simulation(11, ci ? 30 : rest ? 60 : 150),
+  [`unit and integration tests${selected ? `, with shard ${selected.shards.join(', ')}` : ''}`, runTests],
+  // test/simulator/seeds.test.ts has the first two.
+  checksSources && simulation(3, ci ? 10 : rest ? 60 : 150),
+  selected && simulation(...selected.simulatorSeeds),
+  selected && sampleStep(selected.sample),
   checksSources && hasFreshSeeds && simulation(freshSeed, freshSeed + 99),
 ].filter(Boolean)
 
@@ -108,6 +151,7 @@ for (const [i, [title, run, endsRun]] of steps.entries()) {
 const { passed, failures, skips, slowest } = total
 if (slowest.length > 0) console.log(`\n=== the slowest test files; ${timesPath} has all\n${slowest.join('\n')}`)
 console.log(`\n=== ended after ${Math.round((performance.now() - startedAt) / 1000)} s`)
+if (selected) printLeftOut()
 for (const skip of skips) console.log(`SKIPPED ${skip}`)
 for (const failure of failures) console.log(`FAILED ${failure}`)
 console.log(

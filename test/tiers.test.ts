@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 
 // A test may leave `.ci/run` only if it names one that has its rule there.
@@ -6,14 +6,8 @@ import { expect, test } from 'vitest'
 const root = new URL('../../', import.meta.url)
 const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
 
-const testFilesIn = (folder: string): string[] =>
-  readdirSync(new URL(folder, root), { withFileTypes: true }).flatMap((entry) => {
-    const path = `${folder}/${entry.name}`
-    if (entry.isDirectory()) return /^(node_modules|dist|bundle)$/.test(entry.name) ? [] : testFilesIn(path)
-    return path.endsWith('.test.ts') ? [path] : []
-  })
-
-const files = ['packages', 'apps', 'bench', 'test'].flatMap(testFilesIn)
+const { testFiles } = await import(new URL('scripts/ci-plan.mjs', root).href)
+const files = Object.values<string[]>(testFiles()).flat()
 const marker = /beyondCi\(((?:\s*'[^']+',?)+)\s*\)/g
 /** With the beginning of the test that it leaves out altogether. */
 const leftOut = new RegExp(`if \\(\\s*${marker.source}\\s*\\)\\s*.*`, 'g')

@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   linux:
+    strategy:
+      fail-fast: false
+      matrix:
+        tests: ${{ fromJSON(github.event_name == 'schedule' && '["--all"]' || '["--shard 1", "--shard 2", "--shard 3", "--shard 4"]') }}
     runs-on: ubuntu-latest
     # Debian 12 has the Redis that the tests compare with. Some tests mount file systems and make namespaces.
     container:
@@ -25,7 +29,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run ${{ github.event_name == 'schedule' && '--all' || '' }}
+      - run: bash .ci/run ${{ matrix.tests }}
         env:
           # The checkout belongs to another user than the container's.
           GIT_CONFIG_COUNT: 1
@@ -34,14 +38,14 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: failures
+          name: failures-${{ strategy.job-index }}
           path: /tmp/caskade-failure-*
 
   other-systems:
     strategy:
       fail-fast: false
       matrix:
-        os: [macos-latest, windows-latest]
+        os: [ubuntu-24.04-arm, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     steps:
       - uses: actions/checkout@v5

@@ -1,13 +1,17 @@
 import { blockBugs, indexBugs } from '@caskade/cluster/testing'
 import { describe, test } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
+import { testSeed } from '../test-seed.js'
 import { chaos } from './chaos-process.js'
 import type { ChaosReport } from './chaos-report.js'
 
+/** CI repeats its faults, and `test:all` gets fresh ones. */
+const seeded = (args: string) => chaos(`${args} --seed ${testSeed >>> 0}`)
+
 // The first test mostly waits, so the others run meanwhile.
 describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
-  test('60 seconds of faults with a fresh seed show no violation', async ({ expect }) => {
-    const [[code], out, err] = await chaos('--nodes 3 --seconds 60').ended
+  test('60 seconds of random faults show no violation', async ({ expect }) => {
+    const [[code], out, err] = await seeded('--nodes 3 --seconds 60').ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(report).toMatchObject({ violations: 0, messages: [], repeat: expect.stringMatching(/--seed \d+$/) })
@@ -17,7 +21,7 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
   })
 
   test('a cluster grows to 5 and to 10 nodes and shrinks to 3 under load, and loses nothing', async ({ expect }) => {
-    const [[code], out, err] = await chaos('--plan resize --partitions 32 --records 2000 --seconds 1').ended
+    const [[code], out, err] = await seeded('--plan resize --partitions 32 --records 2000 --seconds 1').ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(report).toMatchObject({ violations: 0, messages: [] })
@@ -28,7 +32,7 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
   test('a node loses bits, tails, its page cache, its directory and its address, and no write is lost', async ({
     expect,
   }) => {
-    const [[code], out, err] = await chaos('--plan damage --partitions 32 --seconds 1').ended
+    const [[code], out, err] = await seeded('--plan damage --partitions 32 --seconds 1').ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(report).toMatchObject({ violations: 0, messages: [] })
@@ -40,13 +44,13 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
 describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 900_000 }, () => {
   test('readers and indexes of five nodes outlast faults', async ({ expect }) => {
     const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut --strong-only --history --indexes'
-    const [[code], out, err] = await chaos(args).ended
+    const [[code], out, err] = await seeded(args).ended
     expect(code, out + err).toBe(0)
     expect(out).toContain('the indexes are sound')
   })
 
   test('five machines make new copies by themselves, and lose two without losing a write', async ({ expect }) => {
-    const [[code], out, err] = await chaos('--plan unattended --nodes 5 --partitions 32 --records 2000').ended
+    const [[code], out, err] = await seeded('--plan unattended --nodes 5 --partitions 32 --records 2000').ended
     expect(code, out + err).toBe(0)
     expect(out.match(/is lost for good/g)).toHaveLength(2)
   })

@@ -25,7 +25,7 @@ test('a bucket with siblings loses no acknowledged write when one node and then 
     directory[Symbol.dispose]()
   })
   async function start(node: number) {
-    const args = ['--peer-port', `${ports[node]}`, '--machine', `m${node}`]
+    const args = ['--peer-port', `${ports[node]}`, '--machine', `m${node}`, '--partitions', '16']
     if (node > 0) args.push('--join', `127.0.0.1:${ports[0]}`)
     servers[node] = await ServerProcess.start({ directory: `${directory.path}/${node}`, args })
   }

@@ -144,6 +144,9 @@ export async function runPage(page: string, { skip }: TestContext, redisProgram 
     CASKADE_HTTP_PORT: String(ports[1]),
     CASKADE_PEER_PORT: String(ports[2]),
     ...(isTyped(/--tls-cert-file/) && { CASKADE_RESP_TLS_PORT: here('9379'), CASKADE_HTTP_TLS_PORT: here('9380') }),
+    // A cluster forms faster with few partitions. Pages that show or choose their number keep it.
+    ...(startsCluster(page) &&
+      !blocks.some(({ text }) => /1,024|--partitions/.test(text)) && { CASKADE_TEST_PARTITIONS: '16' }),
     CASKADE_LOG_LEVEL: 'warn',
     // Whether a command runs long enough to show any depends on the machine.
     CASKADE_PROGRESS: 'false',

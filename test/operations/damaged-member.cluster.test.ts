@@ -167,7 +167,7 @@ test.each(cells(['running', 'stopped'], 0))(
   },
 )
 
-if (beyondCi('strong-node.test.ts: the time of a new leader is not ahead of the clocks'))
+if (beyondCi('strong-node.slow.test.ts: the time of a new leader is not ahead of the clocks'))
   test.each(['SIGTERM', 'SIGKILL'] as const)('no lock ends early when a leader gets %s', async (signal) => {
     const cluster = await threeNodes()
     const [ttlMs, early] = [700, [] as number[]]

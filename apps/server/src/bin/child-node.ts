@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { main } from '#command'
 import type { ChildMessage } from '../cli/child-node.js'
 import type { Parent } from '../cli/command-context.js'
-import { main } from '#command'
 
 const isDemo = process.argv[2] === 'demo'
 // Without a callback it would be an error if the parent has ended.

@@ -111,7 +111,7 @@ test(`an exact history finds that ${keptLock}`, async () => {
 const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
 const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
-// These test the checks. transactions.test.ts runs the histories without a bug.
+// These test the checks. transactions.slow.test.ts runs the histories without a bug.
 test.each(cells(others, 0))('random histories find that %s', async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {

@@ -24,7 +24,7 @@ test('a damaged owner also heals if its leader sends all entries in place of a s
 
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))
 
-// These test the checks. strong-node.test.ts and blocks.test.ts run the histories without a bug.
+// These test the checks. strong-node.slow.test.ts and blocks.slow.test.ts run the histories without a bug.
 test.each(cells(others, 0))('random histories find that %s', async (name, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {

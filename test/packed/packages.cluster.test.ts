@@ -7,7 +7,9 @@ import { promisify } from 'node:util'
 import { beyondCi, cells } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { withStore } from '../backup/object-stores.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
+import { installedCommandSuite, userWithCredentials } from './installed-command-suite.js'
 import { quietRuntimes, runtimes } from './runtimes.js'
 
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
@@ -148,7 +150,7 @@ test.each(['esm', 'cjs'])(
   },
 )
 
-if (beyondCi('packed/packages.process.test.ts: a program bundled by esbuild'))
+if (beyondCi('packed/packages.cluster.test.ts: a program bundled by esbuild'))
   test('the route of the guide to Next.js keeps its data', async () => {
     const site = join(temporary.path, 'site')
     const guide = readFileSync(join(root, 'docs/guides/next.md'), 'utf8')
@@ -205,10 +207,30 @@ test('the guide to test clusters runs with node:test, in the oldest and the newe
   }
 })
 
-test('the backup accepts each @smithy/core that the SDK does, so that npm installs it once', () => {
-  const rangeIn = (name: string) =>
-    JSON.parse(readFileSync(join(project, 'node_modules', name, 'package.json'), 'utf8')).dependencies['@smithy/core']
-  expect(rangeIn('@caskade/backup').split('.')[0]).toBe(rangeIn('@aws-sdk/client-s3').split('.')[0])
+installedCommandSuite(project, join(project, 'node_modules'))
+
+test('npm installs no package of the AWS SDK, which is bundled', () => {
+  expect(readFileSync(join(project, 'package-lock.json'), 'utf8')).not.toMatch(/@aws-sdk\/|@smithy\//)
+})
+
+withStore('minio', (s3) => {
+  test.each([
+    ['index.js', 'environment'],
+    ['index.js', 'profile'],
+    ['index.cjs', 'profile'],
+  ] as const)('%s of @caskade/backup reaches S3 with credentials of the %s', async (entry, place) => {
+    using home = new TemporaryDirectory()
+    const program = `import { backup, restore } from './node_modules/@caskade/backup/bundle/${entry}'
+      import { open } from 'caskade'
+      const [target, s3] = ['s3://backups/${entry}-${place}', { endpoint: '${s3.endpoint}' }]
+      const db = await open(process.env.HOME + '/data')
+      await db.put('a', 1)
+      await backup(db, target, { once: true, encryption: false, s3 })
+      await db.close()
+      console.log((await restore(target, process.env.HOME + '/restored', { s3 })).records)`
+    const options = { cwd: project, env: userWithCredentials(home.path, place) }
+    expect((await run(process.execPath, ['--input-type=module', '-e', program], options)).stdout).toBe('1\n')
+  })
 })
 
 test('npm refuses to publish from the directory of a package', async () => {
