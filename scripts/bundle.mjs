@@ -17,7 +17,9 @@ const external = [/^node:/, ...installed.map((name) => new RegExp(`^${name}(/|$)
 
 async function write(input, format, extension) {
   const plugins = [jobWorkerAsText({ minify: true }), asciiOnly, licenceNotices]
-  const bundle = await rolldown({ input, platform: 'node', external, plugins })
+  // A dependency in CommonJS would need `import.meta.url`, which a user's program lacks if it is bundled as CommonJS.
+  const resolve = { mainFields: ['module', 'main'], conditionNames: ['node', 'module', 'import', 'default'] }
+  const bundle = await rolldown({ input, platform: 'node', external, plugins, resolve })
   const entryFileNames = `[name]${extension}`
   await bundle.write({
     dir: 'bundle',

@@ -5,12 +5,14 @@ import { promisify } from 'node:util'
 import { Program } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { credentials, withStore } from '../backup/object-stores.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const run = promisify(execFile)
 const { accessKeyId, secretAccessKey } = credentials
+const host = `127.20.${(process.pid >> 8) & 255}.${process.pid & 255}`
+const url = `http://${host}:7380`
 
 /** The variables of a user with this home directory, who has the credentials of the object store in this place. */
 export function userWithCredentials(home: string, place: 'environment' | 'profile'): NodeJS.ProcessEnv {
@@ -27,26 +29,25 @@ export function userWithCredentials(home: string, place: 'environment' | 'profil
  * `project`, and `packages` is the directory that has `@caskade/server`.
  */
 export function installedCommandSuite(project: string, packages: string): void {
-  describe('the installed command', () => {
+  describe.runIf(process.platform === 'linux')('the installed command', () => {
     const command = join(project, 'node_modules/.bin/caskade')
     const home = new TemporaryDirectory()
     const caskade = async (line: string, env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home.path }) =>
       (await run(command, line.split(' '), { cwd: env.HOME, env })).stdout
     let nodes: Program | undefined
     let redis: Redis
-    let url: string
 
     beforeAll(async () => {
-      const ports = ['resp', 'http', 'peer'].map((name) => `--${name}-port=0`)
-      nodes = new Program([command, 'server', '--nodes=3', '--partitions=16', ...ports], {
+      // On a loopback address of their own, the nodes can have the consecutive default ports.
+      const hosts = ['resp', 'http', 'peer'].map((name) => `--${name}-host=${host}`)
+      nodes = new Program([command, 'server', '--nodes=3', '--partitions=16', ...hosts], {
         cwd: home.path,
         env: { HOME: home.path, NODE_PATH: undefined },
       })
-      const firstNode = /^1 +127\.0\.0\.1:(\d+) +(?:http:\/\/)?(\S+) /m
-      const [, respPort, httpAddress] = firstNode.exec((await nodes.printed(firstNode)).output)!
-      url = `http://${httpAddress}`
-      await expect.poll(() => caskade(`status --url ${url}`), { interval: 500 }).toContain('Any node may end')
-      redis = new Redis(Number(respPort), '127.0.0.1')
+      await nodes.printed(/^NODE /m)
+      const hasAllCopies = async () => expect(await caskade(`status --url ${url}`)).toContain('Any node may end')
+      await vi.waitFor(hasAllCopies, { interval: 500 })
+      redis = new Redis(7379, host)
     })
     afterAll(async () => {
       redis?.disconnect()

@@ -215,21 +215,35 @@ test('npm installs no package of the AWS SDK, which is bundled', () => {
 
 withStore('minio', (s3) => {
   test.each([
-    ['index.js', 'environment'],
-    ['index.js', 'profile'],
-    ['index.cjs', 'profile'],
-  ] as const)('%s of @caskade/backup reaches S3 with credentials of the %s', async (entry, place) => {
+    ['index.js', 'environment', 'as installed'],
+    ['index.js', 'profile', 'as installed'],
+    ['index.cjs', 'profile', 'as installed'],
+    ['index.js', 'profile', 'bundled as CommonJS'],
+  ] as const)('%s of @caskade/backup reaches S3 with credentials of the %s, %s', async (entry, place, form) => {
     using home = new TemporaryDirectory()
-    const program = `import { backup, restore } from './node_modules/@caskade/backup/bundle/${entry}'
+    const source = join(project, `program${++programsRun}.mjs`)
+    writeFileSync(
+      source,
+      `import { backup, restore } from './node_modules/@caskade/backup/bundle/${entry}'
       import { open } from 'caskade'
-      const [target, s3] = ['s3://backups/${entry}-${place}', { endpoint: '${s3.endpoint}' }]
-      const db = await open(process.env.HOME + '/data')
-      await db.put('a', 1)
-      await backup(db, target, { once: true, encryption: false, s3 })
-      await db.close()
-      console.log((await restore(target, process.env.HOME + '/restored', { s3 })).records)`
-    const options = { cwd: project, env: userWithCredentials(home.path, place) }
-    expect((await run(process.execPath, ['--input-type=module', '-e', program], options)).stdout).toBe('1\n')
+      const [target, s3] = ['s3://backups/${programsRun}', { endpoint: '${s3.endpoint}' }]
+      open('data').then(async (db) => {
+        await db.put('a', 1)
+        await backup(db, target, { once: true, encryption: false, s3 })
+        await db.close()
+        console.log((await restore(target, 'restored', { s3 })).records)
+      })`,
+    )
+    const program = form === 'as installed' ? source : join(home.path, 'program.cjs')
+    if (program !== source)
+      await run(join(project, 'node_modules/.bin/esbuild'), [
+        source,
+        '--bundle',
+        '--platform=node',
+        `--outfile=${program}`,
+      ])
+    const options = { cwd: home.path, env: userWithCredentials(home.path, place) }
+    expect((await run(process.execPath, [program], options)).stdout).toBe('1\n')
   })
 })
 
