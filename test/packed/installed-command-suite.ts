@@ -38,11 +38,12 @@ export function installedCommandSuite(project: string, packages: string): void {
     let redis: Redis
 
     beforeAll(async () => {
+      await caskade('cert init --cert-dir tls')
       // On a loopback address of their own, the nodes can have the consecutive default ports.
       const hosts = ['resp', 'http', 'peer'].map((name) => `--${name}-host=${host}`)
       nodes = new Program([command, 'server', '--nodes=3', '--partitions=16', ...hosts], {
         cwd: home.path,
-        env: { HOME: home.path, NODE_PATH: undefined },
+        env: { HOME: home.path, NODE_PATH: undefined, CASKADE_CLUSTER_SECRET_FILE: 'tls/cluster-secret' },
       })
       await nodes.printed(/^NODE /m)
       const hasAllCopies = async () => expect(await caskade(`status --url ${url}`)).toContain('Any node may end')
@@ -101,7 +102,6 @@ export function installedCommandSuite(project: string, packages: string): void {
     test('hashes passwords, makes certificates, and runs the load generator', async () => {
       await redis.acl('SETUSER', 'ada', 'on', '>correct-horse', '~*', '+@all')
       expect(await redis.auth('ada', 'correct-horse')).toBe('OK')
-      await caskade('cert init --cert-dir tls')
       expect(readFileSync(join(home.path, 'tls/ca.crt'), 'utf8')).toContain('BEGIN CERTIFICATE')
       expect(await caskade(`bench --requests 200 --clients 2 --url ${url}`)).toMatch(/p99/i)
     })
