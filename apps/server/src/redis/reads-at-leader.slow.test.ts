@@ -2,6 +2,7 @@ import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, test, vi } from 'vitest'
 import { createTestCluster } from '../test-cluster/index.js'
 import { redisClient } from '../testing/redis-client.js'
+import { simulateRespClock } from '../testing/simulated-resp-clock.js'
 
 /** Three nodes, and a client at the leader of the key `a`, which has the value 1. */
 async function atLeader(config = {}) {
@@ -69,6 +70,7 @@ test.each([[['GET', 'a']], [['CASKADE.READ', 'a', '', '']]])(
 
 test('replies of a client that is evicted reach no other client', async () => {
   await using of = await atLeader({ requestTimeoutMs: 30_000 })
+  await simulateRespClock(of.client.raw)
   const other = await redisClient(of.leader.server)
   await of.client.all(`SET {a}big ${'x'.repeat(600_000)}`, 'CONFIG SET maxmemory-clients 1048576')
   await of.client.all('GET a', 'GET a')

@@ -4,6 +4,7 @@ import { encodeCommand, type RespClient, stringsIn } from '@caskade/loadgen/test
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { connectTo, startRespServer } from '../../testing/resp-server-start.js'
+import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 
 const patience = { timeout: 60_000, interval: 10 }
 const filling = Array.from({ length: 21 }, (_, i) => `${i}`.padEnd(100, '.'))
@@ -24,6 +25,7 @@ async function start(nodes: number) {
   onTestFinished(() => cluster.close())
   const leader = nodes === 1 ? cluster.node(1) : cluster.leaderOf('list')
   const client = await connectTo(leader.port)
+  const clock = await simulateRespClock(client)
   await client.call('RPUSH', 'list', ...filling)
   const metric = async (name: string) =>
     Number(
@@ -34,7 +36,7 @@ async function start(nodes: number) {
     await work()
     return (await metric(name)) - before
   }
-  return { cluster, leader, client, metric, growthOf }
+  return { cluster, leader, client, clock, metric, growthOf }
 }
 
 describe.each([1, 3])('with %i nodes', (nodes) => {
@@ -112,6 +114,22 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
       expect([replies[0], replies.at(-1)]).toEqual([expect.stringContaining('invalid expire time'), filling[0]])
     }
   })
+})
+
+// The commands that are submitted together should take an eighth of the request timeout: 468.75 ms for each of 16.
+test.each([
+  [468, 1],
+  [469, 2],
+])('after a reply that took %i ms, a leader writes a pipeline of 16 in %i groups', async (replyMs, groups) => {
+  const { leader, client, clock, growthOf } = await start(3)
+  const partitions = leader.server.partitions!
+  const beginHere = partitions.beginHere.bind(partitions)
+  vi.spyOn(partitions, 'beginHere').mockImplementationOnce((...all) => {
+    clock.work(replyMs)
+    return beginHere(...all)
+  })
+  await client.call('RPUSH', 'list', 'slow')
+  expect(await growthOf('page_writes_total', () => pipeline(client, ...pushes(16)))).toBe(groups)
 })
 
 test('a waiter gets its element before the next command of a pipeline runs', async () => {

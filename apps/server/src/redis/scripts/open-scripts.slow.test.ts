@@ -4,6 +4,7 @@ import { encodeLaneCommand, encodeRedisCommand } from '../../keyspace/passed-com
 import { laneState } from '../../routing/reply-lanes.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
+import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 import { argumentsOf } from '../blocking/waiter.js'
 import { postponed } from '../command.js'
 import { ScriptTime } from './script-time.js'
@@ -70,6 +71,7 @@ test('a script is not sent again after a later command of its pipeline may have 
   const cluster = await threeNodes()
   const leader = cluster.leaderOf('a')
   const client = await redisClient(cluster.nodes.find((node) => node !== leader)!.server)
+  await simulateRespClock(client.raw)
   expect(await client.last(`${counts} 1 a`)).toBe(':1')
   cluster.partition(leader, { silent: true })
   const replies = await client.all(`${counts} 1 a`, 'GET a', `${counts} 1 {a}last`)

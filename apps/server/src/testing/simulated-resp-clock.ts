@@ -1,0 +1,25 @@
+import { SimulatedRuntime } from '@caskade/engine/testing'
+import type { RespClient } from '@caskade/loadgen/testing'
+import { vi } from 'vitest'
+import { RespConnection } from '../resp/resp-connection.js'
+
+/**
+ * Replaces the monotonic clock of the Redis port that `client` is connected to. It then advances only with `work`. Leases and
+ * timers stay in real time.
+ *
+ * In a cluster, a connection splits its next pipeline after a slow reply. A test that needs a pipeline to be submitted as a whole
+ * calls this before its first command.
+ */
+export async function simulateRespClock(client: RespClient): Promise<Pick<SimulatedRuntime, 'work'>> {
+  const figures = vi.spyOn(RespConnection.prototype, 'figures')
+  try {
+    await client.call('CLIENT', 'INFO')
+    const { node } = (figures.mock.contexts[0] as RespConnection).session
+    const clock = new SimulatedRuntime()
+    clock.work(node.monotonic())
+    Object.assign(node, { monotonic: clock.nowMs })
+    return clock
+  } finally {
+    figures.mockRestore()
+  }
+}
