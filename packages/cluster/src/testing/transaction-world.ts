@@ -15,6 +15,7 @@ import type { Now } from '../port/now.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import type { Propose } from '../rebalance/rebalance.js'
 import { Command, type CommandOutcome } from '../strong/commands/command.js'
+import { strongType } from '../strong/commands/command-format.js'
 import type { LargeRunner } from '../strong/commands/large-run.js'
 import { storedKeys } from '../strong/commands/large-store.js'
 import type { ListedPage } from '../strong/commands/listing.js'
@@ -22,7 +23,9 @@ import type { StrongPartitions } from '../strong/commands/strong-partitions.js'
 import { handOver, type PartitionStore } from '../strong/journal/command-view.js'
 import { hiddenKind } from '../strong/journal/locks.js'
 import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
+import { readWorking } from '../strong/journal/transaction-format.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
+import { ByteReader } from '../wire/byte-reader.js'
 import { Violation } from './checked-partition.js'
 import { deliver } from './deliver.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
@@ -62,8 +65,22 @@ const partitionOf = (key: string) => key.charCodeAt(0)
 const lockedMaxMs = 5000
 /** A large command waits 10 s for a step that was lost, and others wait for their turn behind it. */
 const largeMaxMs = 30_000
+/** Nodes apply rules 6, 7 and 16 of docs/cluster/transactions.md at this interval. */
+const lookMs = 100
+/** Rule 16: an announcement that is not withdrawn stops deadlines for so long. */
+const announcementMs = 2000 + lookMs
+/** Rule 6, and five looks: a leader visits each of its partitions within these. */
+const outcomeRemovalMs = 1500 + 5 * lookMs
+/** Rule 7: a leader ends an outcome that it has known for so long. */
+const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
+
+function isWithdrawal(announcement: Uint8Array): boolean {
+  const reader = new ByteReader()
+  reader.reset(announcement)
+  return readWorking(reader).partitions.length === 0
+}
 
 /** Locks all keys of the home. If the listing and the records disagree, it spoils a record: only a committed run must be right. */
 function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
@@ -94,6 +111,10 @@ export class TransactionWorld implements ListCluster {
   readonly #cut = new Set<MemberNumber>()
   #delayMaxMs: number
   #isHealed = false
+  /** Withdrawals of announcements (rule 16) that were sent, but are lost or still under way. */
+  #undeliveredWithdrawals = 0
+  /** By partition: when its leader last changed in the topology. */
+  readonly #appointedAtMs: number[] = new Array(partitionCount).fill(0)
   readonly #isOrdered: boolean
   /** Of a message that is under way for seconds. */
   #lateChance: number
@@ -181,9 +202,12 @@ export class TransactionWorld implements ListCluster {
       send: (to, type, body) => {
         const bytes = new Uint8Array(body)
         const receiver = this.#memberOf(to)
-        this.#post(number, receiver.number, () =>
-          deliver(bytes, (lent) => receiver.partitions.receive(member.id, type, lent, this.clock(receiver), number)),
-        )
+        const withdraws = type === strongType.working && isWithdrawal(bytes)
+        if (withdraws) this.#undeliveredWithdrawals++
+        this.#post(number, receiver.number, () => {
+          if (withdraws) this.#undeliveredWithdrawals--
+          deliver(bytes, (lent) => receiver.partitions.receive(member.id, type, lent, this.clock(receiver), number))
+        })
         return true
       },
       propose: (change, _, ended) => this.#propose(change, () => ended({ status: 'ok', epoch: 0 }, this.clock(member))),
@@ -246,6 +270,9 @@ export class TransactionWorld implements ListCluster {
   }
 
   #change(next: Topology): void {
+    for (const [partition, rows] of next.rows.entries())
+      if (rows.at(-1)!.leader !== this.#topology.rows[partition]!.at(-1)!.leader)
+        this.#appointedAtMs[partition] = this.nowMs
     if (next !== this.#topology) this.#topology = { ...next, epoch: this.#topology.epoch + 1 }
   }
 
@@ -368,13 +395,7 @@ export class TransactionWorld implements ListCluster {
     this.#faultsEnd()
     const clients = this.#clients
     clients.stop()
-    const openRecords = () => this.members.flatMap(({ store }) => store.openRecords())
-    this.#runUntil(() => clients.isDone && openRecords().length === 0)
-    if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
-    // An outcome locks nothing, and is removed 1.5 s after its transaction has ended.
-    if (openRecords().length > 0 && openRecords().every((key) => key.charCodeAt(2) === hiddenKind.outcome))
-      this.run(2000)
-    if (openRecords().length > 0) throw new Violation(`after ${lockedMaxMs} ms there still are ${openRecords()}`)
+    this.#expectTransactionsEnd()
     let isChecked = false
     clients.check(() => {
       isChecked = true
@@ -388,9 +409,31 @@ export class TransactionWorld implements ListCluster {
     }
   }
 
-  #runUntil(isDone: () => boolean): void {
-    for (const end = this.nowMs + (this.#hasLarge ? largeMaxMs : lockedMaxMs); this.nowMs < end && !isDone(); )
-      this.run(20)
+  /** Call it when the faults end. Locks, unanswered commands and outcomes each have their own deadline. */
+  #expectTransactionsEnd(): void {
+    const clients = this.#clients
+    const healedAtMs = this.nowMs
+    const answeredByMs = healedAtMs + patienceMs + (this.#undeliveredWithdrawals > 0 ? announcementMs : 0)
+    const openRecords = (): string[] => this.members.flatMap(({ store }) => store.openRecords())
+    const expectNone = (keys: readonly string[]): void => {
+      if (keys.length > 0)
+        throw new Violation(`after ${this.nowMs - healedAtMs} ms there still are ${JSON.stringify(keys)}`)
+    }
+    this.#runUntil(() => clients.isDone && openRecords().length === 0)
+    expectNone(openRecords().filter((key) => key.charCodeAt(2) !== hiddenKind.outcome))
+
+    this.#runUntil(() => clients.isDone, answeredByMs)
+    if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
+
+    if (openRecords().length > 0) this.run(outcomeRemovalMs)
+    // A new leader counts the age of an outcome from zero. Leaders also change after the faults, to restore the balance.
+    const appointedAtMs = Math.max(0, ...openRecords().map((key) => this.#appointedAtMs[partitionOf(key)]!))
+    this.#runUntil(() => openRecords().length === 0, appointedAtMs + outcomeAgeMs + outcomeRemovalMs)
+    expectNone(openRecords())
+  }
+
+  #runUntil(isDone: () => boolean, endMs: number = this.nowMs + (this.#hasLarge ? largeMaxMs : lockedMaxMs)): void {
+    while (this.nowMs < endMs && !isDone()) this.run(20)
   }
 
   #expectNoFailure(): void {

@@ -35,6 +35,13 @@ test.each([
   expect(() => new TransactionWorld(seed, { StrongPartitions }, hasPages).play(1000)).not.toThrow()
 })
 
+test.each([
+  [1042, 'an outcome is removed although its home gets a new leader 5 seconds after a full disk'],
+  [1384, 'a command is answered although the withdrawal of an announcement is lost'],
+])('seed %i: %s', (seed) => {
+  expect(() => runTransactionHistory(seed, { StrongPartitions })).not.toThrow()
+})
+
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 /** The first byte is the partition. */
 const a = '\u0000a'
