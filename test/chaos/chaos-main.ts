@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -23,6 +23,9 @@ if (options.leftOut.length > 0) console.error(`Left out: ${options.leftOut.join(
 const directory = mkdtempSync(join(tmpdir(), 'caskade-chaos-'))
 if (!options.json) console.log(`seed ${options.seed}, directory ${directory}`)
 
+const logPath = join(directory, 'output.log')
+appendFileSync(logPath, `${options.repeat}\n`)
+
 const runMain = fileURLToPath(new URL('chaos-run-main.js', import.meta.url))
 const [command, ...words] = [
   ...(isIsolated ? isolation.command : []),
@@ -32,9 +35,14 @@ const [command, ...words] = [
 ]
 // In a process group of its own, with the nodes.
 const run = spawn(command, [...words, JSON.stringify([options, directory, isIsolated])], {
-  stdio: 'inherit',
+  stdio: ['inherit', 'pipe', 'pipe'],
   detached: true,
 })
+for (const name of ['stdout', 'stderr'] as const) {
+  run[name].on('data', (chunk: Buffer) => printAndLog(process[name], chunk))
+  // If a reader such as `head` closes its pipe, the log still gets the rest.
+  process[name].on('error', () => {})
+}
 let isInterrupted = false
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
@@ -42,10 +50,19 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     isInterrupted = true
   })
 
-const [code] = await once(run, 'exit')
+const [code, signal] = await once(run, 'close')
 if (code === 0 || isInterrupted) rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
-else console.error(`The logs and data of the nodes are kept: ${directory}`)
-process.exit(isInterrupted ? 130 : (code ?? 1))
+else
+  printAndLog(
+    process.stderr,
+    `The run ended with ${signal ?? code}. Its output.log, and the logs and data of the nodes, are kept: ${directory}\n`,
+  )
+process.exitCode = isInterrupted ? 130 : (code ?? 1)
+
+function printAndLog(stream: NodeJS.WriteStream, text: Buffer | string): void {
+  stream.write(text)
+  appendFileSync(logPath, text)
+}
 
 function optionsOrExit() {
   try {

@@ -14,7 +14,7 @@ interface Measured {
 /** docs/cluster/testing.md#chaos describes the fields. */
 export type ChaosReport = ReturnType<typeof chaosReport>
 
-const messagesMax = 10
+export const messagesMax = 10
 const latencyGoal = 'p99 at most twice as before'
 const isMissed = (goal: string | false): goal is string => goal !== false
 

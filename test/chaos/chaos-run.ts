@@ -2,10 +2,10 @@ import { cpSync } from 'node:fs'
 import { SeededRandom } from '@caskade/engine/testing'
 import { type Verdict, Verification } from '@caskade/server/verify'
 import type { ChaosOptions } from './chaos-options.js'
-import { type ChaosReport, chaosReport } from './chaos-report.js'
+import { type ChaosReport, chaosReport, messagesMax } from './chaos-report.js'
 import { IndexedRecords } from './indexed-records.js'
 import { GeneratedRecords } from './load-generator.js'
-import type { Findings } from './loaded-cluster.js'
+import { addViolation, type Findings, printViolation } from './loaded-cluster.js'
 import { disksFor, Machines } from './machines.js'
 import { repairIntervalSeconds } from './node-process.js'
 import { NodeProcesses } from './node-processes.js'
@@ -58,14 +58,15 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     print('reading and checking')
     await Promise.all([clients.stop(), endLoad?.(), indexed?.stop()])
     verdict = await clients.check()
+    for (const { violations } of verdict.checks) violations.slice(0, messagesMax).forEach(printViolation)
     for (const each of [stored, used]) await each?.check(nodes.members[0]!)
     await indexed?.check()
     if (indexed) print(`the indexes are sound after ${indexed.writes} writes and ${indexed.builds} builds`)
     const damage = await nodes.scrub()
-    if (damage !== undefined) findings.messages.push(`in the end, check --cluster says: ${damage}`)
+    if (damage !== undefined) addViolation(findings, `in the end, check --cluster says: ${damage}`)
     for (const node of nodes.all) node.throwIfCrashed()
   } catch (error) {
-    findings.messages.push(String((error as Error).stack ?? error))
+    addViolation(findings, String((error as Error).stack ?? error))
   }
   await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), indexed?.stop().catch(() => {})])
   // A node that is paused cannot answer.

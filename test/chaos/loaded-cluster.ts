@@ -32,6 +32,14 @@ const writableMsMax = { writableAfterKillMs: 10_000, writableAfterCutMs: 20_000 
 /** A transaction whose node was killed may lock its keys for so long. */
 const lockedMsMax = 5000
 
+export const printViolation = (message: string): void => console.error(`violation: ${message}`)
+
+/** Prints the message at once, because the run may end or be killed before its report. */
+export function addViolation(findings: Findings, message: string): void {
+  printViolation(message)
+  findings.messages.push(message)
+}
+
 export const othersThan = ({ nodes }: LoadedCluster, ...some: NodeProcess[]): NodeProcess[] =>
   nodes.members.filter((node) => !some.includes(node))
 
@@ -55,7 +63,7 @@ export async function measureWritable(
   cluster.findings.writableWithCoresMs[figure].push(ms - (waitedMsOfAll(pids) - waitedBeforeMs))
   cluster.print(`  all partitions writable after ${ms} ms`)
   if (ms > writableMsMax[figure])
-    cluster.findings.messages.push(`without ${failed}, a partition took no writes for ${ms} ms`)
+    addViolation(cluster.findings, `without ${failed}, a partition took no writes for ${ms} ms`)
 }
 
 /** Kills a node that has transactions under way, and lets the clients end. The others must remove its locks. */
@@ -68,7 +76,9 @@ export async function endWithKill(cluster: LoadedCluster, node: NodeProcess): Pr
   await nodes.killDuring(node.number, async () => {
     void clients.stop()
     await measureWritable(cluster, node, 'writableAfterKillMs')
-    if (!(await succeedsWithin(lockedMsMax, () => clients.transactions.canReadAll())))
-      findings.messages.push(`after a kill, keys were locked for more than ${lockedMsMax} ms`)
+    const startMs = performance.now()
+    if (await succeedsWithin(lockedMsMax, () => clients.transactions.canReadAll()))
+      cluster.print(`  all keys readable after another ${Math.round(performance.now() - startMs)} ms`)
+    else addViolation(findings, `after a kill, keys were locked for more than ${lockedMsMax} ms`)
   })
 }
