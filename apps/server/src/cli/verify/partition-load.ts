@@ -22,6 +22,9 @@ interface PartitionCommand extends SentCommand {
   readonly partition: number
 }
 
+/** Gets each acknowledged write that was sent after the listener was added, with the node that was asked. */
+type WriteListener = (written: PartitionCommand, node: number | undefined) => void
+
 const newTally = () => ({ requests: 0, failedOnce: 0, failedTwice: 0, latenciesUs: createHistogram() })
 
 /** So many pipelines together write once in each partition. */
@@ -46,6 +49,7 @@ export class PartitionLoad implements Load {
   readonly #increments: readonly PartitionCommand[]
   readonly #timer: NodeJS.Timeout
   readonly #underWay = new Set<Promise<void>>()
+  readonly #listeners = new Set<WriteListener>()
   #next = 0
 
   /** Each partition gets a write in each `passMs`. */
@@ -56,10 +60,7 @@ export class PartitionLoad implements Load {
     this.#increments = this.keys.map((key, partition) => ({ key, partition, command: { kind: 'increment', by: 1 } }))
     this.longestWithoutWriteMs = this.keys.map(() => 0)
     this.#writtenAtMs = this.keys.map(() => performance.now())
-    this.#timer = setInterval(() => {
-      const sent = this.#sendNext().then(() => void this.#underWay.delete(sent))
-      this.#underWay.add(sent)
-    }, passMs / pipelinesPerPass)
+    this.#timer = setInterval(() => this.#track(this.#sendNext()), passMs / pipelinesPerPass)
   }
 
   /** By phase. */
@@ -71,15 +72,26 @@ export class PartitionLoad implements Load {
     return Object.fromEntries(phases)
   }
 
-  /** Writes in all partitions through these nodes. Returns after how many milliseconds each had a result, or it gave up. */
+  /**
+   * Writes in all partitions through these nodes. Returns after how many milliseconds each had a result, or it gave up.
+   * The regular writes count too: a busy node runs a long pipeline a few commands at a time, although all partitions work.
+   */
   async untilWritable(nodes: readonly TargetNode[]): Promise<number> {
     const beganAt = performance.now()
-    let left = this.#increments
-    const write = async () => {
-      left = (await this.#send(left, nodes)).failed
-      return left.length === 0
+    const left = new Set(this.#increments)
+    const write = async (): Promise<boolean> => {
+      if (left.size > 0) await this.#send([...left], nodes)
+      return left.size === 0
     }
-    await succeedsWithin(recoveryMsMax, write, 10)
+    await new Promise<unknown>((resolve, reject) => {
+      const listener: WriteListener = (written, node) => {
+        if (nodes.some(({ number }) => number === node)) left.delete(written)
+        if (left.size === 0) resolve(true)
+      }
+      this.#listeners.add(listener)
+      const probe = succeedsWithin(recoveryMsMax, write, 10).finally(() => this.#listeners.delete(listener))
+      this.#track(probe.then(resolve, reject))
+    })
     return Math.round(performance.now() - beganAt)
   }
 
@@ -91,9 +103,16 @@ export class PartitionLoad implements Load {
   }
 
   async check(): Promise<Check> {
+    // `untilWritable` may have been called after `stop`.
+    await Promise.all(this.#underWay)
     const promise =
       'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is made'
     return { promise, ...(await this.observed.check(this.#context.target.nodes())) }
+  }
+
+  #track(request: Promise<void>): void {
+    const tracked = request.then(() => void this.#underWay.delete(tracked))
+    this.#underWay.add(tracked)
   }
 
   async #sendNext(): Promise<void> {
@@ -120,10 +139,14 @@ export class PartitionLoad implements Load {
   }
 
   async #send(commands: readonly PartitionCommand[], nodes: readonly TargetNode[]) {
+    const listeners = [...this.#listeners]
     const sent = await this.observed.send(commands, nodes)
     const failed = new Set(sent.failed)
-    for (const each of commands)
-      if (each.command.kind !== 'get' && !failed.has(each)) this.#endWait(each.partition, sent.answeredAt)
+    for (const each of commands) {
+      if (each.command.kind === 'get' || failed.has(each)) continue
+      this.#endWait(each.partition, sent.answeredAt)
+      for (const listener of listeners) listener(each, sent.node)
+    }
     return sent
   }
 
