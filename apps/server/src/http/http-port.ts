@@ -5,6 +5,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { HttpCounters } from '../admin/metrics/http-counters.js'
 import { type HttpLimits, httpLimits } from '../config/http-limits.js'
+import { listenBacklog } from '../config/listen-backlog.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
@@ -92,7 +93,7 @@ export class HttpPort {
   }
 
   async listen(port: number, host: string, tls?: NodeCertificate): Promise<AddressInfo> {
-    const server = this.#createServer(tls).listen(port, host)
+    const server = this.#createServer(tls).listen({ port, host, backlog: listenBacklog })
     this.#servers.push(server)
     await once(server, 'listening')
     // Accepting a connection can fail later (EMFILE). Open connections are not affected.

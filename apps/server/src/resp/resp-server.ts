@@ -9,6 +9,7 @@ import { type Cancel, every } from '@caskade/engine/internal'
 import type { CommandFigures } from '../admin/port-figures.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
+import { listenBacklog } from '../config/listen-backlog.js'
 import { Waiters } from '../redis/blocking/waiters.js'
 import { answerAboutClients, type ClientsQuestion } from '../redis/client-line.js'
 import { collectionRules } from '../redis/collections/collection-rules.js'
@@ -297,7 +298,7 @@ export class RespServer {
     const server =
       tls?.serve((options) => createTlsServer(options, connected)) ??
       createServer({ noDelay: true, allowHalfOpen: true }, connected)
-    await once(server.listen({ port, host, backlog: 511 }), 'listening')
+    await once(server.listen({ port, host, backlog: listenBacklog }), 'listening')
     server.on('error', (error) => this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message }))
     this.#servers.push(server)
     return (server.address() as AddressInfo).port
