@@ -163,6 +163,22 @@ describe('each rule finds a violation', () => {
     expect(found(rules.backendsAndFeaturesStayApart, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
   })
 
+  test.each([
+    'if (protocolOf(node.topology!) >= 6) begin()',
+    'if ((topology?.protocol ?? 0) < 7) return',
+    'if (8 <= this.#protocol) begin()',
+    'const hasCards = hello.highest !== 5',
+    'const featureProtocol = 10',
+    'const secret = { upToProtocol: 6 }',
+  ])('a literal protocol number: %s', (text) => {
+    const planted = { path: 'apps/server/src/routing/router.ts', text }
+    const allowed = [
+      { path: 'packages/cluster/src/port/protocol.ts', text },
+      { path: 'apps/server/src/redis/session.ts', text: 'out.protocol === 3 && protocol >= gates.lanes.protocol' },
+    ]
+    expect(found(rules.protocolGatesHaveNames, planted, ...allowed)).toEqual([planted.path])
+  })
+
   test('words in comments and strings do not count', () => {
     const text = `// no async Date.now()\nconst why = 'console.log and setTimeout'\n/* Math.random */`
     expect(found(rules.clusterIsPure, { path: 'packages/cluster/src/ring.ts', text })).toEqual([])

@@ -263,6 +263,24 @@ export const timeComesFromRuntime: Rule = (tree) =>
       return used === undefined ? [] : [{ path, rule: `use the Runtime in place of ${used}` }]
     })
 
+/** An expression that ends in a protocol, such as `protocolOf(topology)`, `(topology.protocol ?? 0)` or a hello's `highest`. */
+const protocolValue = String.raw`(?:\w*[pP]rotocol(?:Of)?|\bhighest|\blowest)\b(?:\((?:[^()]|\([^()]*\))*\))?!?(?: \?\? \w+\))?`
+/** Cluster protocols start at 5. The numbers 2 and 3 are versions of RESP. */
+const protocolNumber = String.raw`\b(?:[4-9]|[1-9]\d)\b`
+const literalProtocol = new RegExp(
+  String.raw`${protocolValue}\s*(?:[<>]=?|[!=]==|(?:: number )?=|:)\s*${protocolNumber}|${protocolNumber}\s*(?:[<>]=?|[!=]==)\s*[\w.#?!]*${protocolValue}`,
+)
+
+/** Only the table of gates has protocol numbers. Other source neither compares with one nor defines one. */
+export const protocolGatesHaveNames: Rule = (tree) =>
+  tree
+    .filter((file) => /^(packages|apps)\//.test(file.path) && isSource(file) && !isTest(file.path))
+    .filter(({ path }) => path !== 'packages/cluster/src/port/protocol.ts')
+    .flatMap(({ path, text }) => {
+      const used = literalProtocol.exec(codeOnly(text))?.[0]
+      return used === undefined ? [] : [{ path, rule: `use a gate of port/protocol.ts in place of ${used}` }]
+    })
+
 // Only as the last word: `longest-common-subsequence` is a good name, `string-common` is not.
 const vague = /(^|-)(utils?|helpers?|common|managers?)(\.[a-z0-9]+)*$/
 const upperCaseNames = new Set(['README.md', 'CHANGELOG.md', 'LICENSE.md'])
@@ -293,5 +311,6 @@ export const rules = {
   clusterIsPure,
   backendsAndFeaturesStayApart,
   timeComesFromRuntime,
+  protocolGatesHaveNames,
   namesArePlain,
 }

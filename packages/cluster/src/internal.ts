@@ -1,8 +1,16 @@
 // What the server needs of the cluster. This entry promises nothing: any release may change it.
 
+import { gates } from './port/protocol.js'
+
 export { firstIndex } from './port/first-index.js'
-export { evictionProtocol, handBackProtocol, largeCommandProtocol, redisCommandsProtocol } from './port/protocol.js'
+export { gates } from './port/protocol.js'
 export type { LargeJob, LargeNews, LargeRun, LargeRunner, Supply, Wants } from './strong/commands/large-run.js'
 export { runLarge, storedKeys } from './strong/commands/large-store.js'
 export { defaultWriteSizes } from './strong/commands/large-writes.js'
 export { handOver, sharedVersionOf } from './strong/journal/command-view.js'
+
+// Names that version 0.2.0 exported. New code uses `gates`.
+export const evictionProtocol: number = gates.eviction.protocol
+export const handBackProtocol: number = gates.handBack.protocol
+export const largeCommandProtocol: number = gates.largeCommands.protocol
+export const redisCommandsProtocol: number = gates.redisCommands.protocol

@@ -1,4 +1,5 @@
 import type { PeerSecret } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
 import { isMarkedWord, readSecretFile } from './secret-file.js'
@@ -83,5 +84,8 @@ export function peerSecretOf({ password = '', formerPassword, clusterSecret }: S
     return [...overTls.map((secret) => ({ secret, isTls: true })), ...plain.map((secret) => ({ secret, isTls: false }))]
   }
   const former = credentials(formerPassword === undefined ? [] : [formerPassword], formerSecrets)
-  return [...credentials([password], secrets), ...former.map((each) => ({ ...each, upToProtocol: 6 }))]
+  return [
+    ...credentials([password], secrets),
+    ...former.map((each) => ({ ...each, upToProtocol: gates.secretComments.protocol - 1 })),
+  ]
 }

@@ -1,4 +1,5 @@
 import { protocolOf } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { becomingMember } from './partition-error.js'
 import type { Router } from './router.js'
@@ -11,10 +12,10 @@ export function admitCollections({ store, partitions }: Pick<Router, 'store' | '
   if (partitions?.areShared === true) {
     const { topology } = partitions.node
     if (topology === undefined) throw becomingMember()
-    if (protocolOf(topology) < 6)
+    if (protocolOf(topology) < gates.collections.protocol)
       throw new RequestError(
         'CASKADE_UPGRADE_NEEDED',
-        'hashes, lists, sets, sorted sets and streams need protocol 6: run all nodes with this release, then run ' +
+        `hashes, lists, sets, sorted sets and streams need protocol ${gates.collections.protocol}: run all nodes with this release, then run ` +
           '"caskade upgrade finish"',
       )
   }

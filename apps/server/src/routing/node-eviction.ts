@@ -1,5 +1,5 @@
 import { protocolOf } from '@caskade/cluster'
-import { evictionProtocol } from '@caskade/cluster/internal'
+import { gates } from '@caskade/cluster/internal'
 import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
 import {
   type AddedTask,
@@ -119,7 +119,7 @@ export class NodeEviction implements EvictingNode {
   async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
     const ground = this.#ground
     const topology = this.#partitions?.node.topology
-    const needsUpgrade = topology !== undefined && protocolOf(topology) < evictionProtocol
+    const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
     if (!needsUpgrade) await ground.catchUp()
     const stored = ground.catalog?.eviction ?? noEviction
     // Programs set the defaults to be sure, and that is no reason for a first catalog.
@@ -127,7 +127,7 @@ export class NodeEviction implements EvictingNode {
       if (needsUpgrade)
         throw new RequestError(
           'CASKADE_UPGRADE_NEEDED',
-          `eviction needs protocol ${evictionProtocol}: run all nodes with this release, then run "caskade upgrade finish"`,
+          `eviction needs protocol ${gates.eviction.protocol}: run all nodes with this release, then run "caskade upgrade finish"`,
         )
       await ground.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
     }

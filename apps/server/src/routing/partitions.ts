@@ -20,6 +20,7 @@ import {
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
 import type { LargeRunner } from '@caskade/cluster/internal'
+import { gates } from '@caskade/cluster/internal'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
 import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
@@ -218,7 +219,7 @@ export class Partitions {
   /** Whether all nodes know commands in a lane. */
   get hasLanes(): boolean {
     const { topology } = this.node
-    return topology !== undefined && protocolOf(topology) >= 6
+    return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
   get now(): Now {

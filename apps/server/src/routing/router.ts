@@ -1,5 +1,5 @@
 import { type Level, protocolOf } from '@caskade/cluster'
-import { redisCommandsProtocol } from '@caskade/cluster/internal'
+import { gates } from '@caskade/cluster/internal'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
@@ -104,7 +104,7 @@ export class Router {
   /** Whether a leader may be of the release before, which knows neither HyperLogLogs nor the empty key. */
   get mayHaveOldLeaders(): boolean {
     const topology = this.partitions?.areShared === true ? this.partitions.node.topology : undefined
-    return topology !== undefined && protocolOf(topology) < redisCommandsProtocol
+    return topology !== undefined && protocolOf(topology) < gates.redisCommands.protocol
   }
 
   /** Why the request must not run. Every request is checked here, also each command of a script. */

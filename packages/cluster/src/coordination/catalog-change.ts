@@ -1,5 +1,5 @@
 import type { Catalog } from '@caskade/engine'
-import { protocolOf } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -12,10 +12,10 @@ export interface SetCatalog {
 }
 
 export function setCatalog(topology: Topology, { revision, value }: SetCatalog): Topology {
-  if (protocolOf(topology) < 6)
+  if (protocolOf(topology) < gates.catalog.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
-      'history and indexes need protocol 6: run all nodes with this release, then run "caskade upgrade finish". ' +
+      `history and indexes need protocol ${gates.catalog.protocol}: run all nodes with this release, then run "caskade upgrade finish". ` +
         '"caskade upgrade status" names the nodes that are not ready',
     )
   if (revision !== (topology.catalog?.revision ?? 0))

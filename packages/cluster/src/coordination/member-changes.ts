@@ -2,7 +2,7 @@ import { claimPartitions } from '../placement/claim-policy.js'
 import { targetWithHeld } from '../placement/replacement-policy.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
-import { protocolOf } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { ownsAny } from '../port/row.js'
 import {
   type ClientAddresses,
@@ -109,7 +109,7 @@ const samePorts = (a: ClientPorts | undefined, b: ClientPorts | undefined) =>
 
 /** What the topology can hold of them: protocol 5 has no TLS addresses. */
 export function storableAddresses(topology: Topology, { tls, ...plain }: ClientAddresses): ClientAddresses {
-  return tls === undefined || protocolOf(topology) < 6 ? plain : { ...plain, tls }
+  return tls === undefined || protocolOf(topology) < gates.tlsAddresses.protocol ? plain : { ...plain, tls }
 }
 
 /** A node tells its addresses for the first time, or has restarted with others. */

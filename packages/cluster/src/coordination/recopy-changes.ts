@@ -2,7 +2,7 @@ import { hostOf } from '../placement/quota-policy.js'
 import { targetWithout } from '../placement/replacement-policy.js'
 import { buildRing, membersFrom, pointOf } from '../placement/ring.js'
 import type { MemberNumber } from '../port/identity.js'
-import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, isPlaced, type Member, type Outages, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { giveShares, memberOf, withTarget } from './member-changes.js'
@@ -98,7 +98,7 @@ export function setMaintenance(topology: Topology, { members, untilMs }: Mainten
 }
 
 function needProtocol(topology: Topology): void {
-  if (protocolOf(topology) < recopyProtocol)
+  if (protocolOf(topology) < gates.recopy.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
       'until "caskade upgrade finish" this cluster makes no new copies by itself',

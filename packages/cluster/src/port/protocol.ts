@@ -13,56 +13,76 @@ export const highestProtocol = 7
 /** The protocol of a topology that names none. */
 export const unnamedProtocol = 5
 
-/** The first protocol with catalogs, collections and a chosen number of partitions. */
-export const catalogProtocol = 6
-/** From this one on, cursors name their timeline. Nodes of earlier ones would misread them. */
-export const timelineProtocol = 7
-/** From this one on, a frame may have more than 32 MiB. */
-export const longFrameProtocol = 7
-/** From this one on, a leader that hands a script back also refuses the commands that were sent after it. */
-export const handBackProtocol = 7
-/** From this one on, undeclared keys are fetched together, and nodes run large commands. */
-export const largeCommandProtocol = 7
-/** From this one on, all leaders know HyperLogLogs and the empty key. */
-export const redisCommandsProtocol = 7
-/** From this one on, members can be out or in maintenance. */
-export const recopyProtocol = 7
-/** From this one on, leaders know the walks and steps of eviction. */
-export const evictionProtocol = 7
-
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? unnamedProtocol
 
-/** A mend or a feature that needs new bytes. It begins when the cluster has `protocol`. */
-export interface ProtocolMend {
+interface ProtocolGate {
+  /** The first protocol with the feature. It never changes once it is released. */
   readonly protocol: number
-  /** For operators, in `caskade upgrade status`. */
-  readonly text: string
+  /** What `caskade upgrade status` lists for operators. A gate without a text is not listed. */
+  readonly text?: string
 }
 
-const mends: readonly ProtocolMend[] = [
-  {
+/**
+ * Every feature that waits for a protocol, oldest first. A new gate gets the protocol of the unreleased version.
+ * Check one with `protocolOf(topology) >= gates.NAME.protocol`: test/tidy.test.ts rejects literal numbers elsewhere.
+ */
+export const gates = {
+  /** Takes effect with `blocks`, whose journal format it needs. */
+  damagedVotes: {
     protocol: 6,
     text: 'A node with damaged records helps to choose the next leader, so its partitions go on while another node is away.',
   },
-  { protocol: 6, text: 'Writes are replicated in blocks, which takes much less processor time.' },
-  { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
-  { protocol: 6, text: 'History can be switched on, for change streams.' },
-  { protocol: 6, text: 'Clients with TLS learn the TLS ports of all nodes, and go straight to the leaders.' },
-  { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
-  {
+  blocks: { protocol: 6, text: 'Writes are replicated in blocks, which takes much less processor time.' },
+  collections: { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
+  /** The catalog in the topology, and a configurable number of partitions. */
+  catalog: { protocol: 6, text: 'History can be switched on, for change streams.' },
+  tlsAddresses: {
+    protocol: 6,
+    text: 'Clients with TLS learn the TLS ports of all nodes, and go straight to the leaders.',
+  },
+  /** Nodes exchange cards in the handshake, to found or find a cluster. */
+  cards: { protocol: 6 },
+  /** Forwarded commands can name a lane, which keeps them in order. */
+  lanes: { protocol: 6 },
+  /** EVALSHA is forwarded without the source of the script. */
+  scriptsBySha: { protocol: 6 },
+  /** Scripts can fetch undeclared keys from other partitions. */
+  undeclaredKeys: { protocol: 6 },
+  /** Member stores have manifest version 3, which programs without this protocol refuse. */
+  manifestV3: { protocol: 7 },
+  /** A comment in a secret file no longer authenticates a peer. */
+  secretComments: { protocol: 7 },
+  longFrames: { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
+  /** A leader that hands a script back also refuses the commands that were sent after it. */
+  handBack: {
     protocol: 7,
     text: 'In a pipeline, commands do not wait for the reply to a script of their partition that makes its own keys.',
   },
-  {
+  /** Cursors name their timeline. Older nodes would misread them. */
+  timelines: {
     protocol: 7,
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
-  { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
-  { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
-  { protocol: 7, text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.' },
-  { protocol: 7, text: 'Eviction can be switched on, with maxmemory.' },
-  { protocol: 7, text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.' },
-]
+  /** Takes effect with `timelines`. */
+  clocksAhead: { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
+  redisCommands: { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
+  largeCommands: {
+    protocol: 7,
+    text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.',
+  },
+  eviction: { protocol: 7, text: 'Eviction can be switched on, with maxmemory.' },
+  /** Members can be out or in maintenance. */
+  recopy: {
+    protocol: 7,
+    text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.',
+  },
+} as const
 
-/** What this program does not do in a cluster with `protocol`. */
-export const waitingMends = (protocol: number): ProtocolMend[] => mends.filter((mend) => mend.protocol > protocol)
+/** A fix or feature that operators get when the cluster reaches `protocol`. */
+export type ProtocolMend = Required<ProtocolGate>
+
+/** The fixes and features that are still off in a cluster with `protocol`. */
+export const waitingMends = (protocol: number): ProtocolMend[] =>
+  Object.values<ProtocolGate>(gates).filter(
+    (gate): gate is ProtocolMend => gate.protocol > protocol && gate.text !== undefined,
+  )

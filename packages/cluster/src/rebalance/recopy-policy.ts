@@ -2,7 +2,7 @@ import type { MarkOut, TakeBack } from '../coordination/recopy-changes.js'
 import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type NoPlace, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
-import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { isOwnerIn, keepsMajority, majorityOf, ownsAny } from '../port/row.js'
 import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { gainsOf, holdingsOf, withoutRoom } from './disk-room.js'
@@ -142,7 +142,7 @@ function planInOrder(
 }
 
 function generalBrake(topology: Topology, { dead }: RecopyView, out: readonly RecopyStatus[]): Brake | undefined {
-  if (protocolOf(topology) < recopyProtocol) return 'upgrade'
+  if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = holdingsOf(topology)
   // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.

@@ -3,7 +3,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import { protocolOf, recopyProtocol } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { keepsMajority } from '../port/row.js'
 import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import type { Propose } from './rebalance.js'
@@ -83,7 +83,7 @@ export class Recopy implements ColdReceiver {
     const living = topology.members.filter(({ number, state }) => state !== 'removed' && !dead.includes(number))
     for (const [member, { atMs }] of this.#reports)
       if (member === self || nowMs - atMs > reportMs || dead.includes(member)) this.#reports.delete(member)
-    if (protocolOf(topology) >= recopyProtocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
+    if (protocolOf(topology) >= gates.recopy.protocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
     const wallMs = Math.floor(now.wallMs)
     const view = { self, dead, reports: this.#reports, wallMs, diskShareMax: config.recopyDiskShareMax }
     const { statuses, change } = planRecopy(topology, view)

@@ -1,7 +1,7 @@
 import { CaskadeError, type Catalog, newCatalog } from '@caskade/engine'
 import { type CatalogEdit, until } from '@caskade/engine/internal'
 import type { MemberNumber } from '../port/identity.js'
-import { catalogProtocol, protocolOf } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import type { NodeRequests } from './node-requests.js'
 
 const question = Buffer.from('{"about":"catalog-revision"}')
@@ -74,7 +74,7 @@ export class ClusterCatalog {
     const members = topology?.members.filter(({ state }) => state !== 'removed' && state !== 'out') ?? []
     const heard = members.filter(({ number }) => number === node.member || answers[asked.indexOf(number)] !== undefined)
     // Before that protocol there is no catalog, and nodes do not know the question.
-    const needsMajority = protocolOf(topology ?? {}) >= catalogProtocol
+    const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * heard.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')
   }

@@ -29,7 +29,7 @@ import {
   until,
   withSwitch,
 } from '@caskade/engine/internal'
-import { catalogProtocol } from '../port/protocol.js'
+import { gates } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { historyPageOf, historyRange } from '../strong/commands/history-pages.js'
 import type { ListedPage } from '../strong/commands/listing.js'
@@ -124,7 +124,7 @@ export class ClusterHistory implements StoreHistory {
 
   async set(settings: Partial<HistorySettings> | false, isForBackup = false): Promise<void> {
     checkHistorySettings(settings)
-    if (settings === false && (this.#node.topology?.protocol ?? 0) < catalogProtocol) return
+    if (settings === false && (this.#node.topology?.protocol ?? 0) < gates.catalog.protocol) return
     // Always a change: another node may have made one a moment ago, so the copy of this one decides nothing.
     await this.changeCatalog((catalog) => withSwitch(catalog, settings, isForBackup))
     await this.#finishSwitch()

@@ -1,11 +1,11 @@
 import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal'
-import { highestProtocol, protocolOf, timelineProtocol, unnamedProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3
 
 /** The lowest version of the manifest that all programs without this protocol refuse. */
-const formatFor = (protocol: number): FormatVersion => (protocol < timelineProtocol ? 2 : 3)
+const formatFor = (protocol: number): FormatVersion => (protocol < gates.manifestV3.protocol ? 2 : 3)
 
 /** A store or a record log. */
 interface Raisable {

@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto'
 import type { NodeCard } from '../node/node-card.js'
 import type { NodeId } from '../port/identity.js'
-import { highestProtocol, lowestProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, lowestProtocol } from '../port/protocol.js'
 
 /*
  * docs/cluster/peer-formats.md#handshake-format
@@ -95,7 +95,7 @@ export function proofOf(
 }
 
 /** A node with protocol 5 takes a visit for a question. */
-export const hasCards = ({ highest }: Hello): boolean => highest >= 6
+export const hasCards = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
 
 export const cardLengthBytes = 4
 export const cardBytesMax = 1 << 20

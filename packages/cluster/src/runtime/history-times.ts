@@ -8,7 +8,7 @@ import {
   withAhead,
   withTimeline,
 } from '@caskade/engine/internal'
-import { protocolOf, timelineProtocol } from '../port/protocol.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import { missingAhead, type TimeReport, timelineStep } from '../strong/commands/history-time-policy.js'
 import type { ClusterCatalog } from './cluster-catalog.js'
 import type { NodeRequests } from './node-requests.js'
@@ -40,7 +40,7 @@ export class HistoryTimes {
   }
 
   get areKept(): boolean {
-    return protocolOf(this.#node.topology ?? {}) >= timelineProtocol
+    return protocolOf(this.#node.topology ?? {}) >= gates.timelines.protocol
   }
 
   /** `undefined`: there is nothing to keep. */

@@ -11,14 +11,7 @@ import { partitionsRefusal } from '../node/node-card.js'
 import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
-import {
-  catalogProtocol,
-  evictionProtocol,
-  highestProtocol,
-  lowestProtocol,
-  protocolOf,
-  timelineProtocol,
-} from '../port/protocol.js'
+import { gates, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
 import type { ClientAddresses, Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -235,7 +228,7 @@ export class RunningNode extends NodeRequests {
       identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#stores.state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
-    const lowest = this.#options.needsHighestProtocol === true ? catalogProtocol : undefined
+    const lowest = this.#options.needsHighestProtocol === true ? gates.catalog.protocol : undefined
     await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {
       this.#isEntering = false
@@ -392,8 +385,16 @@ export class RunningNode extends NodeRequests {
     // A catalog, collections, timelines and eviction each need a protocol, so a node without it is refused then.
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
-    const needed = isPlain ? lowestProtocol : catalog?.history?.timelines ? timelineProtocol : catalogProtocol
-    const protocol = Math.max(needed, catalog?.eviction ? evictionProtocol : 0, Math.min(highestProtocol, ...spoken))
+    const needed = isPlain
+      ? lowestProtocol
+      : catalog?.history?.timelines
+        ? gates.timelines.protocol
+        : gates.catalog.protocol
+    const protocol = Math.max(
+      needed,
+      catalog?.eviction ? gates.eviction.protocol : 0,
+      Math.min(highestProtocol, ...spoken),
+    )
     const history = new ClusterHistory(this, store, groundOf(store.records).tasks, ({ message: reason }) =>
       sink.event('history-not-trimmed', { reason }),
     )

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { MemberNumber } from '../port/identity.js'
-import { longFrameProtocol } from '../port/protocol.js'
+import { gates } from '../port/protocol.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
@@ -17,7 +17,8 @@ export const messageHeaderBytes = 5
 /** The largest frame that is sent or accepted. Any record of a store fits. */
 const frameBytesMax = 512 << 20
 /** The same in a cluster with this protocol. */
-export const frameBytesMaxOf = (protocol: number): number => (protocol >= longFrameProtocol ? frameBytesMax : 32 << 20)
+export const frameBytesMaxOf = (protocol: number): number =>
+  protocol >= gates.longFrames.protocol ? frameBytesMax : 32 << 20
 /** The largest record. Two of them fit into a frame. */
 export const recordBytesMax = 15 << 20
 

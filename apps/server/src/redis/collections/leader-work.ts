@@ -1,5 +1,5 @@
 import { type CommandStore, protocolOf } from '@caskade/cluster'
-import { handOver, largeCommandProtocol } from '@caskade/cluster/internal'
+import { gates, handOver } from '@caskade/cluster/internal'
 import { LimitError } from '@caskade/engine'
 import { storeBelow } from '../../keyspace/key-view.js'
 import type { Router } from '../../routing/router.js'
@@ -53,7 +53,8 @@ export class LeaderWork {
 
   get mayHandOver(): boolean {
     return (
-      protocolOf(this.#router.partitions?.node.topology ?? {}) >= largeCommandProtocol && this.needsLeader?.() !== true
+      protocolOf(this.#router.partitions?.node.topology ?? {}) >= gates.largeCommands.protocol &&
+      this.needsLeader?.() !== true
     )
   }
 

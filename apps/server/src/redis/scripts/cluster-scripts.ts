@@ -1,4 +1,5 @@
 import { protocolOf } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand, hasUserFlag } from '../../keyspace/passed-command-format.js'
 import { type Command, scriptKeyCount } from '../command.js'
@@ -116,7 +117,7 @@ export function encodeForLeader(
     command.script.bySha &&
     sentInExec?.has(shaOf(args)) !== false &&
     topology !== undefined &&
-    protocolOf(topology) >= 6
+    protocolOf(topology) >= gates.scriptsBySha.protocol
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const passed = takesSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, passed)

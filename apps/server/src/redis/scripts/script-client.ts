@@ -1,4 +1,5 @@
 import { type PartitionStore, protocolOf } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { counting, databaseOf, inDatabase, storeBelow } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
@@ -140,8 +141,8 @@ export class ScriptClient {
     }
     const { count, node } = this.node.partitions!
     if (count === 1) return undefined
-    // Nodes of the release before cannot fetch a key for a script.
-    const fetchesKeys = protocolOf(node.topology!) >= 6
+    // Nodes with protocol 5 cannot fetch a key for a script.
+    const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
     if (fetchesKeys && (storeBelow(this.#context.store) as PartitionStore).isSpanning === true) return undefined
     const missing = this.#missingKey(command, args)
     if (missing === undefined && command.usesOtherKeys?.(args) !== true) return undefined

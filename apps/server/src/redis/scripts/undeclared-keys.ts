@@ -1,5 +1,5 @@
 import { type Asker, type CommandStore, handBack, protocolOf } from '@caskade/cluster'
-import { handBackProtocol } from '@caskade/cluster/internal'
+import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { storeBelow } from '../../keyspace/key-view.js'
 import { readRedisCommand } from '../../keyspace/passed-command-format.js'
@@ -118,7 +118,7 @@ export function orAsTransaction(
   if (keepsPlace) {
     replies.onlyPartition = partition
     // Leaders of the release before would run the later commands.
-    replies.isClosed = protocolOf(member.topology ?? {}) < handBackProtocol
+    replies.isClosed = protocolOf(member.topology ?? {}) < gates.handBack.protocol
   }
   const request = new CommandRequest().of(session, command, args)
   return {

@@ -6,7 +6,7 @@ import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import type { Now } from '../../port/now.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
-import { largeCommandProtocol, protocolOf } from '../../port/protocol.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import { isOwnerIn, type Row } from '../../port/row.js'
 import { presentMembers, type Topology } from '../../port/topology.js'
 import { type ClusterOverview, clusterOverview } from '../../rebalance/cluster-overview.js'
@@ -308,10 +308,10 @@ export class StrongPartitions implements ColdReceiver {
     const before = this.#topology
     this.#topology = topology
     this.#adoptedAtMs = now.monotonicMs
-    if (protocolOf(topology) >= 6) this.#node.beginBlocks()
+    if (protocolOf(topology) >= gates.blocks.protocol) this.#node.beginBlocks()
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
-    this.#router.hasLargeCommands = protocolOf(topology) >= largeCommandProtocol
+    this.#router.hasLargeCommands = protocolOf(topology) >= gates.largeCommands.protocol
     this.#transactions.steps.hasOneTime = topology.catalog?.value.history !== undefined
     const buckets = Buffer.from(
       JSON.stringify(
