@@ -71,7 +71,7 @@ test.each([
   cpSync(join(fixtures, name), copy, { recursive: true })
   const path = join(copy, readdirSync(copy).find((file) => pattern.test(file))!)
   const bytes = readFileSync(path)
-  const known = pattern.test('MANIFEST') ? 3 : 1
+  const known = pattern.test('MANIFEST') ? 4 : 1
   bytes.writeUInt32LE(known + 1, 8)
   const end = checksumAt < 0 ? bytes.length + checksumAt : checksumAt
   bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)

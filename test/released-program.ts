@@ -9,8 +9,15 @@ import { openStore } from '@caskade/engine'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
 
-/** The commits whose data every later program must open. Clusters came with the second, and catalogs with the third. */
-export type Release = 'e52a946' | '8381557' | '62fa0fa2'
+/** The releases whose data every later program must open, oldest first, with their highest protocol. The first has no cluster. */
+export const releases = [
+  { version: '0.0.1', commit: 'e52a946', protocol: undefined },
+  { version: '0.0.2', commit: '8381557', protocol: 5 },
+  { version: '0.1.0', commit: '62fa0fa2', protocol: 6 },
+  { version: '0.2.0', commit: 'e2f16eff', protocol: 7 },
+] as const
+
+export type Release = (typeof releases)[number]['commit']
 
 /** Why this checkout cannot build the release. `undefined`: it can. */
 export function whyNotBuildable(release: Release): string | undefined {

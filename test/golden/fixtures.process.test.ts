@@ -58,7 +58,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(3).fill({ highest: 7 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(3).fill({ highest: 8 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, patience)
     await findsEverything(others.at(-1) ?? first!)
@@ -72,6 +72,6 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
     expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
     await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 7, done: true })
+    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 8, done: true })
   })
 })

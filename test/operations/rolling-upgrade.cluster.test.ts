@@ -7,9 +7,10 @@ import { cells } from '@caskade/engine/testing'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { builtRelease, whyNotBuildable } from '../released-program.js'
+import { builtRelease, releases, whyNotBuildable } from '../released-program.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { makeCertificates } from '../tls/certificates.js'
+import { expectProtocol7Refusals, repliesTo } from './leader-replies.js'
 import { config, patience } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { followRunbook, type RunbookCluster, type } from './runbook-steps.js'
@@ -17,10 +18,7 @@ import { UsedFeatures } from './used-features.js'
 import { Writer } from './writer.js'
 
 const present = join(dirname(caskadePath), '../..')
-const releases = [
-  { release: '8381557', protocol: 5 },
-  { release: '62fa0fa2', protocol: 6 },
-] as const
+const withClusters = releases.filter((release) => release.protocol !== undefined)
 let oldProtocol: number
 /** Absent: the old release has none of them. */
 let features: UsedFeatures | undefined
@@ -42,11 +40,23 @@ const cluster: RunbookCluster = {
   },
 }
 
+/** The runbook shows the upgrade from the latest release, without the lists of features that wait for `finish`. */
+function forOldProtocol(runbook: string): string {
+  const shown = new RegExp(`(?<=protocol |… {2})${withClusters.at(-1)!.protocol}`, 'g')
+  const adapted = runbook.replace(shown, `${oldProtocol}`)
+  const list = waitingMends(oldProtocol)
+    .map(({ text }) => `- ${text}\n`)
+    .join('')
+  if (list === '') return adapted
+  return adapted
+    .replace(/^3 +… +\d+\n/m, (row) => `${row}\nWaiting for "caskade upgrade finish":\n${list}`)
+    .replace(/^The cluster now uses .*\n/m, (line) => `${line}From now on:\n${list}`)
+}
+
 const follow = (section: string, machine = 2) =>
   followRunbook(cluster, 'rolling-upgrade', {
     section,
-    adapt: (text) =>
-      text.replaceAll('10.0.0.2', `10.0.0.${machine}`).replace(/(?<=protocol |… {2})6/g, `${oldProtocol}`),
+    adapt: (text) => forOldProtocol(text.replaceAll('10.0.0.2', `10.0.0.${machine}`)),
   })
 
 const request = (number: number, path: string, method = 'GET', body?: object) =>
@@ -113,28 +123,19 @@ async function toldTlsPorts(): Promise<Set<number>> {
   return new Set(Array.from(reply.matchAll(/:(\d+)@/g), ([, port]) => Number(port)))
 }
 
-/** The different replies of node 2 to the last command, for keys of all leaders. */
-async function repliesTo(...commands: string[]): Promise<string[]> {
-  const client = await RespClient.connect(at(2).ports.resp)
-  const replies: string[] = []
-  for (let i = 0; i < 30; i++)
-    for (const command of commands) replies[i] = await client.call(...command.replaceAll('KEY', `key:${i}`).split(' '))
-  client.close()
-  return [...new Set(replies)].sort()
-}
-
 const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
 // The tests of a release share one cluster, and run in this order.
-for (const { release, protocol } of cells(releases, -1)) {
+// CI upgrades from the latest release only; old-leaders.cluster.test.ts has the rules that need protocol 6.
+for (const { commit: release, protocol } of cells(withClusters, -1)) {
   const obstacle = whyNotBuildable(release)
   const title = `from release ${release} to this program${obstacle ? ` (${obstacle})` : ''}`
   describe.skipIf(obstacle !== undefined)(title, () => {
     beforeAll(async () => {
       old = await builtRelease(release)
       oldProtocol = protocol
-      features = protocol > 5 ? new UsedFeatures() : undefined
+      features = protocol > 5 ? new UsedFeatures(protocol) : undefined
       directory = new TemporaryDirectory()
       const ports = await freePorts(14)
       certificates = makeCertificates(join(directory.path, 'tls'))
@@ -172,21 +173,24 @@ for (const { release, protocol } of cells(releases, -1)) {
         await follow('See how far it is')
         const status = await type(cluster, 'caskade upgrade status --url http://10.0.0.2:7380')
         for (const { text } of waitingMends(protocol)) expect(status).toContain(text)
+        const recopy = '- If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.'
+        expect(status.includes(recopy)).toBe(protocol < 7)
         expect(await type(cluster, 'caskade upgrade finish')).toContain('still runs an old release: restart it')
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.2:7380')).toMatch(
           /nothing was changed\. Nodes 1 \(.*\), 3 \(.*\) still run an old release/,
         )
       }))
 
-    test('what old leaders do not know gets a clear error', async () => {
-      expect(await repliesTo('PFADD KEY a')).toEqual([expect.stringContaining("'PFADD': update all nodes"), ':1\r\n'])
-      expect(await repliesTo('MULTI', 'PFADD KEY a', 'EXEC')).toEqual([
-        expect.stringMatching(/^-EXECABORT.*upgrade finish/),
-      ])
-      expect(await repliesTo('MGET  KEY')).toEqual([expect.stringContaining('invalid key')])
+    test('what old leaders do not know gets a clear error, and what they know works', async () => {
+      if (protocol < 7) await expectProtocol7Refusals(at(2))
+      else {
+        expect(await repliesTo(at(2), 'PFADD KEY a')).toEqual([':1\r\n'])
+        expect(await repliesTo(at(2), 'MULTI', 'PFADD KEY b', 'PFCOUNT KEY', 'EXEC')).toEqual(['*2\r\n:1\r\n:2\r\n'])
+        expect(await repliesTo(at(2), 'MGET  absent:KEY')).toEqual(['*2\r\n$-1\r\n$-1\r\n'])
+      }
       if (features === undefined) return
       const waiting = 'XREADGROUP GROUP g c BLOCK 20 STREAMS s:KEY >'
-      expect(await repliesTo('XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
+      expect(await repliesTo(at(2), 'XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
     })
 
     test('all nodes are upgraded', async () => {
@@ -224,10 +228,10 @@ for (const { release, protocol } of cells(releases, -1)) {
         await follow('Restart each node', 3)
         expect(await toldTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
         await follow('Finish')
-        await expect.poll(() => repliesTo('MULTI', 'PFMERGE KEY', 'EXEC'), patience).toEqual(['*1\r\n+OK\r\n'])
+        await expect.poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), patience).toEqual(['*1\r\n+OK\r\n'])
         await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
-          'The cluster uses protocol 7. There is nothing to do.',
+          'The cluster uses protocol 8. There is nothing to do.',
         )
       }))
 
@@ -239,7 +243,7 @@ for (const { release, protocol } of cells(releases, -1)) {
       const stores = [data, join(data, 'cluster/node')]
       for (const args of [['server', '--data-dir', data, ...flags], ...stores.map((store) => ['repair', store])]) {
         const { status, stdout, stderr } = runOld(...args)
-        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 3')])
+        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 4')])
       }
       expect(filesOf(data)).toEqual(before)
       await at(3).start()

@@ -8,7 +8,7 @@ import type { Topology } from './topology.js'
 
 /** The protocols that this program speaks. They include those of the release before. */
 export const lowestProtocol = 5
-export const highestProtocol = 7
+export const highestProtocol = 8
 
 /** The protocol of a topology that names none. */
 export const unnamedProtocol = 5
@@ -76,6 +76,8 @@ export const gates = {
     protocol: 7,
     text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.',
   },
+  /** Member stores have manifest version 4, which programs without this protocol refuse. */
+  manifestV4: { protocol: 8 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -1,5 +1,6 @@
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
+import { highestProtocol, lowestProtocol } from '../port/protocol.js'
 import { FormatGate } from './format-gate.js'
 
 const runtime = new SimulatedRuntime()
@@ -36,6 +37,15 @@ test('protocol 7 raises the stores again, after the raise for protocol 6', async
   for (const protocol of [6, 7, 7]) gate.follow({ protocol })
   await gate.close()
   expect(versions).toEqual([2, 2, 2, 3, 3, 3])
+})
+
+test('each protocol has its own format version, so the previous release refuses the stores', async () => {
+  const { gate, versions } = gateOf()
+  for (let protocol = lowestProtocol + 1; protocol <= highestProtocol; protocol++) {
+    const before = versions.at(-1) ?? 1
+    await gate.raise(protocol)
+    expect(versions.at(-1), `protocol ${protocol}`).toBe(before + 1)
+  }
 })
 
 test('a failure is reported, and tried again without a new topology', async () => {

@@ -2,10 +2,13 @@ import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal
 import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
-type FormatVersion = 2 | 3
+type FormatVersion = 2 | 3 | 4
 
 /** The lowest version of the manifest that all programs without this protocol refuse. */
-const formatFor = (protocol: number): FormatVersion => (protocol < gates.manifestV3.protocol ? 2 : 3)
+function formatFor(protocol: number): FormatVersion {
+  if (protocol >= gates.manifestV4.protocol) return 4
+  return protocol >= gates.manifestV3.protocol ? 3 : 2
+}
 
 /** A store or a record log. */
 interface Raisable {

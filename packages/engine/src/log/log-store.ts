@@ -487,7 +487,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     )
   }
 
-  async raiseFormat(version?: 2 | 3): Promise<void> {
+  async raiseFormat(version?: 2 | 3 | 4): Promise<void> {
     this.admitMaintenance('raiseFormat')
     this.live.raiseFormat(version)
   }

@@ -45,16 +45,19 @@ describe.each(backends)('$name', (backend) => {
     expect([...(await backend.open(cut, options)).scan()]).toHaveLength(2)
   })
 
-  test('version 3 survives a power cut and never falls, and an unknown version is refused', async () => {
-    const disk = new PowerCutStorage({ mapped: true })
-    const store = await backend.open(disk, options)
-    await expect(store.raiseFormat(4 as 3)).rejects.toThrow('up to 3, not 4')
-    await store.raiseFormat(3)
-    await store.raiseFormat()
-    const cut = disk.crashClone(0, 1)
-    await (await backend.open(cut, options)).close()
-    expect(formatOf(cut)).toBe(3)
-  })
+  test.each([3, 4] as const)(
+    'version %i survives a power cut and never falls, and an unknown version is refused',
+    async (version) => {
+      const disk = new PowerCutStorage({ mapped: true })
+      const store = await backend.open(disk, options)
+      await expect(store.raiseFormat(5 as 4)).rejects.toThrow('up to 4, not 5')
+      await store.raiseFormat(version)
+      await store.raiseFormat()
+      const cut = disk.crashClone(0, 1)
+      await (await backend.open(cut, options)).close()
+      expect(formatOf(cut)).toBe(version)
+    },
+  )
 
   test('a full disk at any step of the raise loses no later write', async () => {
     for (let step = 1, isDone = false; !isDone; step++) {

@@ -92,7 +92,7 @@ export class Upgrade {
     await Promise.all(ready.map((node) => this.#poll(node, {}, spreadMs, ({ uses }) => uses === highestProtocol)))
     const summary = [
       `The cluster now uses protocol ${highestProtocol}. No node can go back to an older release.`,
-      'From now on:',
+      ...(before.waiting.length > 0 ? ['From now on:'] : []),
       ...before.waiting.map((text) => `- ${text}`),
     ]
     return { ...before, summary, protocol: highestProtocol, done: true, waiting: [] }
