@@ -2,8 +2,8 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
-import { readCollectionsAndIndexes, readUser } from './fixture-features.js'
-import { type Fixture, hasFeatures } from './fixture-nodes.js'
+import { readCollectionsAndIndexes, readEviction, readUser } from './fixture-features.js'
+import { type Fixture, hasFeatures, hasProtocol7Features } from './fixture-nodes.js'
 
 export interface Ports {
   readonly resp: number
@@ -111,5 +111,6 @@ export async function readContent(fixture: Fixture, ports: Ports): Promise<strin
   redis.close()
   if (hasFeatures(fixture))
     answers.push(...(await readCollectionsAndIndexes(fixture, ports.resp)), await readUser(ports.resp))
+  if (hasProtocol7Features(fixture)) answers.push(await readEviction(ports.resp))
   return answers.map((answer) => JSON.stringify(answer))
 }

@@ -1,10 +1,11 @@
 // What fixtures have since release 62fa0fa2: collections and a user, and with an LSM store also history and indexes.
+// Since e2f16eff: HyperLogLogs, eviction settings and active times of consumers.
 import assert from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RespClient } from '@caskade/loadgen/testing'
 import type { StreamedChange } from '../change-stream.js'
 import type { StoredRecord } from '../stored-records.js'
-import { type Fixture, hasHistory } from './fixture-nodes.js'
+import { type Fixture, hasHistory, hasProtocol7Features } from './fixture-nodes.js'
 
 /** `past.json` of an archive with history. */
 export interface FixturePast {
@@ -44,7 +45,14 @@ export async function switchOnHistoryAndIndexes(port: number): Promise<void> {
   while ((await repliesTo(port, ['CASKADE.INDEX LIST']))[0]!.includes('"isReady":false')) await sleep(50)
 }
 
-export function writeFeatures(port: number): Promise<void> {
+const protocol7Writes: readonly string[] = [
+  'PFADD hll:sparse a b c',
+  `PFADD hll:dense ${Array.from({ length: 5000 }, (_, i) => i).join(' ')}`,
+  'XGROUP CREATECONSUMER stream:small group never-active',
+  'CONFIG SET maxmemory 1gb maxmemory-policy volatile-lru',
+]
+
+export function writeFeatures(fixture: Fixture, port: number): Promise<void> {
   const person = (i: number) => JSON.stringify({ address: { town: `town-${i % 3}` }, age: i, tags: [i % 2, 'all'] })
   const collections = Object.entries(sizes).flatMap(([name, size]) => {
     const members = Array.from({ length: size }, (_, i) => `member-${i}-of-a-collection`)
@@ -65,6 +73,7 @@ export function writeFeatures(port: number): Promise<void> {
     ...collections,
     ...Array.from({ length: 20 }, (_, i) => `SET person:${i % 15} ${person(i)}`),
     'DEL person:7',
+    ...(hasProtocol7Features(fixture) ? protocol7Writes : []),
     'ACL SETUSER shop on >secret ~person:* +@read',
     `SET ${lastKey} 1`,
   ])
@@ -82,10 +91,16 @@ export async function readCollectionsAndIndexes(fixture: Fixture, port: number):
     `XPENDING stream:${name} group`,
   ])
   if (hasHistory(fixture)) questions.push('CASKADE.QUERY by-town EQ "town-1" GT 4', 'CASKADE.QUERY by-tag EQ 1')
+  if (hasProtocol7Features(fixture))
+    questions.push('PFCOUNT hll:sparse', 'PFCOUNT hll:dense', 'STRLEN hll:dense', 'XINFO STREAM stream:small FULL')
   return (await repliesTo(port, questions)).map((reply, i) => {
     assert.doesNotMatch(reply, /^-/)
     return [questions[i], reply]
   })
+}
+
+export async function readEviction(port: number): Promise<unknown> {
+  return ['eviction', ...(await repliesTo(port, ['CONFIG GET maxmemory', 'CONFIG GET maxmemory-policy']))]
 }
 
 export async function readUser(port: number): Promise<unknown> {

@@ -5,8 +5,12 @@ import { configsOf, fixtures } from './fixture-nodes.js'
 
 const [server, name, directory] = process.argv.slice(2) as [string, string, string]
 const { startNode }: typeof import('@caskade/server') = await import(pathToFileURL(join(server, 'dist/index.js')).href)
-const configs = await configsOf(fixtures.find((each) => each.name === name)!, directory)
-const nodes = await Promise.all(configs.map((config) => startNode(config)))
+const fixture = fixtures.find((each) => each.name === name)!
+const configs = await configsOf(fixture, directory)
+const recopy = fixture.hasOutages && { recopyAfterSeconds: 1 }
+const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy })))
+// The parent's only message asks for an outage of the last node.
+process.once('message', () => nodes.pop()!.close())
 process.once('SIGTERM', () => Promise.all(nodes.map((node) => node.close())).then(() => process.exit()))
 process.once('disconnect', () => process.exit())
 process.send!({ resp: nodes[0]!.resp.port, http: nodes[0]!.http.port })

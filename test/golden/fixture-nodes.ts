@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@caskade/loadgen/testing'
 import type { NodeConfig } from '@caskade/server'
-import type { Release } from '../released-program.js'
+import { type Release, releases } from '../released-program.js'
 
 /**
  * An archive in test/fixtures/released. It has a data directory for each node, and `answers.ndjson`. With history it also has
@@ -16,6 +16,8 @@ export interface Fixture {
   readonly store: 'lsm' | 'bitcask'
   readonly nodes: number
   readonly isEncrypted?: boolean
+  /** The last node is marked out, and the first is in maintenance. */
+  readonly hasOutages?: boolean
   readonly end: 'stopped' | 'killed'
 }
 
@@ -29,16 +31,28 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '62fa0fa2', store: 'lsm', nodes: 1, isEncrypted: true },
   { release: '62fa0fa2', store: 'bitcask', nodes: 1 },
   { release: '62fa0fa2', store: 'lsm', nodes: 3 },
+  { release: 'e2f16eff', store: 'lsm', nodes: 1 },
+  { release: 'e2f16eff', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: 'e2f16eff', store: 'bitcask', nodes: 1 },
+  { release: 'e2f16eff', store: 'lsm', nodes: 3 },
+  { release: 'e2f16eff', store: 'lsm', nodes: 4, hasOutages: true },
 ]
 
-export const hasFeatures = ({ release }: Fixture): boolean => release === '62fa0fa2'
-export const hasHistory = (fixture: Fixture): boolean => hasFeatures(fixture) && fixture.store === 'lsm'
+/** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */
+export const releasedProtocolOf = ({ release }: Fixture): number =>
+  releases.find(({ commit }) => commit === release)!.protocol ?? 0
+
+export const hasFeatures = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 6
+/** HyperLogLogs, eviction settings and active times of consumers; with history, also timelines. */
+export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 7
+export const hasHistory = (fixture: Fixture): boolean =>
+  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages
 
 export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
     ...kind,
     end,
-    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}-${end}`,
+    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}${kind.hasOutages ? '-outages' : ''}-${end}`,
   })),
 )
 
@@ -60,6 +74,8 @@ export async function configsOf(fixture: Fixture, directory: string): Promise<Pa
     dataDir: join(directory, `node-${i + 1}`),
     store,
     ...(isEncrypted && { encryption: { keys: [new Uint8Array(32).fill(7)] } }),
+    // CONFIG SET overrides these flags. They are stored too, so a restart with the same flags must not undo that.
+    ...(hasProtocol7Features(fixture) && { maxmemory: 2 ** 31, maxmemoryPolicy: 'allkeys-lru' as const }),
     respPort: 0,
     httpPort: 0,
     // Small, so that there are tables or data files beside the log.

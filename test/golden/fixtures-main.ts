@@ -1,5 +1,6 @@
 // Writes the archives of test/fixtures/released that are missing: `npm run build && node test/dist/golden/fixtures-main.js`.
 // It builds each release from the git history, and lets it write. An archive never changes: later programs must open it.
+import assert from 'node:assert'
 import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -44,13 +45,14 @@ for (const fixture of fixtures) {
 async function write(fixture: Fixture, directory: string): Promise<void> {
   const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.')
   const [ports] = (await once(child, 'message')) as [Ports]
-  while (fixture.nodes > 1 && !(await isComplete(ports))) await sleep(100)
+  while (fixture.nodes > 1 && !(await isComplete(fixture, ports))) await sleep(100)
   if (hasHistory(fixture))
     writeFileSync(join(directory, 'past.json'), JSON.stringify(await writeWithPast(fixture, directory, ports)))
   else {
     await writeContent(fixture, ports)
-    if (hasFeatures(fixture)) await writeFeatures(ports.resp)
+    if (hasFeatures(fixture)) await writeFeatures(fixture, ports.resp)
   }
+  if (fixture.hasOutages) await causeOutages(child, ports)
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
   // The end comes while transactions are under way.
   let moved = 0
@@ -69,7 +71,7 @@ async function writeWithPast(fixture: Fixture, directory: string, ports: Ports):
   const runner = await start('fixture-backup-main.js', fixture, directory, `${ports.resp}`, keys.writeKey)
   const backedUp = () => Promise.all([once(runner, 'message'), runner.send('reach')])
   await backedUp()
-  await writeFeatures(ports.resp)
+  await writeFeatures(fixture, ports.resp)
   await backedUp()
   runner.disconnect()
   await once(runner, 'exit')
@@ -80,8 +82,28 @@ async function writeWithPast(fixture: Fixture, directory: string, ports: Ports):
   return { firstCursor, lastCursor: await newestCursor(ports.http), changes, records, keys }
 }
 
-async function isComplete({ http }: Ports): Promise<boolean> {
-  const response = await fetch(`http://127.0.0.1:${http}/api/v1/cluster`)
-  const { spareNodes, nodes } = (await response.json()) as { spareNodes: number; nodes: { leads: number }[] }
-  return spareNodes === 1 && nodes.every(({ leads }) => leads >= 5)
+/** Stops the last node, waits until its partitions have new copies, and puts the first node into maintenance. */
+async function causeOutages(child: ChildProcess, ports: Ports): Promise<void> {
+  child.send('stop the last node')
+  while (!(await clusterOf(ports)).nodes.some(({ recopy }) => recopy?.phase === 'copied')) await sleep(100)
+  const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/cluster/maintenance`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ nodes: [1], forMs: 7 * 86_400_000 }),
+  })
+  assert(response.ok, await response.text())
+}
+
+interface ClusterReport {
+  readonly spareNodes: number
+  readonly nodes: readonly { leads: number; recopy?: { phase: string } }[]
+}
+
+async function clusterOf({ http }: Ports): Promise<ClusterReport> {
+  return (await (await fetch(`http://127.0.0.1:${http}/api/v1/cluster`)).json()) as ClusterReport
+}
+
+async function isComplete(fixture: Fixture, ports: Ports): Promise<boolean> {
+  const { spareNodes, nodes } = await clusterOf(ports)
+  return spareNodes === 1 && nodes.every(({ leads }) => leads >= Math.floor(16 / fixture.nodes))
 }

@@ -8,7 +8,7 @@ import { caskadePath } from '@caskade/server/processes'
 import { expect, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
 import { balance, type Ports, readBalance, readContent } from './fixture-content.js'
-import { configsOf, type Fixture, fixtures, hasFeatures, unpack } from './fixture-nodes.js'
+import { configsOf, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
 
 const patience = { timeout: 60_000, interval: 100 }
 
@@ -51,14 +51,14 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect((await readContent(fixture, ports)).map(parse)).toMatchObject(answers.map(parse))
     expect(await readBalance(ports)).toBe(balance)
   }
-  const protocol = hasFeatures(fixture) ? 6 : 5
+  const protocol = releasedProtocolOf(fixture)
   const isCluster = fixture.nodes > 1
 
   await withNodes(fixture, directory.path, async ([first, ...others]) => {
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(3).fill({ highest: 8 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 8 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, patience)
     await findsEverything(others.at(-1) ?? first!)
@@ -75,3 +75,22 @@ test.each(cases)('$title opens with everything that the release has answered, an
     if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 8, done: true })
   })
 })
+
+test.each(fixtures.filter(({ hasOutages }) => hasOutages))(
+  '$name keeps its outage and its maintenance',
+  async (fixture) => {
+    using directory = new TemporaryDirectory()
+    unpack(fixture, directory.path)
+    const living = (await configsOf(fixture, directory.path)).slice(0, -1)
+    const nodes = await Promise.all(living.map((config) => startNode(config)))
+    try {
+      const { members } = nodes[0]!.partitions!.node.topology!
+      const out = members.filter(({ state }) => state === 'out')
+      expect(out).toMatchObject([{ host: 'machine-4', outages: { times: 1, partitions: 12, maintenanceUntilMs: 0 } }])
+      const days = [out[0]!.outages!.lastAtMs, members[0]!.outages!.maintenanceUntilMs]
+      expect(days.map((ms) => new Date(ms).toISOString().slice(0, 10))).toEqual(['2024-01-01', '2024-01-08'])
+    } finally {
+      await Promise.all(nodes.map((node) => node.close()))
+    }
+  },
+)
