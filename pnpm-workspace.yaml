@@ -13,7 +13,6 @@ catalog:
   "@aws-sdk/credential-provider-node": ~3.973.2
   "@smithy/core": ^3.43.2
   "@biomejs/biome": 2.6.8
-  "@changesets/cli": ^2.29.0
   "@fastify/rate-limit": ^11.3.0
   "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
@@ -111,7 +110,6 @@ overrides:
 publicHoistPattern:
   - "@arethetypeswrong/cli"
   - "@biomejs/biome"
-  - "@changesets/cli"
   - knip
   - publint
   - rolldown

@@ -1,5 +1,5 @@
 // Holds the pages against each other, and against the code. e2e/page-run.ts runs their examples.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '@caskade/server'
@@ -11,7 +11,7 @@ import { isTest, readSourceTree } from './tidy/source-tree.js'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const tree = readSourceTree(root)
-const topPages = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => ({
+const topPages = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => ({
   path,
   text: read(path),
 }))
@@ -62,13 +62,10 @@ const diaryWordsOf = (text: string): string[] =>
     text.replace(/```.*?```|`[^`]*`|\]\([^)]*\)/gs, ''),
   )
 
-test('the manual and the changesets keep no diary', () => {
+test('the manual and the changelog keep no diary', () => {
   expect(diaryWordsOf('**Missed** (goal: 5) on a busy machine')).toEqual(['Missed', 'busy machine', 'goal'])
   expect(diaryWordsOf('A node gets what it has missed: see `missed` and [this](mapping-budget.ts)')).toEqual([])
-  const paths = [
-    ...pages.map(({ path }) => path),
-    ...readdirSync(join(root, '.changeset')).map((name) => `.changeset/${name}`),
-  ]
+  const paths = pages.map(({ path }) => path)
   const manual = paths.filter((path) => path !== 'CONTRIBUTING.md')
   expect(manual.flatMap((path) => diaryWordsOf(read(path)).map((word) => `${path}: ${word}`))).toEqual([])
 })

@@ -1,33 +1,54 @@
 name: Release
 
-# While there are changesets, it keeps a pull request with the next versions. Merging that publishes them.
+# Publishes the commit of a version tag. npm trusts this workflow by its file name: see "Releasing" in CONTRIBUTING.md.
 on:
   push:
-    branches: [main]
+    tags: ["v*"]
 
 concurrency: release
 
-permissions:
-  contents: write
-  pull-requests: write
+permissions: {}
 
 jobs:
-  release:
+  tests:
     runs-on: ubuntu-latest
+    permissions:
+      actions: read
+      checks: read
+      contents: read
+    steps:
+      - name: Wait for the Test workflow of this commit on main
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          id=$(gh run list --workflow test.yml --commit "$GITHUB_SHA" --branch main --event push --limit 1 \
+            --json databaseId --jq '.[].databaseId')
+          if [ -z "$id" ]; then
+            echo "::error::Test has no run for $GITHUB_SHA on main. Push the commit to main, then rerun this workflow."
+            exit 1
+          fi
+          gh run watch "$id" --exit-status --interval 120
+
+  publish:
+    needs: tests
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      # npm exchanges the job's OIDC token for a short-lived publishing token.
+      id-token: write
     steps:
       - uses: actions/checkout@v5
         with:
+          ref: ${{ github.sha }}
           fetch-depth: 0
+          persist-credentials: false
+      # pnpm 10 uploads through npm. Trusted publishing needs npm 11.5.1 or later, which the latest Node 24 includes.
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 24
+          check-latest: true
           package-manager-cache: false
-      - run: npm run build
-      # Version 1 of the action goes with version 2 of changesets.
-      - uses: changesets/action@v1
-        with:
-          version: npm run release -- --version
-          publish: npm run release -- --publish
-        env:
-          GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      - name: Check that the tag names the version in package.json
+        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
+      - run: npm run release -- --publish
