@@ -13,6 +13,7 @@ const directories = [
   { name: 'lsm-v1/none', store: 'lsm' },
   { name: 'encrypted-v1/directory', store: 'lsm' },
   { name: 'manifest-v3/directory', store: 'lsm' },
+  { name: 'manifest-v4/directory', store: 'lsm' },
   { name: 'bitcask-v1/directory', store: 'bitcask' },
 ] as const
 const cases = directories.flatMap((golden) => (['auto', 'off'] as const).map((mmap) => ({ ...golden, mmap })))
