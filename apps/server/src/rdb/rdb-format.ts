@@ -54,7 +54,8 @@ export const valkeyVersionMin = 80
 export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
 
 /** Redis's counters of a stream have 63 bits, and ours 53, with room to count on. XNACK FATAL sets one to its highest value. */
-export const counterText = (count: number): string => `${Math.min(count, 2 ** 52)}`
+export const counterMax: number = 2 ** 52
+export const counterText = (count: number): string => `${Math.min(count, counterMax)}`
 
 /** What is said of a key, whether it comes in a file or by a command. */
 export const remark = {

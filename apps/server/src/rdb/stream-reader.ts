@@ -1,6 +1,6 @@
 import { decodeStreamId, type StreamId, sequenceMax, streamIdText } from '@caskade/engine'
 import { listpack } from './packed-lists.js'
-import { counterText, RdbError, remark, streamEntryFlag, type Word } from './rdb-format.js'
+import { counterMax, counterText, RdbError, remark, streamEntryFlag, type Word } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 import type { ValueReader } from './value-reader.js'
 
@@ -57,6 +57,7 @@ export function* streamCommands(value: ValueReader, version: number): Generator<
   const [, deletedId, added] = version === 1 ? [0n, 0n, length] : [readId(), readId(), input.length()]
   if (lastId < highest) value.noteDamage(damage)
   if (length !== count) value.warnings.push(`its stored length is ${length}, but the number of its entries is ${count}`)
+  if (added > counterMax) value.warnings.push(`its counter entries-added is lowered to ${counterMax}`)
   if (count === 0) yield ['XADD', key, 'MAXLEN', '0', '0-1', '', '']
   yield [
     'XSETID',

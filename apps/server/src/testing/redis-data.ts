@@ -5,7 +5,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { onTestFinished } from 'vitest'
 import { type Answer, RedisConnection } from '../cli/files/redis-connection.js'
 import { factsIn, scoreIn } from '../cli/move-in/value-pages.js'
-import type { Word } from '../rdb/rdb-format.js'
+import { counterMax, type Word } from '../rdb/rdb-format.js'
 import { RandomCollectionCommands } from './random-collection-commands.js'
 import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
 
@@ -91,6 +91,8 @@ export class RandomWrites {
     const words = this.#collections.next()
     // Only Redis 7.0 lets the id go back behind a deleted entry.
     if (words[0] === 'XSETID') words[2] = `${this.#collections.newest}`
+    // An import lowers a larger counter, with a warning: rdb-files.process.test.ts has that case.
+    if (words[3] === 'ENTRIESADDED' && Number(words[4]) > counterMax) words[4] = `${counterMax / 2}`
     return words
   }
 

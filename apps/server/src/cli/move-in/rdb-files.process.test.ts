@@ -96,6 +96,21 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isThere }) => {
     },
   )
 
+  test.skipIf(!isThere)('a stream whose counter has overflowed keeps its entries, with a warning', async () => {
+    const { link, save } = await startSource({}, program)
+    await link.run('XADD s 1-0 a b', 'XSETID s 1-0 ENTRIESADDED 9223372036854775807', 'XADD s 2-0 c d')
+    const { caskade, respPort } = await nodeWithCommands()
+    expect(await caskade('import', await save())).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/"s": its counter entries-added is lowered to 4503599627370496/),
+    })
+    const entries = [
+      ['1-0', ['a', 'b']],
+      ['2-0', ['c', 'd']],
+    ]
+    expect((await contentOf(respPort))['0 s']).toHaveProperty('value', [entries, '2-0', 2 ** 52, '0-0', []])
+  })
+
   test.skipIf(!isThere)('what it dumps is restored by a node, and the other way round', async () => {
     const { redis, link } = await startSource({ 'sanitize-dump-payload': 'yes' }, program)
     await link.answers(new RandomWrites(5).next(2000).filter(([name]) => name !== 'SELECT'))
