@@ -68,7 +68,7 @@ const edgeValues: Word[] = [
   Buffer.of(0, 255, 13, 10),
 ]
 
-/** Valkey 9.1 cuts the index of LSET to 32 bits, and so changes an element where Redis and Caskade answer with an error. */
+/** Valkey 9.1 cuts the index of LSET to 32 bits, and so changes an element where Redis 7.0 and Caskade answer with an error. */
 const hasLongIndex = ([name, , index]: Word[]): boolean => name === 'LSET' && Math.abs(Number(`${index}`)) >= 2 ** 31
 
 /** Writes of all types in three databases. Some fail. */

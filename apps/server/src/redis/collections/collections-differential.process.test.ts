@@ -39,6 +39,15 @@ function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): st
   return batch
 }
 
+/**
+ * Redis 7.2 truncates the index of LSET to 32 bits, and so overwrites an element where 7.0 and Caskade answer with an error.
+ * It gets a shorter index that is also out of range. The command may be among the arguments of the script.
+ */
+const forReference = (words: string[]): string[] =>
+  words.map((word, i) =>
+    words[i - 2] === 'LSET' && /^(9223372036854775807|-9223372036854775808)$/.test(word) ? '2147483647' : word,
+  )
+
 async function expectSameReplies(port: number, seed: number, count: number): Promise<void> {
   const redis = await startReference()
   onTestFinished(() => redis.stop())
@@ -53,7 +62,8 @@ async function expectSameReplies(port: number, seed: number, count: number): Pro
     else if (random.chance(0.2)) batch.splice(0, 5, ['MULTI'], ...batch, ['EXEC'])
     else if (random.chance(0.25))
       batch.splice(0, 5, ['EVAL', script, '1', 'h1', ...batch.flatMap((words) => [`${words.length}`, ...words])])
-    for (const client of clients) client.send(Buffer.concat(batch.map(encodeCommand)))
+    for (const [i, sent] of [batch.map(forReference), batch].entries())
+      clients[i]!.send(Buffer.concat(sent.map(encodeCommand)))
     const [theirs, ours] = await Promise.all(clients.map((client) => client.replies(batch.length)))
     for (const [i, words] of batch.entries()) {
       errors += Number(theirs![i]![0] === '-')
