@@ -103,7 +103,9 @@ export function installedCommandSuite(project: string, packages: string): void {
       await redis.acl('SETUSER', 'ada', 'on', '>correct-horse', '~*', '+@all')
       expect(await redis.auth('ada', 'correct-horse')).toBe('OK')
       expect(readFileSync(join(home.path, 'tls/ca.crt'), 'utf8')).toContain('BEGIN CERTIFICATE')
-      expect(await caskade(`bench --requests 200 --clients 2 --url ${url}`)).toMatch(/p99/i)
+      expect(await caskade(`bench --requests 200 --clients 2 --url ${url}`)).toMatch(
+        /^REQUEST +PER SECOND.*SET +[\d,]+ /s,
+      )
     })
 
     test.each(['server/dist/bundle', 'backup/bundle'])('has the licence of the AWS SDK in %s', (directory) => {

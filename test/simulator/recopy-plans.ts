@@ -10,8 +10,8 @@ type Stage = readonly [node: number, stage: 'out' | 'partly copied' | 'copied']
 
 interface Outage {
   readonly nodes: number[]
-  /** `lost`: they never return. */
-  readonly how: 'crash' | 'cut' | 'lost'
+  /** `crash` may lose unsynced writes, and `stop` keeps them. `lost`: they never return. */
+  readonly how: 'crash' | 'stop' | 'cut' | 'lost'
   /** Absent: at its planned time. */
   readonly from?: Stage
   readonly until?: Stage
@@ -36,7 +36,8 @@ function strike(world: World, { nodes, how }: Outage): () => void {
   if (how === 'cut') return fullPartition.begin(world, { side: nodes }, 0)
   const hit = nodes.map((index) => world.nodes[index]!)
   for (const node of hit) {
-    node.crash()
+    if (how === 'stop') node.stop()
+    else node.crash()
     node.isRetired ||= how === 'lost'
     node.hasLostDisk ||= how === 'lost'
   }

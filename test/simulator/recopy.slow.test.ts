@@ -51,6 +51,15 @@ const returning =
     expect(shares[2]).toBeGreaterThanOrEqual(19)
   }
 
+/** Member 5 is lost for good. Member 1 ends as soon as it has marked that one out, and returns later. */
+function decidingNodeEnds(seed: number, how: 'crash' | 'stop', durability: 'process' | 'machine'): Plan {
+  const plan = planOf(seed, 25_000, [
+    outageAt(1500, 60_000, { nodes: [4], how: 'lost' }),
+    outageAt(1500, 15_000, { nodes: [0], how, from: [4, 'out'] }),
+  ])
+  return { ...plan, strong: { ...plan.strong!, config: { ...plan.strong!.config, durability } } }
+}
+
 const stories = {
   async 'five machines lose the first for good, heal, lose the second, and heal'(seed, Node) {
     const outages = [
@@ -93,11 +102,8 @@ const stories = {
   },
 
   async 'the deciding node dies with its decision'(seed, Node) {
-    const outages = [
-      outageAt(1500, 60_000, { nodes: [4], how: 'lost' }),
-      outageAt(1500, 15_000, { nodes: [0], how: 'crash', from: [4, 'out'] }),
-    ]
-    expect((await run(planOf(seed, 25_000, outages), Node)).shares[4]).toBe(0)
+    for (const plan of [decidingNodeEnds(seed, 'crash', 'machine'), decidingNodeEnds(seed, 'stop', 'process')])
+      expect((await run(plan, Node)).shares[4]).toBe(0)
   },
 
   async 'a node comes and goes'(seed, Node) {
@@ -139,6 +145,17 @@ const stories = {
 
 test.for(Object.entries(stories))('%s', async ([, story]) => {
   for (const seed of seeds) await story(seed, CoordinatedNode)
+})
+
+// Rule 13 of docs/cluster/strong.md: only the lost member may have an acknowledged write, so an operator must give it up.
+test('if the deciding node loses unsynced writes, only the partitions that it shares with the lost one wait', async () => {
+  const plan = decidingNodeEnds(3, 'crash', 'process')
+  const { violations, topology } = await simulationRun(plan, { cluster: () => clusterOf(CoordinatedNode, plan) })
+  const waiting = heldBy(topology!, 5)
+  expect(waiting).not.toEqual([])
+  expect(heldBy(topology!, 1)).toEqual(expect.arrayContaining(waiting))
+  const expected = RegExp(`^(strong partition (${waiting.join('|')}) does not answer|moves have not ended)`)
+  expect(violations.filter(({ message }) => !expected.test(message))).toEqual([])
 })
 
 const finders: Record<keyof typeof recopyBugs, keyof typeof stories> = {

@@ -111,8 +111,8 @@ test(`an exact history finds that ${keptLock}`, async () => {
 const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
 const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
-// These test the checks. transactions.slow.test.ts runs the histories without a bug.
-test.each(cells(others, 0))('random histories find that %s', async (_, bug) => {
+// These test the checks. transactions.slow.test.ts runs the histories without a bug. Some bugs need hundreds of seeds.
+test.each(cells(others, 0))('random histories find that %s', { timeout: 900_000 }, async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
     for (let seed = 1; seed <= 1000; seed++) runTransactionHistory(seed, modules)
