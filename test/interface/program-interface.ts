@@ -59,7 +59,7 @@ function declaredNames(path: string): string[] {
 
 /** Also inherited ones, but not those of JavaScript and Node. */
 function methodsOf(object: object | null | undefined): string[] {
-  if (!object || ['Object', 'Error', 'EventEmitter'].includes(object.constructor.name)) return []
+  if (!object || ['Object', 'Error', 'Iterator', 'EventEmitter'].includes(object.constructor.name)) return []
   const own = Object.getOwnPropertyNames(object).filter((name) => !/^(_|constructor$)/.test(name))
   return [...own, ...methodsOf(Object.getPrototypeOf(object))]
 }

@@ -19,12 +19,14 @@ export const publicKeyOf = (raw: Buffer): KeyObject =>
 /** What comes before the 32 bytes of an X25519 key in PKCS #8 (RFC 8410). */
 const privateKeyStart = Buffer.from('302e020100300506032b656e04220420', 'hex')
 
+const privateKeyOf = (raw: Buffer): KeyObject =>
+  createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, raw]) })
+
 /**
  * Any 32 random bytes are a key. One from `generateKeyPairSync` shares a lock with the job that has made it: Node 20 freezes
  * if it collects that job while the key is exported.
  */
-export const newPrivateKey = (): KeyObject =>
-  createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, randomBytes(32)]) })
+export const newPrivateKey = (): KeyObject => privateKeyOf(randomBytes(32))
 
 /** The texts of two new key files. `writeKey` makes backups, and cannot read them. `restoreKey` can do both. */
 export function newKeys(): { writeKey: string; restoreKey: string } {
@@ -46,8 +48,7 @@ export function parseKey(text: string): BackupKey {
     )
   const raw = Buffer.from(x, 'base64url')
   const secret = Buffer.from(secretText!, 'base64url')
-  const privateKey =
-    d === undefined ? undefined : createPrivateKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x, d } })
+  const privateKey = d === undefined ? undefined : privateKeyOf(Buffer.from(d, 'base64url'))
   if (privateKey !== undefined && !rawPublicKey(createPublicKey(privateKey)).equals(raw))
     throw new BackupError('CASKADE_WRONG_KEY', 'this restore key is damaged: its parts do not fit together')
   const fingerprint = createHash('sha256').update(raw).update(secret).digest('hex').slice(0, 16)
