@@ -107,7 +107,7 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
     {
       title: 'commands pass the locks of a transaction',
       file: 'journal/command-view.js',
-      text: 'this.blocked ??= this.#locks.find(source, start, end);',
+      text: 'this.blocked ??= this.#locks.find(source, start, end, isWrite);',
       instead: '',
       ground: 'cluster',
       round: 'compaction',

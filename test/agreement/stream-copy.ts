@@ -1,4 +1,5 @@
 import { collectionTypeOf, cursorOf, type HistoryChange, type StoreHistory, wallMsOf } from '@caskade/engine'
+import { restoreKey } from '@caskade/engine/internal'
 import { latin1, type StoredRecords, storedRecord } from '../stored-records.js'
 import { type Contents, contentsOf, Disagreement, expectSame, membersOf, shown } from './contents.js'
 import { twinsOf, undoneMark, writerNumbers } from './operations.js'
@@ -62,6 +63,8 @@ export class StreamCopy {
       'the change stream',
       allTwins.map((key) => this.#records.get(key)?.value),
     )
+    // A restore writes heads and pages in any order. Its collections are checked in the commit that ends it.
+    if (this.#records.has(restoreKey)) return
     for (const key of new Set(this.#commit.splice(0).map((each) => latin1(each.key))))
       if (collectionTypeOf(this.#records.get(key)?.tag ?? 0) !== undefined) membersOf(this.#records, key)
   }
