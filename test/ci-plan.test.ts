@@ -16,7 +16,9 @@ test('each long test file is in exactly one shard, or runs always: `npm run test
 })
 
 test('the tests of crashes, released data and upgrades are in every run', () => {
-  const required = second.filter((path) => /crash|killed|power-cut|golden|upgrade/.test(path))
+  const required = second.filter(
+    (path) => /crash|killed|power-cut|golden|upgrade/.test(path) || read(path).includes('builtRelease('),
+  )
   for (const shard of '1234') expect(selectRun(plan, shard).files).toEqual(expect.arrayContaining(required))
 })
 
