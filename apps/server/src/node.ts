@@ -10,8 +10,8 @@ import { Members } from './admin/members/members.js'
 import { clusterFields } from './admin/metrics/cluster-gauges.js'
 import { watchLoopDelay } from './admin/metrics/loop-delay.js'
 import type { Metrics } from './admin/metrics/node-metrics.js'
-import { notReadyReasons, type ReadinessFacts } from './admin/metrics/readiness.js'
 import { keepPartitionNotes, readPartitionNotes } from './admin/partition-notes-file.js'
+import { memberFacts, notReadyReasons, type ReadinessFacts, type ReadinessScope } from './admin/readiness.js'
 import { damageFacts } from './admin/scrub/damage-summary.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { taskUnits } from './admin/task-text.js'
@@ -171,13 +171,17 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const writesRefused = () =>
     store.stats().writesRefused ??
     (partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
-  const reasons = () =>
-    notReadyReasons({
-      phase,
-      writesRefused: writesRefused(),
-      loopDelayP99Ms: loopDelay.p99Ms,
-      cluster: stranger.reason ?? cluster.notReadyReason,
-    })
+  const reasons = (scope: ReadinessScope = 'cluster') =>
+    notReadyReasons(
+      {
+        phase,
+        writesRefused: writesRefused(),
+        loopDelayP99Ms: loopDelay.p99Ms,
+        stranger: stranger.reason,
+        member: partitions?.areShared === true ? memberFacts(partitions.node) : undefined,
+      },
+      scope,
+    )
   const listening: { server: RespServer | HttpPort }[] = []
 
   /** After the ports. */

@@ -74,15 +74,6 @@ export class ClusterView {
     }
   }
 
-  /** Why a load balancer should not send requests to this node. */
-  get notReadyReason(): string | undefined {
-    const { overview } = this
-    if (overview === undefined) return 'the node has not joined its cluster yet'
-    const { withoutLeader, partitions, members, self } = overview
-    if (members.some(({ number, state }) => number === self && state === 'leaving')) return 'the node is being removed'
-    return withoutLeader === 0 ? undefined : `${withoutLeader} of ${partitions} partitions have no leader`
-  }
-
   /** `localHost`: where the client has reached this machine. */
   async report(localHost = '127.0.0.1'): Promise<ClusterReport> {
     const { overview } = this

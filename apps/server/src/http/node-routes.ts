@@ -1,6 +1,7 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { TSchema } from 'typebox'
 import type { Checkup } from '../admin/checkup.js'
+import type { ReadinessScope } from '../admin/readiness.js'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
@@ -11,7 +12,7 @@ import { readiness } from './probe-answers.js'
 
 export interface NodeProbes {
   /** Empty if the node is ready. */
-  notReadyReasons(): string[]
+  notReadyReasons(scope: ReadinessScope): string[]
   /** Why the node must serve no client. */
   refusal(): string | undefined
   needsLogin(): boolean
@@ -43,11 +44,18 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       reply.type(jsonType).header('cache-control', 'no-store').send('{"status":"alive"}'),
     )
 
+    const description = 'With `node`, only faults of this node count, and partitions without a leader do not'
+    const querystring = Type.Object({
+      scope: Type.Optional(Type.Union([Type.Literal('cluster'), Type.Literal('node')], { description })),
+    })
     app.get(
       '/readyz',
-      { config, schema: { summary: 'The node can take requests; 503 with reasons if not', response: health } },
-      async ({ headers, socket }, reply) => {
-        const reasons = probes.notReadyReasons()
+      {
+        config,
+        schema: { summary: 'The node can take requests; 503 with reasons if not', querystring, response: health },
+      },
+      async ({ headers, socket, query }, reply) => {
+        const reasons = probes.notReadyReasons(query.scope ?? 'cluster')
         // A wrong password has been refused.
         const isTrusted =
           !probes.needsLogin() || headers.authorization !== undefined || isLoopback(socket.remoteAddress ?? '')

@@ -1,8 +1,7 @@
 import { Histogram, Registry } from 'prom-client'
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { histogramText } from './histogram-text.js'
 import { storeMetric } from './node-metrics.js'
-import { notReadyReasons } from './readiness.js'
 
 test.each([
   ['lsm.level0.tables', 3, 'caskade_store_lsm_level0_tables', 3],
@@ -38,21 +37,4 @@ test('a histogram has the text that prom-client gives it', async () => {
   ])
   // prom-client puts `le` before the other labels.
   expect(ours).toBe((await registry.metrics()).replace(/\{(le="[^"]*"),(.*)\}/g, '{$2,$1}'))
-})
-
-describe('readiness', () => {
-  const good = { phase: 'running', writesRefused: undefined, loopDelayP99Ms: 20, cluster: undefined } as const
-  test('has a reason for each problem', () => {
-    expect(notReadyReasons(good)).toEqual([])
-    expect(notReadyReasons({ ...good, phase: 'draining' })).toEqual(['the node is draining'])
-    const cluster = 'the node has not joined its cluster yet'
-    expect(
-      notReadyReasons({ phase: 'starting', writesRefused: 'the disk is full', loopDelayP99Ms: 900, cluster }),
-    ).toEqual([
-      'the node is starting',
-      'the store refuses writes: the disk is full',
-      cluster,
-      'the event loop is 900 ms late (limit 500 ms)',
-    ])
-  })
 })

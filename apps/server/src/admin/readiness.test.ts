@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest'
+import { type MemberFacts, notReadyReasons, type ReadinessFacts } from './readiness.js'
+
+const alone: ReadinessFacts = {
+  phase: 'running',
+  writesRefused: undefined,
+  loopDelayP99Ms: 20,
+  stranger: undefined,
+  member: undefined,
+}
+
+interface Situation extends Partial<MemberFacts> {
+  nodes?: number
+  dead?: number[]
+  /** Members whose replicas were made again elsewhere. */
+  empty?: number[]
+  withoutLeader?: number
+  leads?: number
+  state?: 'up' | 'leaving'
+}
+
+/** As node 1 sees it. */
+function member(situation: Situation): ReadinessFacts {
+  const { nodes = 3, dead = [], empty = [], withoutLeader = 0, leads = 4, state = 'up', ...rest } = situation
+  const members = Array.from({ length: nodes }, (_, i) => ({
+    number: i + 1,
+    state,
+    deadForMs: dead.includes(i + 1) ? 9000 : undefined,
+    leads,
+    holds: empty.includes(i + 1) ? 0 : 12,
+  }))
+  const overview = { self: 1, partitions: 32, withoutLeader, members }
+  const sound = { voters: [1, 2, 3], partitionsBehind: 0, partitionsCatchingUp: 0, unfitReasons: [] }
+  return { ...alone, member: { overview, ...sound, ...rest } }
+}
+
+test('readiness has a reason for each problem', () => {
+  expect(notReadyReasons(alone, 'cluster')).toEqual([])
+  expect(notReadyReasons(member({}), 'cluster')).toEqual([])
+  const facts = member({ withoutLeader: 3, partitionsBehind: 2, unfitReasons: ['a sync hangs'] })
+  expect(
+    notReadyReasons({ ...facts, phase: 'starting', writesRefused: 'the disk is full', loopDelayP99Ms: 900 }, 'cluster'),
+  ).toEqual([
+    'the node is starting',
+    'the store refuses writes: the disk is full',
+    'the node is unfit: a sync hangs',
+    '3 of 32 partitions have no leader',
+    'the node is catching up in 2 of 32 partitions',
+    'the event loop is 900 ms late (limit 500 ms)',
+  ])
+})
+
+test.each<[string, ReadinessFacts]>([
+  ['the node is draining', { ...alone, phase: 'draining' }],
+  ['a stranger', { ...alone, stranger: 'a stranger' }],
+  ['the node has not joined its cluster yet', member({ overview: undefined })],
+  ['the node is being removed', member({ state: 'leaving' })],
+  ['the node is catching up in 2 of 32 partitions', member({ partitionsBehind: 2, partitionsCatchingUp: 2 })],
+  ['the node is unfit: a sync hangs', member({ unfitReasons: ['a sync hangs'], leads: 0 })],
+  ['the store refuses writes: full', { ...member({ leads: 0 }), writesRefused: 'full' }],
+])('both scopes say: %s', (reason, facts) => {
+  expect([notReadyReasons(facts, 'cluster'), notReadyReasons(facts, 'node')]).toEqual([[reason], [reason]])
+})
+
+test.each<[string, ReadinessFacts]>([
+  ['two of seven nodes are dead', member({ nodes: 7, dead: [2, 3], withoutLeader: 7 })],
+  ['it has restarted meanwhile', member({ nodes: 7, dead: [6, 7], withoutLeader: 7, partitionsBehind: 2 })],
+  ['half of the nodes are dead', member({ nodes: 4, dead: [2, 3], withoutLeader: 20 })],
+  ['a minority has most voters', member({ nodes: 7, dead: [4, 5, 6, 7], withoutLeader: 20 })],
+  ['most dead nodes hold nothing', member({ nodes: 7, dead: [2, 3, 6, 7], empty: [6, 7], withoutLeader: 9 })],
+  ['the cluster is overloaded', { ...member({}), loopDelayP99Ms: 900 }],
+  ['no fit replica can take over', member({ unfitReasons: ['a sync hangs'] })],
+  ['all disks are full', { ...member({}), writesRefused: 'full' }],
+])('only the scope of the node passes if %s', (_, facts) => {
+  expect(notReadyReasons(facts, 'cluster')).not.toEqual([])
+  expect(notReadyReasons(facts, 'node')).toEqual([])
+})
+
+test.each<[string, Situation]>([
+  ['one of three', { dead: [2, 3], withoutLeader: 32 }],
+  ['one of three with etcd', { dead: [2, 3], voters: [], withoutLeader: 32 }],
+  ['two of seven', { nodes: 7, dead: [2, 3, 4, 5, 6], withoutLeader: 29 }],
+  ['the copy of a pair', { nodes: 2, dead: [2], voters: [2], withoutLeader: 32 }],
+])('cut off: %s', (_, situation) => {
+  expect(notReadyReasons(member(situation), 'node')).toEqual(['the node is cut off from the majority'])
+})
