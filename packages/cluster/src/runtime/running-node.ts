@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
 import { groundOf, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
+import { fitVerdict, reasonsOf } from '../health/verdict-policy.js'
 import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import { partitionsRefusal } from '../node/node-card.js'
@@ -186,6 +187,11 @@ export class RunningNode extends NodeRequests {
   /** `undefined` until this node takes part in the partitions. */
   get overview(): ClusterOverview | undefined {
     return this.core?.overview
+  }
+
+  /** Why this node is unfit. Empty if it is fit. */
+  get unfitReasons(): readonly string[] {
+    return reasonsOf(fitVerdict)
   }
 
   /** Where other nodes reach this one. */

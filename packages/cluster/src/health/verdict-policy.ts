@@ -1,0 +1,113 @@
+/* Decides whether a node that answers heartbeats is fit to lead: docs/cluster/health.md#the-verdict. */
+
+/** The order is that of the bits in `health-format.ts`. */
+export const unfitReasons = ['disk-stalled', 'starved', 'wrong-clock', 'crash-loop'] as const
+export type UnfitReason = (typeof unfitReasons)[number]
+
+/** Measurements that members compare with each other. */
+export interface Vitals {
+  /** Age of the oldest unfinished sync. */
+  readonly syncMs: number
+  /** Share of the time in which the process had work and did not run, from 0 to 1. */
+  readonly starvedShare: number
+  /** Consecutive short runs that ended without a clean stop. */
+  readonly crashes: number
+}
+
+export interface HealthSample extends Vitals {
+  /** Time since the previous sample. */
+  readonly elapsedMs: number
+  readonly uptimeMs: number
+  /** A majority of the members agrees on a time that is far from this machine's. */
+  readonly isClockWrong: boolean
+  /** Number of members, including this node. */
+  readonly members: number
+  /** Recent reports of the other members. */
+  readonly peers: readonly Vitals[]
+}
+
+/** The hysteresis of one reason. */
+interface Latch {
+  readonly isSet: boolean
+  /** Rises while the symptom is present, and falls half as fast while it is absent. */
+  readonly evidenceMs: number
+  /** Time since the symptom was last present. */
+  readonly clearMs: number
+  /** Number of recent times that the latch was set. Each one doubles the recovery time. */
+  readonly trips: number
+}
+
+export type HealthVerdict = Readonly<Record<UnfitReason, Latch>>
+
+interface Rule {
+  /** `isSet` lets a rule use a lower threshold for recovery. */
+  isPresent(sample: HealthSample, isSet: boolean): boolean
+  readonly tripMs: number
+  readonly recoveryMs: number
+}
+
+export const syncStallMs = 5000
+const starvedShareMin = 0.3
+const crashesMin = 3
+/** A sample counts for at most this time, so a single long pause is not starvation. */
+const sampleMsMax = 2500
+const recoveryMsMax = 600_000
+const tripsForgottenMs = 3_600_000
+
+/** The uptime that ends a crash loop. */
+export const crashProbationMs = (crashes: number): number => 10_000 * Math.min(6, Math.max(0, crashes - crashesMin + 1))
+
+const rules: Readonly<Record<UnfitReason, Rule>> = {
+  'disk-stalled': {
+    isPresent: ({ syncMs }, isSet) => syncMs >= syncStallMs / (isSet ? 2 : 1),
+    tripMs: 0,
+    recoveryMs: 10_000,
+  },
+  starved: {
+    isPresent: ({ starvedShare, peers, members }, isSet) =>
+      starvedShare >= starvedShareMin / (isSet ? 2 : 1) &&
+      2 * peers.filter((peer) => 4 * peer.starvedShare < starvedShare).length > members,
+    tripMs: 8000,
+    recoveryMs: 10_000,
+  },
+  'wrong-clock': { isPresent: ({ isClockWrong }) => isClockWrong, tripMs: 4000, recoveryMs: 5000 },
+  'crash-loop': {
+    isPresent: ({ crashes, uptimeMs, peers, members }) =>
+      uptimeMs < crashProbationMs(crashes) &&
+      2 * (1 + peers.filter((peer) => 2 * peer.crashes >= crashes).length) <= members,
+    tripMs: 0,
+    recoveryMs: 0,
+  },
+}
+
+const verdictOf = (latchOf: (reason: UnfitReason) => Latch): HealthVerdict =>
+  Object.fromEntries(unfitReasons.map((reason) => [reason, latchOf(reason)])) as HealthVerdict
+
+export const fitVerdict: HealthVerdict = verdictOf(() => ({ isSet: false, evidenceMs: 0, clearMs: 0, trips: 0 }))
+
+export const nextVerdict = (verdict: HealthVerdict, sample: HealthSample): HealthVerdict =>
+  verdictOf((reason) => nextLatch(verdict[reason], rules[reason], sample))
+
+function nextLatch(latch: Latch, { isPresent, tripMs, recoveryMs }: Rule, sample: HealthSample): Latch {
+  const elapsedMs = Math.min(sample.elapsedMs, sampleMsMax)
+  if (isPresent(sample, latch.isSet)) {
+    const evidenceMs = Math.min(tripMs, latch.evidenceMs + elapsedMs)
+    const isSet = latch.isSet || evidenceMs === tripMs
+    return { isSet, evidenceMs, clearMs: 0, trips: latch.trips + Number(isSet && !latch.isSet) }
+  }
+  const clearMs = latch.clearMs + elapsedMs
+  return {
+    isSet: latch.isSet && clearMs < Math.min(recoveryMs * 2 ** (latch.trips - 1), recoveryMsMax),
+    evidenceMs: Math.max(0, latch.evidenceMs - elapsedMs / 2),
+    clearMs,
+    trips: clearMs < tripsForgottenMs ? latch.trips : 0,
+  }
+}
+
+/** Empty if the node is fit. */
+export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
+  unfitReasons.filter((reason) => verdict[reason].isSet)
+
+/** Whether the node is unfit and still has the symptom, as opposed to waiting out its recovery time. */
+export const isAcute = (verdict: HealthVerdict): boolean =>
+  reasonsOf(verdict).some((reason) => verdict[reason].clearMs === 0)
