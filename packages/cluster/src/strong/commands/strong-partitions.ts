@@ -799,6 +799,12 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.partitionsBehind
   }
 
+  /** As `partitionsBehind`, without the partitions that cannot catch up because their leader or their majority is dead. */
+  get partitionsCatchingUp(): number {
+    const { rows } = this.#topology
+    return rows.filter((each, partition) => works(this.#view, each.at(-1)!) && this.#node.isBehind(partition)).length
+  }
+
   /** Those that commit nothing although writes wait: see `StallWatch`. */
   get stalledPartitions(): number[] {
     return this.#stalls.stalled

@@ -52,6 +52,8 @@ export class Following {
     const { term, before, beforeTerm, entries, commit, last, toBoot, partition } = message
     if (!this.#follow(owner, term, from)) return
     const { journal } = owner
+    if (owner.commit >= owner.leaderCommit) owner.lagsSinceMs = this.#parts.now.monotonicMs
+    owner.leaderCommit = commit
     // The message before this one may have been old.
     owner.wasLevel &&= this.#parts.leases.isKnownTo(from)
     if (!this.#compare(owner, before, beforeTerm, entries)) return

@@ -469,6 +469,8 @@ export class Leading {
     if (commit < office.first) {
       if (office.lostAfter !== undefined) this.#parts.sink.mayHaveLost(owner.partition, office.lostAfter)
       this.#data.markWhole(owner, true)
+      owner.isReturning = false
+      owner.leaderCommit = 0
     }
     this.#data.apply(owner, end)
   }

@@ -13,6 +13,7 @@ export function restoredOwner(
   const { wentDown, isDamaged } = storage
   const owner = new Owner(partition, journal, table)
   owner.promised = state.promised
+  owner.isReturning = journal.last > 0
   const { applied } = state
   const isKnown = journal.termAt(applied.number) === applied.term
   // Not if damage has taken the entries after it.

@@ -35,6 +35,11 @@ export class Owner {
   whole = true
   /** Since the start of the node, it has once had all entries of a leader. */
   wasLevel = false
+  /** True from the start of the node until it has led the partition, or has caught up with its leader. */
+  isReturning = false
+  /** The commit number in the leader's latest append, and since when this node has been behind that number. */
+  leaderCommit = 0
+  lagsSinceMs = 0
   /** The store has some records of the partition, but not those of any entry: they must be removed first. */
   partial = false
   /** With it, these records may stay: a later snapshot brings the rest. */

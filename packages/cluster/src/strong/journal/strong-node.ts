@@ -289,8 +289,18 @@ export class StrongNode {
   /** How many of its partitions cannot go on without their leader, because this node may lack entries or records. */
   get partitionsBehind(): number {
     let count = 0
-    for (const { isOwner, whole, partial } of this.#present()) if (isOwner && (!whole || partial)) count++
+    for (const { partition } of this.#present()) if (this.isBehind(partition)) count++
     return count
+  }
+
+  /** Whether this node owns the partition and may lack entries or records. A lag of less than two leases does not count. */
+  isBehind(partition: number): boolean {
+    const owner = this.#owners[partition]
+    if (owner?.isOwner !== true) return false
+    const { now, config } = this.#parts
+    owner.isReturning &&= !this.wasLevel(partition)
+    const lags = owner.commit < owner.leaderCommit && now.monotonicMs - owner.lagsSinceMs > 2 * config.leaseMs
+    return !owner.whole || owner.partial || owner.isReturning || lags
   }
 
   /** The records of these partitions differ from those of the other owners. This node learns them again. */
