@@ -5,6 +5,7 @@ import { withEncryption } from './encryption/encrypted-storage.js'
 import { CaskadeError } from './errors.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
+import { packError } from './jobs/job-error.js'
 import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
@@ -48,14 +49,13 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
   }
 }
 
-/** Runs a job that was posted to a thread of the pool. Of an error only message and code reach the caller. */
+/** Runs a job that was posted to a thread of the pool. */
 export function answerJob({ job, mmap, keys, stopping }: PostedJob): JobAnswer {
   try {
     if (Atomics.load(stopping, 0) !== 0) throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
     const storage = withEncryption(openNodeStorage({ mmap }), keys as KeyRing | undefined)
     return { result: runJob(storage, job as StoreJob, stopping) }
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error)
-    return { error: { message, code: error instanceof CaskadeError ? error.code : 'CASKADE_IO' } }
+    return { error: packError(error) }
   }
 }

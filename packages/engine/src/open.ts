@@ -37,6 +37,7 @@ const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | unde
   compactor: pool.runner('background', mmap, keys),
   allocator: pool.runner('writers', mmap, keys),
   remover: pool.runner('writers', mmap, keys),
+  healer: pool.runner('healing', mmap, keys),
   onDemand: pool.runner('background', mmap, keys),
 })
 

@@ -8,10 +8,15 @@ export interface CheckedFile {
   readonly damage: string | undefined
 }
 
-/** The keys that discarded blocks can have held. */
+/** The keys that discarded blocks can have held. `gte` and `lte` enclose all `ranges`. */
 export interface LostKeys {
   readonly gte: Uint8Array
   readonly lte: Uint8Array
+  /**
+   * Sorted and disjoint. Empty: no record is lost, because no data block is damaged; `gte` and `lte` are then one arbitrary
+   * key. Absent: all keys from `gte` to `lte`.
+   */
+  readonly ranges?: readonly { readonly gte: Uint8Array; readonly lte: Uint8Array }[]
 }
 
 /**
@@ -43,9 +48,12 @@ export interface StoreHealing {
   discardDamagedLog(): Promise<void>
   /**
    * The same for the tables of which `onDamage` has heard. It reads no other file. Only records with the returned keys have
-   * changed. `undefined`: the damage is not in data blocks alone, so any record may have. Then call `discardDamaged`.
+   * changed, also by earlier calls that failed. `undefined`: the log is damaged, or no damage is known. Then call
+   * `discardDamaged`.
    */
   discardDamagedBlocks(): Promise<LostKeys | undefined>
+  /** What `discardDamagedBlocks` would return now. It changes no file. Damage that appears between the two calls adds keys. */
+  findLostKeys(): Promise<LostKeys | undefined>
   /** A repair has changed the store, so the same may be true of its records. It stays true until `forgetRepair`. */
   readonly wasRepaired: boolean
   forgetRepair(): Promise<void>

@@ -1,8 +1,9 @@
 import { availableParallelism } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { isProcessDedicated } from '../dedicated-process.js'
-import { CaskadeError, type ErrorCode } from '../errors.js'
+import { CaskadeError } from '../errors.js'
 import { clearTimeout, inNextTurn, setTimeout } from '../real-timers.js'
+import { type JobError, unpackError } from './job-error.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
 import { countSharedMemory } from './shared-memory.js'
 
@@ -27,14 +28,17 @@ export interface PostedJob {
 
 export interface JobAnswer {
   result?: unknown
-  error?: { message: string; code: ErrorCode }
+  error?: JobError
 }
 
 /** Runs a job as a thread would, in the calling one. */
 export type RunInPlace = (posted: PostedJob) => JobAnswer
 
-/** `writers`: short jobs that writers may come to wait for. `background`: long ones. Neither waits for the other's. */
-export type Lane = 'writers' | 'background'
+/**
+ * `writers`: short jobs that writers may come to wait for. `background`: long ones. `healing`: the removal of damage, for
+ * which a cluster may wait. No lane waits for the jobs of another.
+ */
+export type Lane = 'writers' | 'background' | 'healing'
 
 /**
  * An idle thread ends after this time, and its memory goes back to the system. Starting another takes some 50 ms, and
@@ -67,7 +71,7 @@ export class WorkerPool {
   readonly #idleMs: number
   readonly #threadsMax: Record<Lane, number>
   readonly #threads: Thread[] = []
-  readonly #waiting: Record<Lane, PooledRunner[]> = { writers: [], background: [] }
+  readonly #waiting: Record<Lane, PooledRunner[]> = { writers: [], background: [], healing: [] }
   readonly #done = new Int32Array(new SharedArrayBuffer(4))
 
   /** `script`: the program of a thread, its file or its text. */
@@ -75,12 +79,15 @@ export class WorkerPool {
     script: URL | string,
     runInPlace: RunInPlace,
     idleMs = idleMsMax,
-    threadsMax: Record<Lane, number> = { writers: 2, background: Math.max(2, availableParallelism() - 1) },
+    threadsMax: Record<'writers' | 'background', number> = {
+      writers: 2,
+      background: Math.max(2, availableParallelism() - 1),
+    },
   ) {
     this.#script = script
     this.runInPlace = runInPlace
     this.#idleMs = idleMs
-    this.#threadsMax = threadsMax
+    this.#threadsMax = { ...threadsMax, healing: 2 }
   }
 
   /** A queue of its own: its jobs run one after the other, on any thread of the lane. */
@@ -307,7 +314,7 @@ class PooledRunner implements JobRunner {
     }
     if (this.busy) this.#begin()
     const { error, result } = answer
-    callback(error && new CaskadeError(error.code, error.message), result)
+    callback(error && unpackError(error), result)
   }
 
   pump(): void {

@@ -65,6 +65,8 @@ export interface StoreRunners {
   remover: JobRunner
   /** Does what a caller asked for: verify, copy, ingest. */
   onDemand: JobRunner
+  /** Finds and removes damage for `StoreHealing`. */
+  healer: JobRunner
 }
 
 /** What decides on background work. */
@@ -602,7 +604,12 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
     this.isClosed = true
     this.catalog?.close(this.readOnlyReason === undefined && log.sealed.length === 0 && log.active.isEmpty)
-    await Promise.all([this.background.stop(), runners.allocator.stop(), runners.onDemand.stop()])
+    await Promise.all([
+      this.background.stop(),
+      runners.allocator.stop(),
+      runners.onDemand.stop(),
+      runners.healer.stop(),
+    ])
     this.supply.close()
     this.clock.keepNow()
     await this.#clockFile.close()

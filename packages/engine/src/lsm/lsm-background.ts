@@ -1,6 +1,6 @@
-import { CaskadeError, isDiskFull } from '../errors.js'
+import { CaskadeError, CorruptionError, isDiskFull } from '../errors.js'
 import type { Storage } from '../io/storage.js'
-import type { JobRunner } from '../jobs/job-runner.js'
+import { type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
 import type { StoreRunners } from '../log/log-store.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
@@ -64,6 +64,7 @@ export class LsmBackground extends BackgroundWork {
   readonly #tree: Tree
   readonly #flusher: JobRunner
   readonly #compactor: JobRunner
+  readonly #healer: JobRunner
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
   #installing: Installation | undefined
@@ -101,7 +102,7 @@ export class LsmBackground extends BackgroundWork {
     log: MemtableLog,
     tree: Tree,
     snapshots: SnapshotSequences,
-    { flusher, compactor }: StoreRunners,
+    { flusher, compactor, healer }: StoreRunners,
     options: LsmBackgroundOptions,
   ) {
     super(options)
@@ -110,6 +111,7 @@ export class LsmBackground extends BackgroundWork {
     this.#tree = tree
     this.#flusher = flusher
     this.#compactor = compactor
+    this.#healer = healer
     this.#options = options
     this.#coveredSequence = options.beforeFlush === undefined || options.readOnly !== undefined ? Infinity : 0
   }
@@ -283,33 +285,42 @@ export class LsmBackground extends BackgroundWork {
     return true
   }
 
-  /** Replaces a damaged table with what is readable of it, unless it is gone by then. Returns `Salvaged.lost`. */
-  async salvage(number: number): Promise<Salvaged['lost']> {
+  /**
+   * Returns the keys of a table's damaged blocks. If it `replaces`, a table with the other blocks takes its place. That waits
+   * for no compaction: of two jobs with the same input, the later one is discarded. The caller pins the file.
+   */
+  async salvage(number: number, replaces: boolean): Promise<Salvaged['lost']> {
     const { directory, tables } = this.#options
-    const metaOf = () => this.#levels.flat().find((meta) => meta.number === number)
-    while (this.#compacting) await this.progress()
-    this.throwIfHalted()
-    const meta = metaOf()
-    if (meta === undefined) return undefined
-    const input = { number, path: tablePath(directory, number), sequenceShift: meta.sequenceShift ?? 0 }
-    const job: SalvageJob = { type: 'salvage', input, output: this.#outputFile(), tables }
-    return new Promise((resolve, reject) => {
-      this.#compactor.run(job, (error, salvaged) => {
-        const written = salvaged?.written ?? []
-        try {
-          if (error !== undefined) throw error
-          const addTables = written.map((table) => ({ ...table, level: meta.level }))
-          if (metaOf() === undefined) this.#discard(written)
-          else this.#tree.apply({ dropTables: [number], addTables })
-          this.#aside.clear()
-          resolve(salvaged!.lost)
-        } catch (failure) {
-          this.#discard(written)
-          reject(failure)
-        }
-        this.changed()
-      })
-    })
+    if (replaces) this.throwIfHalted()
+    const table = this.#tree.table(number)
+    if (table === undefined) return []
+    const { sections, sequenceShift } = table.reader.contents
+    const { index, dictionary, properties } = sections
+    const { smallestKey, largestKey, baseStamp, ranges } = properties
+    const job: SalvageJob = {
+      type: 'salvage',
+      input: { number, path: tablePath(directory, number), sequenceShift },
+      outline: { index, dictionary, smallestKey, largestKey, baseStamp, ranges: ranges.fragments },
+      output: replaces ? this.#outputFile() : undefined,
+      tables,
+    }
+    const { written, lost } = await resultOf(this.#healer, job)
+    try {
+      const level = this.#tree.table(number)?.meta.level
+      if (level === undefined) return []
+      if (!replaces) return lost
+      if (this.failure !== undefined) throw this.failure
+      this.#tree.apply({ dropTables: [number], addTables: written.map((each) => ({ ...each, level })) })
+      return lost
+    } finally {
+      this.#discard(written)
+    }
+  }
+
+  /** Call it when the damage has been removed: no table is set aside any more. */
+  healed(): void {
+    this.#aside.clear()
+    this.changed()
   }
 
   /** As `flushed`, but records in damaged frames are left out. */
@@ -484,6 +495,7 @@ export class LsmBackground extends BackgroundWork {
     this.#compactor.run(job, (error, written = []) => {
       if (error === undefined) return this.#installInSteps(choice.outputLevel, piece, written, isWanted, end)
       if (aborted?.[0] === 1) return end(error)
+      if (!isWanted()) return end(undefined)
       if (
         error.code === 'CASKADE_CORRUPTION' &&
         (this.willHeal(error) || this.#options.damagedTables === 'set-aside')
@@ -491,7 +503,6 @@ export class LsmBackground extends BackgroundWork {
         this.#setAside(choice, error)
         return end(error)
       }
-      if (!isWanted()) return end(undefined)
       if (isDiskFull(error)) {
         this.#disksFull++
         this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
@@ -557,7 +568,8 @@ export class LsmBackground extends BackgroundWork {
 
   #setAside({ inputs }: CompactionChoice, error: CaskadeError): void {
     // The sound inputs must stay free, or level 0 could have no level to go to.
-    const named = inputs.filter((number) => error.message.includes(tablePath(this.#options.directory, number)))
+    const file = error instanceof CorruptionError ? error.file : undefined
+    const named = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of named.length > 0 ? named : inputs) this.#aside.add(number)
     // Open tables have checked their mapped blocks only once.
     for (const { meta, reader } of this.#tree.version.tables()) if (this.#aside.has(meta.number)) reader.distrust()

@@ -2,8 +2,8 @@ import type { Job } from '../jobs/job-runner.js'
 import type { SegmentPlace } from '../log/segment-jobs.js'
 import type { TableExpiry, TableSummary } from '../manifest/manifest-state.js'
 import type { VerifyReport } from '../store.js'
-import type { LostKeys } from '../store-healing.js'
 import type { RangeFragment } from './range/range-tombstones.js'
+import type { LostRange } from './repair/lost-keys.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableOptions } from './table/table-format.js'
 
@@ -69,15 +69,27 @@ export interface VerifyJob extends Job<VerifyReport> {
 export interface SalvageJob extends Job<Salvaged> {
   type: 'salvage'
   input: InputTable
-  output: OutputFile
+  /** Absent: the table is not open, and `Salvaged.lost` stays empty. */
+  outline?: TableOutline
+  /** Absent: it only finds the lost keys. */
+  output: OutputFile | undefined
   tables: TableOptions
+}
+
+/** What an open table has in memory, verified when it was opened. With it, a salvage needs only the file's data blocks. */
+export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'largestKey'> {
+  /** The section. */
+  index: Uint8Array
+  dictionary: Uint8Array
+  baseStamp: number
+  ranges: readonly RangeFragment[]
 }
 
 export interface Salvaged {
   /** None if nothing is readable. */
   written: WrittenTable[]
-  /** See `SalvagedTable.lostKeys`. */
-  lost: LostKeys | undefined
+  /** One for each damaged block. */
+  lost: LostRange[]
 }
 
 /** Writes sorted records as one table. */

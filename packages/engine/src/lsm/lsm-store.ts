@@ -196,7 +196,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       tree: this.#tree,
       log: this.log,
       background: this.background,
-      runner: runners.onDemand,
+      runners,
       checkOpen: () => void this.#open,
       mayLoseRecords: () => this.catalog.rebuildIndexes(),
     })

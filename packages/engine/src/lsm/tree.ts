@@ -83,6 +83,10 @@ export class Tree {
     return this.#live.manifest.state.kept.values()
   }
 
+  table(number: number): LiveTable | undefined {
+    return this.#tables.get(number)
+  }
+
   has(table: number): boolean {
     return this.#tables.has(table)
   }

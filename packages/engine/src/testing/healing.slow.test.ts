@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { CorruptionError } from '../errors.js'
 import type { LsmStore } from '../lsm/lsm-store.js'
+import type { LostKeys } from '../store-healing.js'
 import { openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { tableDataEnd } from './table-data-end.js'
@@ -142,6 +143,8 @@ test('a flush that meets damage waits, and then leaves only the damaged write ou
 })
 
 describe('discardDamagedBlocks', () => {
+  const within = ({ ranges }: LostKeys) =>
+    keys.filter((key) => ranges!.some(({ gte, lte }) => key.compare(gte) >= 0 && key.compare(lte) <= 0))
   const valuesOf = (store: LsmStore) => keys.map((key) => String(store.getSync(key)))
 
   test('tells all keys that are missing, old or back, whichever byte is flipped', async () => {
@@ -163,28 +166,43 @@ describe('discardDamagedBlocks', () => {
       listen(store)
       disk.contentOf(path)[at]! ^= 1
       expect(await damageOf(store)).toHaveLength(1)
-      const lost = await store.healing.discardDamagedBlocks()
-      outcomes.add(lost === undefined ? 'unknown' : String(lost.gte))
-      if (lost === undefined) continue
-      const told = keys.filter((key) => key.compare(lost.gte) >= 0 && key.compare(lost.lte) <= 0)
+      const files = disk.list('/store')
+      const found = await store.healing.findLostKeys()
+      expect(disk.list('/store')).toEqual(files)
+      const lost = (await store.healing.discardDamagedBlocks())!
+      expect(lost).toEqual(found)
+      outcomes.add(String(lost.ranges![0]?.gte ?? 'none'))
+      const told = within(lost)
       const after = valuesOf(store)
       const changed = keys.filter((_, i) => after[i] !== before[i])
       expect(told.slice(0, changed.length)).toEqual(changed)
       expect(told.length).toBeLessThanOrEqual(changed.length + 1)
       expect(await damageOf(store)).toEqual([])
     }
-    expect(outcomes).toContain('unknown')
+    expect(outcomes).toContain('none')
     expect(outcomes.size).toBeGreaterThan(3)
   })
 
-  test('covers the blocks of two tables', async () => {
+  test('covers the blocks of two tables, also after a call that has failed between them', async () => {
     const { disk, store } = await filled()
     listen(store)
     flipBlock(disk)
     flipBlock(disk, 0)
     expect(await damageOf(store)).toHaveLength(2)
-    const { gte, lte } = (await store.healing.discardDamagedBlocks())!
+    const open = disk.open.bind(disk)
+    const second = pathsOf(disk, '.sst')[2]
+    disk.open = (path, mapped) => {
+      if (path === second) throw new Error('no descriptor')
+      return open(path, mapped)
+    }
+    await expect(store.healing.discardDamagedBlocks()).rejects.toThrow('no descriptor')
+    disk.open = open
+    const lost = (await store.healing.discardDamagedBlocks())!
+    const { gte, lte, ranges } = lost
+    expect(ranges).toHaveLength(2)
     const missing = keys.filter((key) => store.getSync(key) === undefined)
+    expect(within(lost)).toEqual(expect.arrayContaining(missing))
+    expect(within(lost).length).toBeLessThanOrEqual(missing.length + 2)
     expect(missing[0]!.compare(gte)).toBeGreaterThanOrEqual(0)
     expect(missing.at(-1)!.compare(lte)).toBeLessThanOrEqual(0)
   })

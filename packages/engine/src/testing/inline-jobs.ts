@@ -1,6 +1,7 @@
 import { CaskadeError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import { runJob, type StoreJob } from '../job-run.js'
+import { packError, unpackError } from '../jobs/job-error.js'
 import type { Job, JobCallback, JobRunner } from '../jobs/job-runner.js'
 import type { StoreRunners } from '../log/log-store.js'
 
@@ -49,16 +50,12 @@ export class InlineJobs implements JobRunner {
     callback(answer.error, answer.result)
   }
 
-  /** As from a worker thread, only message and code of an error are passed on. */
+  /** An error is passed on as from a worker thread. */
   #answer(job: StoreJob) {
     try {
       return { error: undefined, result: runJob(this.#storage, job) }
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error)
-      return {
-        error: new CaskadeError(error instanceof CaskadeError ? error.code : 'CASKADE_IO', message),
-        result: undefined,
-      }
+      return { error: unpackError(packError(error)), result: undefined }
     }
   }
 }
@@ -70,6 +67,7 @@ export function inlineRunners(storage: Storage, later?: (run: () => void) => voi
     compactor: newRunner(),
     allocator: newRunner(),
     remover: newRunner(),
+    healer: newRunner(),
     onDemand: newRunner(),
   }
 }

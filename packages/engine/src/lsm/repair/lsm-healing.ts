@@ -1,7 +1,9 @@
-import { compareBytes } from '../../bytes/bytes.js'
-import { CaskadeError } from '../../errors.js'
+import { basename } from 'node:path'
+import { CorruptionError } from '../../errors.js'
+import { unpackError } from '../../jobs/job-error.js'
 import { type JobRunner, resultOf } from '../../jobs/job-runner.js'
-import { tablePath } from '../../manifest/file-names.js'
+import type { StoreRunners } from '../../log/log-store.js'
+import { parseFileName, tablePath } from '../../manifest/file-names.js'
 import type { LiveFiles } from '../../manifest/live-files.js'
 import type { VerifyReport } from '../../store.js'
 import type { CheckedFile, LostKeys, StoreHealing } from '../../store-healing.js'
@@ -9,6 +11,7 @@ import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
 import type { Tree } from '../tree.js'
+import { type LostRange, lostKeysOf } from './lost-keys.js'
 
 export interface LsmHealingParts {
   readonly directory: string
@@ -16,7 +19,7 @@ export interface LsmHealingParts {
   readonly tree: Tree
   readonly log: MemtableLog
   readonly background: LsmBackground
-  readonly runner: JobRunner
+  readonly runners: StoreRunners
   /** Throws if the store is closed. */
   readonly checkOpen: () => void
   /** Called before and after damage is discarded. */
@@ -35,11 +38,17 @@ interface LiveFile {
 export class LsmHealing implements StoreHealing {
   onDamage: StoreHealing['onDamage']
   readonly #parts: LsmHealingParts
-  /** Messages of the damage that `onDamage` has heard of, until it is discarded. Each names its file. */
-  readonly #heard = new Set<string>()
+  /** The tables of whose damage `onDamage` has heard, until it is discarded. */
+  readonly #tables = new Set<number>()
+  /** `onDamage` has heard of damage outside of the tables, which may affect any key. */
+  #isUnbounded = false
+  /** The keys of discarded blocks, until a caller has been told. */
+  #lost: LostRange[] = []
   readonly #report = (error: Error, isInLog = false): boolean => {
     if (this.onDamage === undefined) return false
-    this.#heard.add(error.message)
+    const file = error instanceof CorruptionError ? parseFileName(basename(error.file)) : undefined
+    if (file?.kind === 'table') this.#tables.add(file.number)
+    else this.#isUnbounded = true
     return this.onDamage(error, isInLog) === true
   }
 
@@ -73,52 +82,70 @@ export class LsmHealing implements StoreHealing {
     const files = this.#liveFiles()
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
-      const damage = await this.#damageOf(file)
+      const damage = await this.#damageOf(file, this.#parts.runners.onDemand)
       // A read may have met the same damage, and had the table replaced meanwhile.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
         // The open table has checked its mapped blocks only once.
-        for (const { meta, reader } of this.#parts.tree.version.tables())
-          if (meta.number === file.number) reader.distrust()
-        this.#report(new CaskadeError('CASKADE_CORRUPTION', damage), file.job.tables.length === 0)
+        this.#parts.tree.table(file.number)?.reader.distrust()
+        this.#report(damage, file.job.tables.length === 0)
       }
-      yield { bytes: file.bytes, bytesTotal, damage }
+      yield { bytes: file.bytes, bytesTotal, damage: damage?.message }
     }
   }
 
   async discardDamaged(): Promise<void> {
-    const { background } = this.#parts
+    const { healer } = this.#parts.runners
     this.#parts.mayLoseRecords()
     // Tables that are written meanwhile have only records whose checksums were checked.
     for (const file of this.#liveFiles())
-      if (file.job.tables.length > 0 && (await this.#damageOf(file)) !== undefined)
-        await background.salvage(file.number)
+      if (file.job.tables.length > 0 && (await this.#damageOf(file, healer)) !== undefined)
+        await this.#replace(file.number)
+    // If the next step fails, it may have dropped records of the log.
+    this.#isUnbounded = true
     await this.discardDamagedLog()
-    this.#heard.clear()
+    this.#forgetDamage()
+  }
+
+  async findLostKeys(): Promise<LostKeys | undefined> {
+    this.#parts.checkOpen()
+    const found: LostRange[][] = []
+    for (const number of this.#tables) found.push(await this.#salvage(number, false))
+    return this.#lostKeys(found.flat())
   }
 
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
-    const { directory, tree, background, live, checkOpen, mayLoseRecords } = this.#parts
+    const { live, checkOpen, mayLoseRecords } = this.#parts
     checkOpen()
-    const salvaged: number[] = []
-    const bounds: Uint8Array[] = []
     // The loop also gets what is heard meanwhile.
-    for (const message of this.#heard) {
-      const isNamed = (number: number): boolean => message.includes(tablePath(directory, number))
-      if (salvaged.some(isNamed)) continue
-      const number = Array.from(tree.version.tables(), ({ meta }) => meta.number).find(isNamed)
-      // It is in the log. Or an earlier call has replaced the table, and has failed before it could tell the keys.
-      if (number === undefined) return undefined
+    for (const number of this.#tables) {
       mayLoseRecords()
-      const lost = await background.salvage(number)
+      await this.#replace(number)
       mayLoseRecords()
-      if (lost === undefined) return undefined
-      salvaged.push(number)
-      bounds.push(lost.gte, lost.lte)
       await live.drain()
     }
-    this.#heard.clear()
-    bounds.sort(compareBytes)
-    return bounds.length === 0 ? undefined : { gte: bounds[0]!, lte: bounds.at(-1)! }
+    const lost = this.#lostKeys([])
+    if (lost !== undefined) this.#forgetDamage()
+    return lost
+  }
+
+  #lostKeys(found: readonly LostRange[]): LostKeys | undefined {
+    return this.#isUnbounded || this.#tables.size === 0 ? undefined : lostKeysOf(this.#lost.concat(found))
+  }
+
+  #forgetDamage(): void {
+    this.#tables.clear()
+    this.#isUnbounded = false
+    this.#lost = []
+    this.#parts.background.healed()
+  }
+
+  async #replace(table: number): Promise<void> {
+    for (const range of await this.#salvage(table, true)) this.#lost.push(range)
+  }
+
+  #salvage(table: number, replaces: boolean): Promise<LostRange[]> {
+    const unpin = this.#parts.live.pin()
+    return this.#parts.background.salvage(table, replaces).finally(unpin)
   }
 
   async discardDamagedLog(): Promise<void> {
@@ -157,13 +184,14 @@ export class LsmHealing implements StoreHealing {
   }
 
   /** A file that is gone was read by a flush or a compaction. Other files may be removed meanwhile, unlike in `verify`. */
-  async #damageOf({ isLive, job }: LiveFile): Promise<string | undefined> {
-    const { live, runner, checkOpen } = this.#parts
+  async #damageOf({ isLive, job }: LiveFile, runner: JobRunner): Promise<Error | undefined> {
+    const { live, checkOpen } = this.#parts
     checkOpen()
     if (!isLive()) return undefined
     const unpin = live.pin()
     try {
-      return (await resultOf(runner, job)).errors[0]?.message
+      const [error] = (await resultOf(runner, job)).errors
+      return error && unpackError({ ...error, code: 'CASKADE_CORRUPTION' })
     } finally {
       unpin()
     }

@@ -1,7 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import type { ReadFile } from '../../io/storage.js'
 import { FoundRecord } from '../../log/record.js'
-import type { LostKeys } from '../../store-healing.js'
+import type { TableOutline } from '../lsm-jobs.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { blockHeaderBytes, checkBlock, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
 import { PartChecksum } from '../table/checksum.js'
@@ -18,30 +18,22 @@ import {
   partDictionary,
   partIndex,
   partProperties,
-  type TableProperties,
 } from '../table/table-format.js'
 import { readPart, readSection } from '../table/table-sections.js'
 import { ValueDecoder } from '../table/value-decoder.js'
 import { dictionaryBytesMax } from '../table/value-dictionary.js'
+import type { LostRange } from './lost-keys.js'
 
 /** What can still be read of a table. */
 export interface SalvagedTable {
   /** Range tombstones; none if the properties are damaged. */
   ranges: RangeTombstones
   records: Iterable<FoundRecord>
-  /** Call it after `records` have been read. `undefined`: no block was skipped, or other records may be lost too. */
-  lostKeys(): LostKeys | undefined
-}
-
-/** What a reading has left out. */
-interface Skipped {
-  readonly blocks: number[]
-  values: number
 }
 
 /**
  * Reads the records of every block with a valid checksum, in order. With a readable index, damaged blocks are skipped.
- * Without one, blocks are found by their own structure and checksum, up to the first damaged one. If the dictionary is
+ * Without one, blocks are found by their own structure and checksum. If the dictionary is
  * damaged, records whose values need it are lost. Takes memory for the whole table, unless it is mapped.
  */
 export function salvageTable(file: ReadFile, number: number, sequenceShift: number): SalvagedTable {
@@ -54,48 +46,59 @@ export function salvageTable(file: ReadFile, number: number, sequenceShift: numb
   const dictionaryBytes = properties?.dictionaryBytes ?? findDictionary(bytes, checksum)
   const start = blocksStart(dictionaryBytes)
   const index = footer && attempt(() => readIndex(file, footer, checksum, start))
-  const skipped: Skipped = { blocks: [], values: 0 }
-  const blocks =
-    index === undefined ? walkBlocks(bytes, checksum, start) : indexedBlocks(bytes, checksum, index, skipped)
+  const blocks = index === undefined ? walkBlocks(bytes, checksum, start) : indexedBlocks(bytes, checksum, index)
   const dictionary =
     dictionaryBytes === 0 || checksumHolds(bytes, checksum, partDictionary, headerBytes, dictionaryBytes)
       ? bytes.subarray(headerBytes, headerBytes + dictionaryBytes)
       : undefined
   return {
     ranges: properties?.ranges ?? noRanges,
-    records: recordsOf(blocks, dictionary, properties?.baseStamp, sequenceShift, skipped),
-    lostKeys: () => index && properties && lostKeysOf(skipped, index, properties),
+    records: recordsOf(blocks, dictionary, properties?.baseStamp, sequenceShift),
   }
 }
 
-function lostKeysOf(
-  { blocks, values }: Skipped,
-  index: IndexColumns,
-  { smallestKey, largestKey }: TableProperties,
-): LostKeys | undefined {
-  if (blocks.length === 0 || values > 0) return undefined
+/** Reads the records of every sound block of a table that is open, and adds the keys of each other block to `lost`. */
+export function* salvageOpenTable(
+  file: ReadFile,
+  number: number,
+  sequenceShift: number,
+  outline: TableOutline,
+  lost: LostRange[],
+): Generator<FoundRecord> {
+  const { dictionary, baseStamp } = outline
+  const index = decodeIndex(outline.index, blocksStart(dictionary.length), checksumBytes)!
+  const blocks = indexedBlocks(readPart(file, 0, file.size), new PartChecksum(number), index)
+  yield* recordsOf(blocks, dictionary, baseStamp, sequenceShift, (block) => lost.push(keysOf(block, index, outline)))
+}
+
+function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }: TableOutline): LostRange {
   const { bytes, commonPrefix, separatorStarts, separatorEnds, flags } = index
   const separator = (block: number): Uint8Array =>
     Buffer.concat([commonPrefix, bytes.subarray(separatorStarts[block], separatorEnds[block])])
-  const [first, next] = [blocks[0]!, blocks.at(-1)! + 1]
   // The next separator is included: the versions of one key may lie on both sides of it.
   return {
-    gte: new Uint8Array(first === 0 ? smallestKey : separator(first)),
-    lte: new Uint8Array(next === flags.length ? largestKey : separator(next)),
+    gte: new Uint8Array(block === 0 ? smallestKey : separator(block)),
+    lte: new Uint8Array(block + 1 === flags.length ? largestKey : separator(block + 1)),
   }
 }
 
 /** Without `baseStamp` the times of writing and versions are lost. */
 function* recordsOf(
-  blocks: Iterable<Uint8Array>,
+  blocks: Iterable<Uint8Array | undefined>,
   dictionary: Uint8Array | undefined,
   baseStamp: number | undefined,
   sequenceShift: number,
-  skipped: Skipped,
+  onLoss?: (block: number) => void,
 ): Generator<FoundRecord> {
   const record = new FoundRecord()
   const decoder = dictionary && new ValueDecoder(dictionary)
+  let number = -1
   for (const block of blocks) {
+    number++
+    if (block === undefined) {
+      onLoss?.(number)
+      continue
+    }
     const view = viewOf(block)
     const count = block[0]! | (block[1]! << 8)
     for (let i = 0; i < count; i++) {
@@ -103,7 +106,7 @@ function* recordsOf(
       const size = decodeRecord(block, at, getUint48(block, 4) + sequenceShift, baseStamp ?? 0, record)
       if (baseStamp === undefined) record.stamp = 0
       if (size === 0 || decoder?.lend(record, view, size)) yield record
-      else skipped.values++
+      else onLoss?.(number)
     }
   }
 }
@@ -122,28 +125,26 @@ const readIndex = (file: ReadFile, footer: Footer, checksum: PartChecksum, start
 const readProperties = (file: ReadFile, footer: Footer, checksum: PartChecksum) =>
   decodeProperties(readSection(file, footer.properties, partProperties, checksum, 'properties'), file.size)
 
+/** Yields `undefined` for a damaged block. */
 function* indexedBlocks(
   bytes: Uint8Array,
   checksum: PartChecksum,
   index: IndexColumns,
-  skipped: Skipped,
-): Generator<Uint8Array> {
+): Generator<Uint8Array | undefined> {
   for (let i = 0; i < index.flags.length; i++) {
     const start = index.offsets[i]!
     const length = index.offsets[i + 1]! - checksumBytes - start
-    const block = start + length + checksumBytes <= bytes.length && openBlock(bytes, checksum, start, length)
-    if (block) yield block
-    else skipped.blocks.push(i)
+    yield start + length + checksumBytes <= bytes.length ? openBlock(bytes, checksum, start, length) : undefined
   }
 }
 
+/** After a damaged block, tries each offset until a block begins there. */
 function* walkBlocks(bytes: Uint8Array, checksum: PartChecksum, firstStart: number): Generator<Uint8Array> {
-  for (let start = firstStart; ; ) {
+  for (let start = firstStart; start < bytes.length; ) {
     const length = blockLength(bytes, start)
     const block = length === undefined ? undefined : openBlock(bytes, checksum, start, length)
-    if (block === undefined) return
-    yield block
-    start += block.length + checksumBytes
+    if (block !== undefined) yield block
+    start += block === undefined ? 1 : block.length + checksumBytes
   }
 }
 
@@ -154,6 +155,7 @@ function blockLength(bytes: Uint8Array, start: number): number | undefined {
   if (count === 0 || (offsetBytes !== 2 && offsetBytes !== 4)) return undefined
   const offsets = start + blockHeaderBytes + count
   if (offsets + count * offsetBytes > bytes.length) return undefined
+  if (start + offsetAt(bytes, offsets, offsetBytes, 0) !== offsets + count * offsetBytes) return undefined
   const lastRecord = start + offsetAt(bytes, offsets, offsetBytes, count - 1)
   if (lastRecord >= bytes.length) return undefined
   const record = new FoundRecord()

@@ -259,8 +259,8 @@ export class TableReader {
   /** Memory besides the mapping and the cache. */
   get memoryBytes(): number {
     const { dictionary, filter } = this.#sections
-    const unmapped = this.#file.mapping === undefined ? dictionary.length + filter.length + this.#index.sectionBytes : 0
-    return this.#index.memoryBytes + unmapped + (this.#decoder?.bytes.length ?? 0)
+    const copied = dictionary.length + this.#index.sectionBytes + (this.mapped ? 0 : filter.length)
+    return this.#index.memoryBytes + copied + (this.#decoder?.bytes.length ?? 0)
   }
 
   /** Closes the file; its blocks stay in the cache until `drop` or eviction. */

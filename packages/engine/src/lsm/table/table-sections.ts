@@ -24,8 +24,8 @@ import {
 const noBytes = new Uint8Array(0)
 
 /**
- * All of a table but its data blocks. If the file is mapped, `dictionary`, `filter` and the index's bytes are views of
- * the mapping, valid until `close`.
+ * All of a table but its data blocks. If the file is mapped, `filter` is a view of the mapping, valid until `close`. The
+ * others are copies, which later damage to the file cannot change.
  */
 export interface TableSections {
   properties: TableProperties
@@ -88,7 +88,11 @@ export function indexColumns(
 
 /** Returns a view of the mapping, or else a copy. */
 export function readPart(file: ReadFile, offset: number, length: number): Uint8Array {
-  if (file.mapping !== undefined) return file.mapping.subarray(offset, offset + length)
+  if (file.mapping === undefined) return copyPart(file, offset, length)
+  return file.mapping.subarray(offset, offset + length)
+}
+
+function copyPart(file: ReadFile, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length)
   file.read(bytes, 0, length, offset)
   return bytes
@@ -101,7 +105,7 @@ export function readSection(
   checksum: PartChecksum,
   name: string,
 ): Uint8Array {
-  const part = readPart(file, section.offset, section.length + checksumBytes)
+  const part = (kind === partFilter ? readPart : copyPart)(file, section.offset, section.length + checksumBytes)
   const bytes = part.subarray(0, section.length)
   const isForged = file.isForged?.(section.offset, part.length) === true
   if (isForged || viewOf(part).getUint32(section.length, true) !== checksum.of(kind, section.offset, bytes)) {
