@@ -553,7 +553,9 @@ describe('operations', () => {
   test('health, status and OpenAPI', async () => {
     const { ask, node } = await api()
     expect((await ask('GET', '/livez')).body).toEqual({ status: 'alive' })
-    expect((await ask('GET', '/readyz')).body).toEqual({ status: 'ready' })
+    for (const query of ['', '?scope=node', '?scope=cluster', '?verbose&t=1&t=2'])
+      expect((await ask('GET', `/readyz${query}`)).body).toEqual({ status: 'ready' })
+    expect((await ask('GET', '/readyz?scope=pod')).status).toBe(400)
     expect((await ask('GET', '/api/v1/status')).body).toMatchObject({
       pid: process.pid,
       ready: true,

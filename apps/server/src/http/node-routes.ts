@@ -45,9 +45,13 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
     )
 
     const description = 'With `node`, only faults of this node count, and partitions without a leader do not'
-    const querystring = Type.Object({
-      scope: Type.Optional(Type.Union([Type.Literal('cluster'), Type.Literal('node')], { description })),
-    })
+    // Probes may send other parameters, for example to get past a cache.
+    const querystring = Type.Object(
+      {
+        scope: Type.Optional(Type.Union([Type.Literal('cluster'), Type.Literal('node')], { description })),
+      },
+      { additionalProperties: true },
+    )
     app.get(
       '/readyz',
       {

@@ -44,12 +44,22 @@ function convert(text: string, type: unknown): Converted {
 
 /** Parses and checks a query string. All properties of the schema are optional strings, numbers or booleans. */
 export function queryValidator(schema: TSchema): (query: { text: string }) => { value: unknown } | { error: Error } {
-  const { properties = {} } = schema as { properties?: Record<string, Property> }
+  const { properties = {}, additionalProperties } = schema as {
+    properties?: Record<string, Property>
+    additionalProperties?: boolean
+  }
   const names = Object.keys(properties)
+  const withoutUnknown = (text: string): string =>
+    text
+      .split('&')
+      .filter((pair) => names.includes(pair.split('=')[0]!))
+      .join('&')
   return ({ text }) => {
     try {
       const parsed: Record<string, Converted> = {}
-      for (const [name, value] of Object.entries(parseQuery(text))) {
+      for (const [name, value] of Object.entries(
+        parseQuery(additionalProperties === true ? withoutUnknown(text) : text),
+      )) {
         if (!names.includes(name))
           throw new RequestError(
             'CASKADE_BAD_REQUEST',
