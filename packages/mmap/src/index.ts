@@ -6,6 +6,7 @@ export { MmapError } from './mmap-error.js'
 export { unavailableReason } from './native.js'
 export { type OpenSsl, openSsl } from './openssl.js'
 export { readCached } from './read-cached.js'
+export { openSharedMemory, removeSharedMemory, type SharedMemory } from './shared-memory.js'
 
 /** Whether this platform is supported. If not, all calls throw `ENOSYS`, and `unavailableReason()` says why. */
 export function available(): boolean {

@@ -8,7 +8,7 @@ import { installedMmap, type MmapModule } from './load-mmap.js'
 import { NodeAppendFile } from './node-append-file.js'
 import { openReadFile } from './node-read-file.js'
 import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-segment-file.js'
-import { nodeWitnesses } from './node-witness.js'
+import { fileWitnesses, posixWitnesses } from './node-witness.js'
 import { readerWithoutWait } from './read-now.js'
 import type { DiskBytes, Storage } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
@@ -37,7 +37,10 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     makeDirectory: (path) => attempt('create', path, () => makeDirectories(path)),
     removeDirectory: (path) => attempt('remove', path, () => removeEmptyDirectory(path)),
     space: diskBytes,
-    witnesses: nodeWitnesses((path, bytes) => createSegmentFile(path, bytes, bytes, means)),
+    witnesses:
+      process.platform === 'darwin' && native !== undefined
+        ? posixWitnesses(native)
+        : fileWitnesses((path, bytes) => createSegmentFile(path, bytes, bytes, means)),
     identify: (path) => attempt('examine', path, () => identify(path)),
     everySecond,
     list: (directory) => attempt('list', directory, () => fs.readdirSync(directory).sort()),
