@@ -1,4 +1,5 @@
 # Build it in the root of the repository: docker build --file deploy/Dockerfile --tag caskade .
+# Run it with --volume /dev/shm:/dev/shm. With a new /dev/shm at each start, every crash counts as a power cut.
 FROM node:22-bookworm-slim AS build
 WORKDIR /source
 COPY . .

@@ -31,25 +31,37 @@ services:
     <<: *node
     hostname: caskade-1
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-1 }
-    volumes: ["data-1:/var/lib/caskade"]
+    volumes: ["data-1:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
     ports: ["127.0.0.1:9379:9379", "127.0.0.1:9380:9380"]
   caskade-2:
     <<: *node
     hostname: caskade-2
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-2 }
-    volumes: ["data-2:/var/lib/caskade"]
+    volumes: ["data-2:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
     ports: ["127.0.0.1:9382:9379", "127.0.0.1:9383:9380"]
   caskade-3:
     <<: *node
     hostname: caskade-3
     environment: { <<: *settings, CASKADE_ADVERTISE: caskade-3 }
-    volumes: ["data-3:/var/lib/caskade"]
+    volumes: ["data-3:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
     ports: ["127.0.0.1:9385:9379", "127.0.0.1:9386:9380"]
+  # Docker empties a tmpfs volume when its last container ends. This one keeps it if all nodes crash at once.
+  witnesses:
+    image: node:22-bookworm-slim
+    command: [sleep, infinity]
+    init: true
+    user: nobody
+    network_mode: none
+    restart: unless-stopped
+    volumes: ["witnesses:/witnesses:ro,nocopy"]
 
 volumes:
   data-1:
   data-2:
   data-3:
+  # Outlives a container but not the machine, so a node can tell a crash from a power cut. It must be in memory.
+  witnesses:
+    driver_opts: { type: tmpfs, device: tmpfs, o: "size=16m,mode=1777" }
 
 secrets:
   node.crt: { file: secrets/node.crt }

@@ -47,7 +47,7 @@ spec:
   replicas: 3
   # The first pod is not ready without the others.
   podManagementPolicy: Parallel
-  # In an update, a node gets what it has missed before the next one stops.
+  # The readiness probe holds an update until a node has caught up. In this time it takes its share of the leaders back.
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -116,10 +116,11 @@ spec:
             periodSeconds: 10
             failureThreshold: 12
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: HTTPS }
+            # Judges only this node. Plain /readyz fails at all pods while any partition has no leader.
+            httpGet: { path: "/readyz?scope=node", port: http, scheme: HTTPS }
             timeoutSeconds: 2
             periodSeconds: 2
-            # Longer than a change of leaders, during which no node is ready.
+            # A short delay does not take the pod out of the service.
             failureThreshold: 4
           securityContext:
             allowPrivilegeEscalation: false
@@ -127,10 +128,14 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/caskade }
             - { name: secrets, mountPath: /run/secrets/caskade, readOnly: true }
+            - { name: witnesses, mountPath: /dev/shm }
       volumes:
         - name: secrets
           # 288 is 0440.
           secret: { secretName: caskade, defaultMode: 288 }
+        # Outlives the container but not the machine, so the node can tell a crash from a power cut. It must be in memory.
+        - name: witnesses
+          emptyDir: { medium: Memory, sizeLimit: 16Mi }
   volumeClaimTemplates:
     - metadata:
         name: data

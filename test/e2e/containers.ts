@@ -19,7 +19,7 @@ export interface ContainerSpec {
   readonly names: readonly string[]
   readonly args: readonly string[]
   readonly env: Readonly<Record<string, string>>
-  /** By the path inside, below /var/lib or /run: a directory outside. */
+  /** By the path inside, which is /dev/shm or below /var/lib or /run: a directory outside. */
   readonly mounts: Readonly<Record<string, string>>
 }
 
@@ -65,7 +65,7 @@ export class Containers implements AsyncDisposable {
       `nsenter --target ${network} --net ip link set dev port${number} master switch up`,
       `ip address add ${address}/24 dev eth0 && ip link set eth0 up && ip link set lo up`,
       `hostname ${hostname} && mount --bind '${this.#hostsPath}' /etc/hosts`,
-      'mount -t tmpfs none /var/lib && mount -t tmpfs none /run',
+      'mount -t tmpfs none /var/lib && mount -t tmpfs none /run && mount -t tmpfs none /dev/shm',
       ...Object.entries(mounts).map(([inside, outside]) => `mkdir -p ${inside} && mount --bind '${outside}' ${inside}`),
       'exec unshare --pid --fork --kill-child --mount-proc env -i "$@"',
     ]

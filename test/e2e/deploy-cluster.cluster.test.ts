@@ -58,7 +58,8 @@ function ofKubernetes(directory: string): Deployment {
     publishNotReadyAddresses: true,
     selector: spec.template.metadata.labels,
   })
-  const [secret] = spec.template.spec.volumes
+  const [secret, witnesses] = spec.template.spec.volumes
+  expect(witnesses.emptyDir.medium).toBe('Memory')
   makeSecrets('kubernetes.yaml', directory)
   mountOf(directory, secret.name, read('kubernetes.yaml').match(/(?<=--from-file=)\S+/g)!)
   writeFileSync(join(directory, secret.name, 'password'), password, { mode: secret.secret.defaultMode })
@@ -75,7 +76,7 @@ function ofKubernetes(directory: string): Deployment {
         : value.replace(/\$\((\w+)\)/g, (all: string, other: string) => env[other] ?? all)
     const mounts = container.volumeMounts.map(({ name, mountPath }: Record<string, string>) => [
       mountPath,
-      join(directory, spec.volumeClaimTemplates.some(named(name!)) ? `${name}-${pod}` : name!),
+      join(directory, [witnesses, ...spec.volumeClaimTemplates].some(named(name!)) ? `${name}-${pod}` : name!),
     ])
     const names = [`${pod}.${spec.serviceName}`, `${pod}.${spec.serviceName}.shop.svc`]
     return { hostname: pod, names, args: container.args, env, mounts: Object.fromEntries(mounts) }
@@ -89,20 +90,25 @@ function ofKubernetes(directory: string): Deployment {
 }
 
 function ofCompose(directory: string): Deployment {
-  const { services, secrets } = parse(read('compose.yaml').replace(/\$\{CASKADE_PASSWORD:\?[^}]*\}/, password), {
+  const {
+    services: { witnesses, ...services },
+    secrets,
+    volumes: declared,
+  } = parse(read('compose.yaml').replace(/\$\{CASKADE_PASSWORD:\?[^}]*\}/, password), {
     merge: true,
   })
+  expect(declared[witnesses.volumes[0].split(':')[0]].driver_opts.type).toBe('tmpfs')
   makeSecrets('compose.yaml', directory)
   const specs = Object.keys(services).map((name): ContainerSpec => {
     const { hostname, command = image.args, environment, volumes } = services[name]
     const files = services[name].secrets.map((secret: string) => join('deploy', secrets[secret].file))
-    const [volume, inside] = volumes[0].split(':')
+    const mounts = volumes.map((each: string) => [each.split(':')[1], join(directory, each.split(':')[0]!)])
     return {
       hostname,
       names: [name],
       args: command,
       env: { ...image.env, ...environment },
-      mounts: { [inside]: join(directory, volume), '/run/secrets': mountOf(directory, `secrets-${name}`, files) },
+      mounts: { ...Object.fromEntries(mounts), '/run/secrets': mountOf(directory, `secrets-${name}`, files) },
     }
   })
   return { specs, probes: { port: 9380, live: '/livez', ready: '/readyz' } }
@@ -114,14 +120,14 @@ const deployments = [
 ] as const
 
 test.skipIf(!canRunContainers).each(cells(deployments, 0))(
-  'the nodes of %s found a cluster, and keep it when the first is emptied and when all addresses change',
+  'the nodes of %s found a cluster, and keep it when the first is emptied, when all addresses change, and when two crash',
   async (_, deploymentIn) => {
     using directory = new TemporaryDirectory()
     const { specs, probes } = deploymentIn(directory.path)
     await using containers = await Containers.open(directory.path)
     const volumeOf = (i: number) => specs[i]!.mounts['/var/lib/caskade']!
     const start = (i: number) => {
-      mkdirSync(volumeOf(i), { recursive: true })
+      for (const outside of Object.values(specs[i]!.mounts)) mkdirSync(outside, { recursive: true })
       return containers.start(specs[i]!)
     }
     const publish = (nodes: Container[]) => {
@@ -192,6 +198,14 @@ test.skipIf(!canRunContainers).each(cells(deployments, 0))(
     publish(nodes)
     await untilWhole(nodes)
     for (const node of nodes) expect(await ask(node, 'kv/lock', '-H', 'Accept: application/octet-stream')).toBe('200 A')
+
+    // After a power cut, these two would have to wait for the third.
+    await nodes.pop()!.stop()
+    await Promise.all(nodes.map((node) => node.stop('SIGKILL')))
+    nodes = [0, 1].map(start)
+    publish(nodes)
+    await vi.waitFor(async () => expect(await lock(nodes[0]!, 'B')).toMatch(/^412 /), patiently)
+    for (const node of nodes) await until(node, probes.ready, /^200 /)
   },
   300_000,
 )

@@ -91,10 +91,17 @@ test.skipIf(lacks('systemd-analyze')).each(['caskade.service', 'caskade-backup.s
   'systemd finds nothing wrong in %s',
   (name) => {
     // It looks for the programs, which need not be installed here.
-    const unit = read(`deploy/${name}`).replace(/^(Exec\w+=)\w+/gm, '$1true')
+    const unit = read(`deploy/${name}`).replace(/^(Exec\w+=\+?)\w+/gm, '$1true')
     expect(check(['systemd-analyze', 'verify'], name, unit)).not.toContain(name)
   },
 )
+
+test('systemd keeps the witnesses of a crashed node, and hides its files from other users', () => {
+  const unit = read('deploy/caskade.service') + read('deploy/caskade-secure.conf')
+  expect(unit).not.toMatch(/^(DynamicUser|RemoveIPC|TemporaryFileSystem)=/m)
+  for (const line of ['User=caskade', 'StateDirectory=caskade', 'StateDirectoryMode=0700', 'ProtectSystem=strict'])
+    expect(unit.split('\n')).toContain(line)
+})
 
 test('the unit waits for addresses, and systemd never gives up on a node whose address comes late', () => {
   const unit = read('deploy/caskade.service')

@@ -71,8 +71,9 @@ function linkPackages(target: string): void {
   for (const name of readdirSync(source)) if (name !== '.bin') symlinkSync(join(source, name), join(target, name))
 }
 
-/** Runs the commands of the unit, since few test machines run systemd. */
-const systemctl = `systemctl() {
+/** Runs the commands of the unit, since few test machines run systemd. They run as the user of the test. */
+const systemctl = `useradd() { grep -qx "User=\${!#}" etc/systemd/system/caskade.service; }
+systemctl() {
   local unit=etc/systemd/system/caskade.service
   if [ $1 = reload ]; then eval "$(sed -n s/^ExecReload=//p $unit)"; return; fi
   if [ $1 = daemon-reload ]; then return; fi
