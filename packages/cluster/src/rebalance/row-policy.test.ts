@@ -28,6 +28,8 @@ interface WorldOptions {
 class World {
   topology: Topology
   changes = 0
+  /** In any row of any topology after a change. */
+  fewestOwners = Number.POSITIVE_INFINITY
   readonly deadSince = new Map<number, number>()
   /** Members whose disks are full. */
   readonly refusing = new Set<number>()
@@ -75,6 +77,7 @@ class World {
   /** Terms only rise, and each new row has at most one owner more or less. */
   #check(before: Topology): void {
     for (const [partition, { term, owners }] of this.last.entries()) {
+      this.fewestOwners = Math.min(this.fewestOwners, owners.length)
       const old = before.rows[partition]!.at(-1)!
       const changed = 2 * new Set([...owners, ...old.owners]).size - owners.length - old.owners.length
       if (term !== old.term && (term !== old.term + 1 || changed > 1)) throw new Error(`partition ${partition}`)
@@ -298,6 +301,34 @@ test('the second of two nodes only learns, and does not vote. With a third one, 
   expect(after({ type: 'drain', member: 1 })).toEqual({ voters: [2], owners: [2], learners: [3] })
   expect(after({ type: 'refill', member: 1 })).toEqual(three)
 })
+
+test.each(['leave', 'drain', 'replace'] as const)(
+  '%s of a dead member never leaves two owners where three nodes remain',
+  (type) => {
+    const faults = fc.array(
+      fc.record({
+        kind: fc.constantFrom('look', 'look', 'look', 'end', 'start'),
+        member: fc.integer({ min: 2, max: 5 }),
+      }),
+      { maxLength: 30, size: 'max' },
+    )
+    const sizes = fc.integer({ min: type === 'replace' ? 3 : 4, max: 7 })
+    fc.assert(
+      fc.property(fc.nat(), sizes, faults, (seed, members, events) => {
+        const world = new World({ seed, members, partitions: 16 })
+        world.settle()
+        world.end(1)
+        world.change(type === 'replace' ? { type, member: 1, node: node(99), life: hex(0) } : { type, member: 1 })
+        for (const each of events) happen(world, each)
+        for (const member of world.deadSince.keys()) if (member !== 1) world.start(member)
+        world.settle()
+        expect(world.fewestOwners).toBe(3)
+        expect(world.last.filter(({ owners }) => owners.length !== 3 || owners.includes(1))).toEqual([])
+      }),
+      { numRuns: rounds(300, 30) },
+    )
+  },
+)
 
 test('on the way to two nodes, no owner goes before the learners have their copies', () => {
   const world = new World({ seed: 1, members: 5, partitions: 32 })

@@ -240,13 +240,8 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
       continue
     if (remove !== undefined && remove !== self && isNeeded(partition, owners, remove, view)) continue
     if (add !== undefined) {
-      // With a dead owner more, the partition would need all others. But of two owners the survivor goes on alone, with the only
-      // copy of new writes. So the dead one goes first only if an operator has sent it away.
-      const dead = topology.members.find(
-        (each) => isDeparting(each) && owners.includes(each.number) && !isAlive(view, each.number),
-      )?.number
-      const next = dead === undefined ? [...owners, add] : without(owners, dead)
-      if (isLevel(partition, add)) steps.push({ partition, term, leader, owners: next })
+      // The new owner comes before a dead one goes: of two owners, a survivor would go on alone with the only copy of new writes.
+      if (isLevel(partition, add)) steps.push({ partition, term, leader, owners: [...owners, add] })
     } else if (remove !== self) steps.push({ partition, term, leader, owners: without(owners, remove!) })
     else {
       const successors = owners.filter((each) => each !== self && isAlive(view, each) && isLevel(partition, each))
