@@ -78,7 +78,8 @@ function runtimeOf(host: ProcessHost, random: () => number): Runtime {
 }
 
 /** What the features use of the engine. */
-function engineOver({ records }: ModelStrongStore, runtime: Runtime): Store {
+function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
+  const { records } = store
   // With `keysOnly` the model does not count the records as work of the protocols.
   const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
   const parts = {
@@ -98,7 +99,7 @@ function engineOver({ records }: ModelStrongStore, runtime: Runtime): Store {
     scan: (range: ScanOptions) => Array.from(borrowRange(range), ({ keyBytes }) => records.getEntry(keyBytes)),
     approximateSize: (range: KeyRange) => [...borrowRange(range)].reduce((sum, { bytes }) => sum + bytes.length, 0),
     prepareScan: () => true,
-    stats: () => ({}),
+    stats: () => ({ writesRefused: store.fullError()?.message }),
     backpressure() {},
     async compactRange() {},
   }

@@ -76,6 +76,8 @@ export const gates = {
     protocol: 7,
     text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.',
   },
+  /** Nodes ask each other whether their disks are full. */
+  fullDisks: { protocol: 8, text: 'The full disk of one node does not cut the history of the cluster.' },
   /** Member stores have manifest version 4, which programs without this protocol refuse. */
   manifestV4: { protocol: 8 },
 } as const

@@ -35,6 +35,7 @@ import { historyPageOf, historyRange } from '../strong/commands/history-pages.js
 import type { ListedPage } from '../strong/commands/listing.js'
 import { ClusterCatalog, unavailable } from './cluster-catalog.js'
 import type { EngineStrongStore } from './engine-strong-store.js'
+import { FullDisks } from './full-disks.js'
 import { HistoryTimes } from './history-times.js'
 import type { NodeRequests } from './node-requests.js'
 
@@ -54,6 +55,7 @@ const lateMs = 10_000
 export class ClusterHistory implements StoreHistory {
   readonly sharedCatalog: ClusterCatalog
   readonly #times: HistoryTimes
+  readonly #disks: FullDisks
   readonly #node: NodeRequests
   readonly #store: HistoryRecords
   readonly #tasks: Tasks
@@ -74,6 +76,7 @@ export class ClusterHistory implements StoreHistory {
     this.#tasks = tasks
     this.sharedCatalog = new ClusterCatalog(node)
     this.#times = new HistoryTimes(node, store.records, this.sharedCatalog)
+    this.#disks = new FullDisks(node, store.records)
     this.#space = new HistorySpace(store.records, (lower, upper) => node.isClosed || store.removeRange(lower, upper))
     this.#feed = new HistoryFeed(
       {
@@ -109,7 +112,7 @@ export class ClusterHistory implements StoreHistory {
 
   /** `undefined`: the question of the other member is about something else. */
   answer(question: Uint8Array): Uint8Array | undefined {
-    return this.#times.answer(question) ?? this.sharedCatalog.answer(question)
+    return this.#times.answer(question) ?? this.#disks.answer(question) ?? this.sharedCatalog.answer(question)
   }
 
   /**
@@ -241,7 +244,8 @@ export class ClusterHistory implements StoreHistory {
       change: (edit) => sharedCatalog.change(edit),
       space: this.#space,
       clockMs,
-      isDiskFull: () => this.#store.records.stats().writesRefused !== undefined,
+      isDiskFull: () => this.#disks.isFullHere,
+      canOthersWrite: () => this.#disks.canOthersWrite(),
       // So one clock that is ahead cannot remove the history of all.
       closedMs: async (isUrgent) => {
         if (unchangedMs() < trimEveryMs) return undefined

@@ -8,6 +8,8 @@ export interface TrimmerHost extends Pick<Ground, 'catalog' | 'change'> {
   readonly space: HistorySpace
   clockMs(): number
   isDiskFull(): boolean
+  /** Whether other replicas take the writes that a full disk refuses. Then the history, which all share, is not cut for it. */
+  canOthersWrite?(): Promise<boolean>
   /** The time by which age is judged: no later commit has an earlier one. `undefined`: the history must stay as it is for now. */
   closedMs(isUrgent: boolean): Promise<number | undefined>
   /** Resolves when no crash can take the present catalog back. */
@@ -41,7 +43,7 @@ export class Trimmer implements Task {
   async #raiseSince(history: CatalogHistory): Promise<void> {
     const host = this.#host
     const { space } = host
-    const isDiskFull = host.isDiskFull()
+    const isDiskFull = host.isDiskFull() && (await host.canOthersWrite?.()) !== true
     if ((await space.nextSince(history, host.clockMs(), isDiskFull)) <= history.since) return
     const closedMs = await host.closedMs(isDiskFull || space.bytes > history.bytesMax)
     const since = closedMs === undefined ? 0 : await space.nextSince(history, closedMs, isDiskFull)
