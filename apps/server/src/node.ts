@@ -11,7 +11,7 @@ import { clusterFields } from './admin/metrics/cluster-gauges.js'
 import { watchLoopDelay } from './admin/metrics/loop-delay.js'
 import type { Metrics } from './admin/metrics/node-metrics.js'
 import { keepPartitionNotes, readPartitionNotes } from './admin/partition-notes-file.js'
-import { memberFacts, notReadyReasons, type ReadinessFacts, type ReadinessScope } from './admin/readiness.js'
+import { notReadyReasons, type ReadinessFacts, type ReadinessScope, watchMember } from './admin/readiness.js'
 import { damageFacts } from './admin/scrub/damage-summary.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { taskUnits } from './admin/task-text.js'
@@ -171,6 +171,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const writesRefused = () =>
     store.stats().writesRefused ??
     (partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
+  const memberFacts = watchMember()
   const reasons = (scope: ReadinessScope = 'cluster') =>
     notReadyReasons(
       {

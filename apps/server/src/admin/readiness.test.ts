@@ -1,5 +1,6 @@
+import type { RunningNode } from '@caskade/cluster'
 import { expect, test } from 'vitest'
-import { type MemberFacts, notReadyReasons, type ReadinessFacts } from './readiness.js'
+import { type MemberFacts, notReadyReasons, type ReadinessFacts, watchMember } from './readiness.js'
 
 const alone: ReadinessFacts = {
   phase: 'running',
@@ -30,7 +31,7 @@ function member(situation: Situation): ReadinessFacts {
     holds: empty.includes(i + 1) ? 0 : 12,
   }))
   const overview = { self: 1, partitions: 32, withoutLeader, members }
-  const sound = { voters: [1, 2, 3], partitionsBehind: 0, partitionsCatchingUp: 0, unfitReasons: [] }
+  const sound = { voters: [1, 2, 3], partitionsBehind: 0, partitionsCatchingUp: 0, isReturning: true, unfitReasons: [] }
   return { ...alone, member: { overview, ...sound, ...rest } }
 }
 
@@ -83,4 +84,15 @@ test.each<[string, Situation]>([
   ['the copy of a pair', { nodes: 2, dead: [2], voters: [2], withoutLeader: 32 }],
 ])('cut off: %s', (_, situation) => {
   expect(notReadyReasons(member(situation), 'node')).toEqual(['the node is cut off from the majority'])
+})
+
+test('lag fails the scope of the node after a start or an absence, but not while it keeps leading', () => {
+  const factsOf = watchMember()
+  const passes = (leads: number, behind: number) => {
+    const strong = { partitionsBehind: behind, partitionsCatchingUp: behind }
+    const node = { ...member({ leads }).member, strong } as unknown as RunningNode
+    return notReadyReasons({ ...alone, member: factsOf(node) }, 'node').length === 0
+  }
+  expect([passes(4, 9), passes(4, 0), passes(4, 9)]).toEqual([false, true, true])
+  expect([passes(0, 9), passes(2, 1), passes(2, 0)]).toEqual([false, false, true])
 })

@@ -25,19 +25,22 @@ export interface MemberFacts {
   partitionsBehind: number
   /** Those of `partitionsBehind` that have a leader to catch up with. */
   partitionsCatchingUp: number
+  /** It has not caught up since it started or last led nothing. Other lag can hit all nodes at once, under overload. */
+  isReturning: boolean
   unfitReasons: readonly string[]
 }
 
 /** With a longer delay a load balancer should use other nodes. */
 const loopDelayReadyMaxMs = 500
 
-export function memberFacts({ overview, topology, strong }: RunningNode): MemberFacts {
-  return {
-    overview,
-    voters: topology === undefined || topology.etcd !== undefined ? [] : topology.voters,
-    partitionsBehind: strong?.partitionsBehind ?? 0,
-    partitionsCatchingUp: strong?.partitionsBehind ?? 0,
-    unfitReasons: [],
+/** Returns a function that reads the facts of a member, and remembers between calls whether it has caught up. */
+export function watchMember(): (node: RunningNode) => MemberFacts {
+  let isReturning = true
+  return ({ overview, topology, strong, unfitReasons }) => {
+    const { partitionsBehind = 0, partitionsCatchingUp = 0 } = strong ?? {}
+    const voters = topology === undefined || topology.etcd !== undefined ? [] : topology.voters
+    isReturning = !ownEntry(overview)?.leads || (isReturning && partitionsBehind > 0)
+    return { overview, voters, partitionsBehind, partitionsCatchingUp, isReturning, unfitReasons }
   }
 }
 
@@ -80,7 +83,8 @@ function memberReasons(member: MemberFacts, scope: ReadinessScope): string[] {
     reasons.push(`${withoutLeader} of ${partitions} partitions have no leader`)
   if (scope === 'node' && isCutOff(overview, voters)) reasons.push('the node is cut off from the majority')
   const behind = scope === 'node' ? member.partitionsCatchingUp : member.partitionsBehind
-  if (behind > 0) reasons.push(`the node is catching up in ${behind} of ${partitions} partitions`)
+  if (behind > 0 && (scope === 'cluster' || member.isReturning))
+    reasons.push(`the node is catching up in ${behind} of ${partitions} partitions`)
   return reasons
 }
 
