@@ -1,4 +1,4 @@
-import { memtableBytesMaxFor, openStore, type Store } from '@caskade/engine'
+import { borrowPlain, memtableBytesMaxFor, openStore, type Store } from '@caskade/engine'
 import { rounded, temporaryDirectory, threadTimes } from '../runner/index.js'
 import { count, endTurn, key, put, setKey, settle } from './store-load.js'
 
@@ -18,7 +18,7 @@ async function overwrite(store: Store, keys: number) {
     const written = threadTimes().mainMs
     for (let i = 0; i < readsPerTurn; i++) {
       setKey(Math.floor(Math.random() * keys))
-      if (store.borrow(key, 0, key.length) === undefined) throw new Error(`${key} is missing`)
+      if (borrowPlain(store, key, 0, key.length) === undefined) throw new Error(`${key} is missing`)
     }
     const end = threadTimes().mainMs
     spent.writes += writesPerTurn

@@ -1,5 +1,6 @@
 import {
   type BorrowedRecord,
+  borrowPlain,
   EventTurn,
   type EvictionSettings,
   expiryAfter,
@@ -95,7 +96,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   getSync<T>(key: Key, options?: AsBytes): T {
     checkOptions('get', options)
-    const record = this.#borrow(key)
+    const record = this.#borrow(key, true)
     if (record === undefined) return undefined as T
     const shown = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
     return this.#decoder.value(shown, options) as T
@@ -118,7 +119,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async has(key: Key): Promise<boolean> {
-    return this.#inTurn(this.#borrow(key) !== undefined, 1)
+    return this.#inTurn(this.#borrow(key, true) !== undefined, 1)
   }
 
   #entry(key: Uint8Array): StoredEntry | undefined {
@@ -129,15 +130,15 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   /** The result is valid until the next call on the store. */
-  #borrow(key: Key): BorrowedRecord | undefined {
+  #borrow(key: Key, isPlain = false): BorrowedRecord | undefined {
     const scratch = this.#scratch
     if (typeof key === 'string' && scratch.reserve(key.length)) {
       checkText(key)
       const end = scratch.write(key, 0)
-      return this.#store.borrow(scratch.bytes, 0, end)
+      return borrowPlain(this.#store, scratch.bytes, 0, end, isPlain)
     }
     const bytes = encodeKey(key)
-    return this.#store.borrow(bytes, 0, bytes.length)
+    return borrowPlain(this.#store, bytes, 0, bytes.length, isPlain)
   }
 
   /** From time to time, the result waits until timers and sockets have been served. */

@@ -7,6 +7,7 @@ import { checkKeys } from './encryption/key-check.js'
 import { CaskadeError } from './errors.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
+import { forSalvage } from './io/unreadable.js'
 import { keyRingOf } from './key-ring.js'
 import { lsmDefaults } from './lsm/lsm-store.js'
 import { repairDirectory } from './lsm/repair/repair-run.js'
@@ -37,7 +38,7 @@ export async function repairStore(
   options: Pick<OpenOptions, 'mmap' | 'encryption'> = {},
 ): Promise<RepairReport> {
   checkKnownOptions('repairStore', options)
-  const disk = openNodeStorage({ mmap: mappingFor(options.mmap) })
+  const disk = forSalvage(openNodeStorage({ mmap: mappingFor(options.mmap) }))
   const salt = () => randomBytes(4).readUInt32LE()
   const path = existing(disk, resolve(directory))
   const keys = keyRingOf(options.encryption)

@@ -31,8 +31,8 @@ export interface StoreHealing {
    */
   onDamage: ((error: Error, isInLog: boolean) => boolean) | undefined
   /**
-   * From now on, reads also verify the records that this process has written and that are not in a table yet. Otherwise they
-   * trust these, because the file is hardly read from the disk again. It costs one checksum for each read of such a record.
+   * From now on, plain reads also verify records that are not in a table yet, and `onDamage` hears of what reads meet there.
+   * It costs one checksum for each such read.
    */
   verifyLogReads(): void
   /** Verifies CURRENT and the manifest, and writes them anew from memory if one is damaged. No record is affected. */

@@ -272,7 +272,8 @@ export interface Store extends AsyncDisposable {
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined
   /**
    * Hot path: the record of the key `source[start, end)` without a copy and without an allocation. It is valid until
-   * the next call on the store; a step of an iteration is such a call.
+   * the next call on the store; a step of an iteration is such a call. It verifies the record's checksum, as `getEntry`
+   * and scans do. `borrowPlain`, `get`, `getSync` and `getMany` do not verify mapped bytes a second time.
    */
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined
 
@@ -486,10 +487,8 @@ export interface OpenOptions {
   /** LSM: size of the tables that compaction writes, default 32 MiB. */
   tableBytes?: number
   /**
-   * LSM: what happens when a compaction finds a damaged block. `stop` (default): the store becomes read-only, so that
-   * the damage is noticed. `set-aside`: these tables are not compacted until a range has been deleted. Use it if you
-   * can restore damaged ranges from elsewhere and then delete them here. Meanwhile level 0 may grow, and slow down
-   * writers.
+   * LSM: what happens when a compaction finds a damaged block. `set-aside` (default): that table is not compacted until a
+   * range has been deleted, and all others are. `stop`: the store becomes read-only.
    */
   damagedTables?: 'stop' | 'set-aside'
   /**

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import {
+  borrowPlain,
   destroyStore,
   type EncryptionOptions,
   EventTurn,
@@ -233,10 +234,10 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   #borrow(key: Encoded) {
     if (typeof key === 'string' && this.#scratch.reserve(key.length)) {
       const end = this.#scratch.write(key, 0)
-      if (!isZeros(this.#scratch.bytes, end)) return this.#store.borrow(this.#scratch.bytes, 0, end)
+      if (!isZeros(this.#scratch.bytes, end)) return borrowPlain(this.#store, this.#scratch.bytes, 0, end)
     }
     const bytes = encodedKey(key)
-    return this.#store.borrow(bytes, 0, bytes.length)
+    return borrowPlain(this.#store, bytes, 0, bytes.length)
   }
 
   #inTurn<T>(result: T, operations: number): Later<T> {

@@ -58,6 +58,9 @@ export interface CloseOptions {
   detach?: boolean
 }
 
+/** MADV_POPULATE_READ, since Linux 5.14. */
+const populateRead = 22
+
 /** For `resident`: a new array would cost more than the call. */
 const fewPages = new Uint8Array(256)
 
@@ -120,6 +123,17 @@ export class Mapping implements Disposable {
     const [address, extent] = this.#pages('msync', start, length)
     const flags = options?.background ? syncAsync : this.#calls.constants.syncBlocking
     if (extent > 0 && this.#calls.msync(address, extent, flags) === -1) throw this.#failure('msync')
+  }
+
+  /**
+   * Loads the pages of `[start, start + length)` and waits for them. `false`: one cannot be read, and an access would end
+   * the process with SIGBUS. `undefined`: the system cannot tell; this needs Linux 5.14.
+   */
+  populate(start = 0, length = this.length - start): boolean | undefined {
+    const [address, extent] = this.#pages('madvise', start, length)
+    if (process.platform !== 'linux') return undefined
+    if (this.#calls.madvise(address, extent, populateRead) !== -1) return true
+    return errnoName(this.#calls.errno()) === 'EFAULT' ? false : undefined
   }
 
   /** How many pages `[start, start + length)` touches, and how many of them are in memory. */

@@ -1,6 +1,6 @@
 import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
 import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
-import { kindOf } from '@caskade/engine/internal'
+import { kindOf, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
 import { loadKeys, loadOperations } from './key-loading.js'
@@ -69,8 +69,12 @@ export interface Outcome {
 /** All keys and values of operations that read, with what they read. The answer must fit into a message to another node. */
 const transactionBytesMax = 11 * 1024 * 1024
 
+/** As `readVerified`, by plain reads: the records must go to a client and nowhere else. */
+export const readRecords: typeof readVerified = (store, keys, bytesMax) =>
+  withPlainReads(true, () => readVerified(store, keys, bytesMax))
+
 /** The records of the first keys, in their order: as many as have up to `bytesMax` bytes. */
-export function readRecords(
+function readVerified(
   store: RecordView,
   keys: readonly Uint8Array[],
   bytesMax = Number.POSITIVE_INFINITY,
@@ -235,7 +239,7 @@ function readAll(store: RecordView, operations: readonly RecordOperation[]): (En
   if (keys.length === 0) return []
   let bytesLeft = transactionBytesMax
   for (const { key, value } of operations) bytesLeft -= key.length + value.length
-  const records = readRecords(store, keys, bytesLeft)
+  const records = readVerified(store, keys, bytesLeft)
   if (records.length === keys.length) return records
   throw new RequestError(
     'CASKADE_TOO_LARGE',

@@ -1,6 +1,6 @@
 import { notLent, type PartitionStore } from '@caskade/cluster'
 import type { RecordLoader } from '@caskade/engine'
-import { pageNotLoaded } from '@caskade/engine/internal'
+import { pageNotLoaded, reads } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { inDatabase, viewed } from '../keyspace/key-view.js'
 import { blockingMs, isNothing } from './blocking/waiter.js'
@@ -275,9 +275,17 @@ export function runInDatabase(
 ): void {
   if (node.waiters.countAlone !== 0 && command.isWrite) node.waiters.noteWrite(command, args, database)
   if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
-  if (database === 0 && !node.notifications.isOn && !mayReadEmptyKey(command, args))
-    command.runOnKeys!(context, args, out)
-  else runInView(node, command, context, database, args, out)
+  const before = reads.arePlain
+  // A script may write what it reads, and the commands of a write group share the collections that they open.
+  reads.arePlain =
+    command.isPlainRead && !node.scripts.isRunning && !(command.joinsGroup === true && context.collections.group.isOpen)
+  try {
+    if (database === 0 && !node.notifications.isOn && !mayReadEmptyKey(command, args))
+      command.runOnKeys!(context, args, out)
+    else runInView(node, command, context, database, args, out)
+  } finally {
+    reads.arePlain = before
+  }
 }
 
 function mayReadEmptyKey(command: Command, args: CommandArguments): boolean {

@@ -177,6 +177,7 @@ export class CommandTable extends CommandIndex {
           flagNames,
           aclCategories: categoryOrder.filter((name) => categories.has(name)),
           isWrite: has('write') || spec.script?.writes === true,
+          isPlainRead: has('readonly') && spec.script === undefined && spec.name !== 'dump',
           isFast: has('fast'),
           needsAuth: !has('no_auth'),
           needsRight: !has('no_auth') && spec.isForAllUsers !== true,

@@ -246,6 +246,8 @@ export type Command = CommandSpec & {
   readonly flagNames: readonly string[]
   readonly aclCategories: readonly string[]
   readonly isWrite: boolean
+  /** What it reads goes to the client only: see plain-reads.ts of the engine. Not so with DUMP, which adds a checksum. */
+  readonly isPlainRead: boolean
   readonly isFast: boolean
   readonly needsAuth: boolean
   readonly needsRight: boolean

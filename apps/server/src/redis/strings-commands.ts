@@ -138,9 +138,9 @@ function set(context: CommandContext, args: CommandArguments, out: ReplyWriter):
     expiresAt = expiryOf(context, args, options.expire, 'set', out)
     if (Number.isNaN(expiresAt)) return
   }
-  const old = options.get
-    ? lookupString(context, args, 1)
-    : context.store.borrow(args.bytes, args.start(1), args.end(1))
+  let old = options.get ? lookupString(context, args, 1) : undefined
+  if (!options.get && (options.nx || options.xx || options.keepTtl))
+    old = context.store.borrow(args.bytes, args.start(1), args.end(1))
   if (options.keepTtl && old !== undefined) expiresAt = old.expiresAt
   const refused = old === undefined ? options.xx : options.nx
   if (options.get) {

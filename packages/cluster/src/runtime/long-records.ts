@@ -64,7 +64,7 @@ export class LongRecords {
         `the history has a change of ${valueBytes} bytes, and in a cluster a key with its value has at most ${clusterRecordBytesMax}: ` +
         'wait until the history has dropped it, or run "caskade history off" and "caskade history on". Readers and backups then begin again'
       )
-    const head = isPageKey(key) ? this.#store.getSync(inSpace(key, hiddenSpace.owner)) : undefined
+    const head = isPageKey(key) ? this.#store.getEntry(inSpace(key, hiddenSpace.owner))?.value : undefined
     const shown = JSON.stringify(Buffer.from((head ?? key).subarray(0, shownKeyBytesMax)).toString())
     if (head !== undefined)
       return (

@@ -19,7 +19,7 @@ export const replicaEngineOptions = { damagedTables: 'set-aside' } as const sati
 
 /** The metadata in such an engine store, which may be read-only. */
 export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
-  getMeta: (name) => store.getSync(Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name))),
+  getMeta: (name) => store.getEntry(Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name)))?.value,
 })
 
 export interface EngineReplicaStoreOptions {

@@ -41,6 +41,7 @@ import { abortable } from '../long-operations.js'
 import { hintPath, keydirPath } from '../manifest/file-names.js'
 import type { KeydirEntry } from '../manifest/manifest-state.js'
 import { OpenSnapshots } from '../open-snapshots.js'
+import { reads, withPlainReads } from '../plain-reads.js'
 import { inNextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
@@ -281,7 +282,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   /** Whether a record has this key. If so, `#found` has it. */
   #holds(index: number, offset: number, source: Uint8Array, start: number, end: number): boolean {
     const file = this.#files.at(index)
-    const position = file.load(offset)
+    const position = reads.arePlain ? file.load(offset) : file.loadVerified(offset)
     if (!recordKeyEquals(file, position, source, start, end)) return false
     readRecord(file, position, this.#found)
     return true
@@ -294,8 +295,13 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     checkKey(key)
-    if (!this.#find(key, 0, key.length, checkedSnapshot(options))) return undefined
-    return this.#found.ownedValue()
+    const before = reads.arePlain
+    reads.arePlain = !this.log.inAtomic
+    try {
+      return this.#find(key, 0, key.length, checkedSnapshot(options)) ? this.#found.ownedValue() : undefined
+    } finally {
+      reads.arePlain = before
+    }
   }
 
   async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
@@ -306,8 +312,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     if (this.isClosed) throw closedError()
     for (const key of keys) checkKey(key)
     const values = new Array<Uint8Array | undefined>(keys.length)
-    for (let from = 0; from < keys.length; from += stagedKeys)
-      this.#getStaged(keys, from, Math.min(keys.length - from, stagedKeys), values, checkedSnapshot(options))
+    withPlainReads(!this.log.inAtomic, () => {
+      for (let from = 0; from < keys.length; from += stagedKeys)
+        this.#getStaged(keys, from, Math.min(keys.length - from, stagedKeys), values, checkedSnapshot(options))
+    })
     return values
   }
 

@@ -5,6 +5,7 @@ import { slotCount, slotOfKey } from '../bytes/key-slot.js'
 import { CorruptionError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
+import { checkReadable } from '../io/unreadable.js'
 import { FoundRecord, kindDelete, kindPut } from '../log/record.js'
 import { walkFrames } from '../log/segment-frames.js'
 import { readRecord, type SegmentBytes } from '../log/segment-record.js'
@@ -46,6 +47,7 @@ export function runMerge(storage: Storage, job: MergeJob): MergeResult {
 function readInput(storage: Storage, input: MergeInput, visit: (segment: SegmentBytes, offset: number) => void): void {
   const file = storage.open(input.path)
   try {
+    checkReadable(file, 0, input.end)
     // No further than the end: the space after it may be cut off meanwhile.
     const bytes = file.mapping?.subarray(0, input.end) ?? new Uint8Array(input.end)
     if (file.mapping === undefined) file.read(bytes, 0, bytes.length, 0)

@@ -43,7 +43,7 @@ export class ReadView {
       return offset - frame.start
     }
     const file = this.#files.at(index)
-    const position = file.load(offset)
+    const position = file.loadVerified(offset)
     this.bytes = file.bytes
     this.view = file.view
     return position

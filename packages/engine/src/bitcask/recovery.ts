@@ -243,7 +243,7 @@ class Recovery {
 
   #hintBytes(path: string): Uint8Array {
     const file = this.#storage.open(path)
-    if (file.mapping !== undefined) {
+    if (file.mapping !== undefined && file.isReadable?.(0, file.size) !== false) {
       this.#openHints.push(file)
       return file.mapping
     }

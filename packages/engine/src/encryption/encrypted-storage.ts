@@ -1,6 +1,7 @@
 import { CaskadeError } from '../errors.js'
 import { type NewAesGcm, newAesGcm } from '../io/aes-gcm.js'
 import type { AppendFile, ReadFile, SegmentFile, Storage } from '../io/storage.js'
+import { forSalvage } from '../io/unreadable.js'
 import type { KeyRing } from '../key-ring.js'
 import { type OpenedHeader, openHeader, type Secrets } from './encrypted-file-format.js'
 import { decryptManifest, EncryptedManifestWriter } from './encrypted-manifest.js'
@@ -20,6 +21,7 @@ export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCiph
   return {
     mapped: false,
     encryptedOn: disk,
+    salvaging: () => withEncryption(forSalvage(disk), keys, newCipher),
     witnesses: disk.witnesses,
     makeDirectory: (path) => disk.makeDirectory(path),
     removeDirectory: (path) => disk.removeDirectory(path),

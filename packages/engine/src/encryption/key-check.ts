@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { CaskadeError, WrongKeyError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
+import { forSalvage } from '../io/unreadable.js'
 import type { KeyRing } from '../key-ring.js'
 import { checkKeyIsGiven } from './encrypted-file-format.js'
 import { type FileStart, readStart, type SecretFile, secretFileOf } from './encrypted-names.js'
@@ -19,7 +20,7 @@ export function* secretFilesIn(disk: Storage, directory: string, kind?: SecretFi
     const secret = secretFileOf(name)
     if (secret === undefined || name.endsWith('.tmp') || (kind ?? secret.kind) !== secret.kind) continue
     const path = join(directory, name)
-    const file = unlessMissing(() => disk.open(path, false))
+    const file = unlessMissing(() => forSalvage(disk).open(path, false))
     if (file === undefined) continue
     let start: FileStart
     try {

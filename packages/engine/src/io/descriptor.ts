@@ -1,6 +1,7 @@
 import fs from 'node:fs'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors.js'
 import { attempt, storageError } from './storage-error.js'
+import { unreadable } from './unreadable.js'
 
 /** Node refuses counts above 2^31 - 1, and Linux moves at most 2^31 - 4096 bytes in a call. */
 const bytesPerCallMax = 2 ** 30
@@ -60,7 +61,7 @@ export class Descriptor {
         done += count
       }
     } catch (error) {
-      throw storageError('read', this.path, error)
+      throw this.#readError(position, error)
     }
   }
 
@@ -75,10 +76,22 @@ export class Descriptor {
         done += count
       }
     } catch (error) {
-      throw storageError('read', this.path, error)
+      throw this.#readError(position, error)
     } finally {
       this.#callEnded()
     }
+  }
+
+  #readError(position: number, cause: unknown): CaskadeError {
+    if ((cause as NodeJS.ErrnoException).code !== 'EIO') return storageError('read', this.path, cause)
+    return new CorruptionError(this.path, position, unreadable, { cause })
+  }
+
+  /** Reads the bytes only to see that the disk can. Throws as `read` does. */
+  probe(position: number, length: number): void {
+    const piece = Buffer.allocUnsafe(Math.min(length, 64 << 10))
+    for (let done = 0; done < length; done += piece.length)
+      this.read(piece, 0, Math.min(piece.length, length - done), position + done)
   }
 
   #readOnce(target: Uint8Array, start: number, length: number, position: number): Promise<number> {

@@ -1,20 +1,21 @@
 import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors.js'
 import { Descriptor, endOfFile } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
 import type { ReadNow } from './read-now.js'
 import type { ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
+import { checkReadable, pageBytes, readPastErrors } from './unreadable.js'
 
 /** Opens with a mapping where `mmap` is given and can do it, else with pread. A mapped file needs no descriptor. */
-export function openReadFile(path: string, mmap: MmapModule | undefined, readNow: ReadNow): ReadFile {
+export function openReadFile(path: string, mmap: MmapModule | undefined, readNow: ReadNow, salvages = false): ReadFile {
   const file = new Descriptor('open', path, fs.constants.O_RDONLY)
   try {
     const size = file.size()
     const mapping = mmap && mapWhole(mmap, file, size, 'read')
-    if (!mapping) return new PreadFile(file, size, readNow)
+    if (!mapping) return new (salvages ? SalvagedFile : PreadFile)(file, size, readNow)
     file.close()
     return new MappedReadFile(path, mapping)
   } catch (error) {
@@ -28,12 +29,15 @@ class MappedReadFile implements ReadFile {
   readonly size: number
   readonly #mapping: Mapping
   #bytes: Uint8Array | undefined
+  /** One bit for each page that `isReadable` has loaded. */
+  readonly #loaded: Uint8Array
 
   constructor(path: string, mapping: Mapping) {
     this.path = path
     this.size = mapping.length
     this.#mapping = mapping
     this.#bytes = mapping.bytes
+    this.#loaded = new Uint8Array(Math.ceil(this.size / pageBytes / 8))
   }
 
   get mapping(): Uint8Array | undefined {
@@ -43,11 +47,40 @@ class MappedReadFile implements ReadFile {
   read(target: Uint8Array, start: number, length: number, offset: number): void {
     if (!this.#bytes) throw new CaskadeError('CASKADE_CLOSED', `cannot read ${this.path}: it is closed`)
     if (offset + length > this.size) throw endOfFile(this.path, offset, length, this.size)
+    checkReadable(this, offset, length)
     target.set(this.#bytes.subarray(offset, offset + length), start)
   }
 
   async readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void> {
     this.read(target, start, length, offset)
+  }
+
+  isReadable(offset: number, length: number): boolean {
+    const loaded = this.#loaded
+    const end = Math.min(offset + length, this.size)
+    let page = Math.floor(offset / pageBytes)
+    while (page * pageBytes < end && (loaded[page >>> 3]! & (1 << (page & 7))) !== 0) page++
+    const start = page * pageBytes
+    if (start >= end || this.#bytes === undefined) return true
+    if (!(this.#mapping.populate(start, end - start) ?? this.#isReadableByCall(start, end - start))) return false
+    for (; page * pageBytes < end; page++) loaded[page >>> 3]! |= 1 << (page & 7)
+    return true
+  }
+
+  /** For systems that cannot populate a mapping. */
+  #isReadableByCall(offset: number, length: number): boolean {
+    if (this.isResident(offset, length)) return true
+    let file: Descriptor | undefined
+    try {
+      file = new Descriptor('open', this.path, fs.constants.O_RDONLY)
+      file.probe(offset, length)
+      return true
+    } catch (error) {
+      // A mapping still works if its file was removed, or no descriptor is free.
+      return !(error instanceof CorruptionError)
+    } finally {
+      file?.close()
+    }
   }
 
   isResident(offset: number, length: number): boolean {
@@ -100,5 +133,12 @@ export class PreadFile implements ReadFile {
 
   close(): void {
     this.#file.close()
+  }
+}
+
+/** See `Storage.salvaging`. */
+class SalvagedFile extends PreadFile {
+  override read(target: Uint8Array, start: number, length: number, offset: number): void {
+    readPastErrors({ read: (...given) => super.read(...given) }, target, start, length, offset)
   }
 }

@@ -2,11 +2,13 @@ import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
 import { isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError } from '../errors.js'
+import { isCopyOnWrite } from './copy-on-write.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
 import type { SegmentFile } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
+import { readPastErrors } from './unreadable.js'
 
 /** Unmapping so many bytes takes half a millisecond. */
 const releasedBytes = 4 << 20
@@ -68,11 +70,11 @@ export function resumeSegmentFile(
   }
 }
 
-export function openSegmentFile(path: string, means: SegmentMeans, loads: boolean): SegmentFile {
+export function openSegmentFile(path: string, means: SegmentMeans, loads: boolean, salvages = false): SegmentFile {
   const file = openToReadAndSync(path)
   try {
     const segment = new NodeSegmentFile(file, file.size(), undefined, means.map)
-    if (loads) segment.load()
+    if (loads) segment.load(salvages)
     return segment
   } catch (error) {
     file.close()
@@ -191,7 +193,8 @@ class NodeSegmentFile implements SegmentFile {
     return this.#space?.end ?? 0
   }
 
-  load(): Uint8Array {
+  /** `salvages`: see `Storage.salvaging`. */
+  load(salvages = false): Uint8Array {
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
     const mode = this.#space === undefined ? 'read' : 'write'
     this.#mapping = this.#mmap && mapWhole(this.#mmap, this.#file, this.capacity, mode)
@@ -200,8 +203,33 @@ class NodeSegmentFile implements SegmentFile {
     // Later reads benefit too: the pages stay in the page cache as they are.
     if (this.#inOneGo) this.#mapping?.advise('huge-pages')
     this.#bytes = this.#mapping?.bytes ?? attempt('buffer', this.path, () => new Uint8Array(this.capacity))
-    if (this.#mapping === undefined && mode === 'read') this.#file.read(this.#bytes, 0, this.capacity, 0)
+    if (mode === 'write') return this.#bytes
+    if (this.#mapping !== undefined) this.#probe(this.#mapping)
+    else if (salvages) readPastErrors(this.#file, this.#bytes, 0, this.capacity, 0)
+    else this.#file.read(this.#bytes, 0, this.capacity, 0)
     return this.#bytes
+  }
+
+  /**
+   * Reads what has disk space and is not in memory by calls, so that an unreadable sector throws. Through the mapping it
+   * would end each process that replays the segment.
+   */
+  #probe(mapping: Mapping): void {
+    try {
+      // A copy-on-write file system may compress, so the number of its blocks says nothing.
+      const end = Math.min(
+        this.capacity,
+        isCopyOnWrite(this.path) ? Infinity : 512 * fs.fstatSync(this.#file.fd).blocks,
+      )
+      for (let at = 0; at < end; at += hugeBytes) {
+        const length = Math.min(hugeBytes, end - at)
+        const { residentPages, pages } = mapping.resident(at, length)
+        if (residentPages < pages) this.#file.probe(at, length)
+      }
+    } catch (error) {
+      unmap(mapping)
+      throw storageError('read', this.path, error)
+    }
   }
 
   allocate(end: number): void {

@@ -26,7 +26,7 @@ export function openNodeStorage(options: { mmap?: 'auto' | 'off' } = {}): Storag
 }
 
 /** `map`: maps files. `native`: locks and allocates. Tests pass them separately. */
-export function nodeStorage(map: MmapModule | undefined, native: MmapModule | undefined): Storage {
+export function nodeStorage(map: MmapModule | undefined, native: MmapModule | undefined, salvages = false): Storage {
   const readNow = readerWithoutWait(native)
   const takers = lockTakers(native)
   const means = { map, fallocate: native }
@@ -34,6 +34,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     map !== undefined && isCopyOnWrite(path) ? { ...means, map: undefined } : means
   return {
     mapped: map !== undefined,
+    salvaging: () => nodeStorage(undefined, native, true),
     makeDirectory: (path) => attempt('create', path, () => makeDirectories(path)),
     removeDirectory: (path) => attempt('remove', path, () => removeEmptyDirectory(path)),
     space: diskBytes,
@@ -54,10 +55,10 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     lock: (path, mode) => (isWindows() ? lockFileOnWindows(path, mode) : lockFile(path, mode, takers)),
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
-    open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow),
+    open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow, salvages),
     createSegment: (path, capacity, allocated) => createSegmentFile(path, capacity, allocated, meansToWrite(path)),
     resumeSegment: (path, allocated, had) => resumeSegmentFile(path, allocated, had, meansToWrite(path)),
-    openSegment: (path, loads = true) => openSegmentFile(path, means, loads),
+    openSegment: (path, loads = true) => openSegmentFile(path, means, loads, salvages),
   }
 }
 

@@ -3,7 +3,8 @@
  * tests one that can lose whatever was not synced, and one whose calls fail on demand.
  *
  * Every error is a `CaskadeError` that names the file: `CASKADE_DISK_FULL` (ENOSPC, EDQUOT), `CASKADE_EXHAUSTED` (no
- * free file descriptor), or `CASKADE_IO`. Reads and writes are complete or throw. Only calls that wait for the disk are
+ * free file descriptor), `CASKADE_CORRUPTION` (EIO of a read), or `CASKADE_IO`.
+ * Reads and writes are complete or throw. Only calls that wait for the disk are
  * asynchronous.
  */
 export interface Storage {
@@ -11,6 +12,8 @@ export interface Storage {
   readonly mapped: boolean
   /** Present if this storage encrypts: the one that has the files as they are on disk. */
   readonly encryptedOn?: Storage
+  /** The same files, not mapped. Unreadable sectors read as bytes that match no checksum, so the rest can be saved. */
+  salvaging?(): Storage
   /** Creates the directory (mode 0700) and its missing parents, and syncs their names. False: it exists already. */
   makeDirectory(path: string): boolean
   /** Does nothing if there is none, or if it is not empty. */
@@ -133,6 +136,11 @@ export interface ReadFile {
   readNow?(target: Uint8Array, start: number, length: number, offset: number): boolean
   /** Of a mapped file: whether these bytes are in memory. */
   isResident?(offset: number, length: number): boolean
+  /**
+   * Of a mapped file. False: the disk cannot read these bytes, and touching them would end the process by SIGBUS. It loads
+   * each page once, and then trusts it.
+   */
+  isReadable?(offset: number, length: number): boolean
   /** Of an encrypted file: whether some of these bytes had a wrong tag when they were last read. */
   isForged?(offset: number, length: number): boolean
   /** Gives the kernel a hint; does nothing where that is not possible. */

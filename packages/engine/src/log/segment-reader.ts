@@ -2,6 +2,8 @@ import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
 import { CorruptionError } from '../errors.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
+import { unreadable } from '../io/unreadable.js'
+import { FrameSums } from './frame-sums.js'
 import { frameEnd, frameHeaderBytes, framesStart, previousAt, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, type SegmentBytes } from './segment-record.js'
 
@@ -35,10 +37,10 @@ export class ReadWindow implements SegmentBytes {
 }
 
 /**
- * A segment, or another file of that format, open for reading single records. Damaged bytes are never returned. If the
+ * A segment, or another file of that format, open for reading single records. If the
  * file is not mapped, the checksum of a frame is verified at each read; if it is, when one of its records is first read
  * (one bit for 32 bytes of file tells which were). Files that this process writes are not verified, unless
- * `distrust` was called.
+ * `distrust` was called. `loadVerified` verifies in all these cases.
  */
 export class SegmentReader implements SegmentBytes {
   readonly number: number
@@ -49,7 +51,8 @@ export class SegmentReader implements SegmentBytes {
   view: DataView
   /** The file is synced up to its end, and the manifest lists it with that end. */
   isFinalized = false
-  #extent: { readonly end: number }
+  #extent: { readonly end: number; readonly wholeEnd?: number }
+  readonly #sums: FrameSums
   #source: SegmentFile | ReadFile
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
@@ -72,6 +75,7 @@ export class SegmentReader implements SegmentBytes {
   ) {
     this.number = number
     this.salt = salt
+    this.#sums = new FrameSums(salt)
     this.path = source.path
     this.#window = window
     this.#extent = extent
@@ -93,7 +97,7 @@ export class SegmentReader implements SegmentBytes {
   }
 
   get memoryBytes(): number {
-    return this.#verified?.byteLength ?? 0
+    return (this.#verified?.byteLength ?? 0) + this.#sums.byteLength
   }
 
   /**
@@ -127,22 +131,55 @@ export class SegmentReader implements SegmentBytes {
    */
   load(offset: number): number {
     if (!this.#resident) return this.#read(offset)
-    if (this.#verified !== undefined && (this.#verified[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) === 0)
-      this.#verify(this.#verified, offset)
+    if (!this.#isTrusted(offset)) this.#verify(this.#verified!, offset)
     return offset
+  }
+
+  /** As `load`, but it also verifies a record that this process has written or verified before. */
+  loadVerified(offset: number): number {
+    // The open frame has no checksum yet.
+    if (offset >= (this.#extent.wholeEnd ?? Infinity)) return offset
+    if (!this.#resident || !this.#isTrusted(offset)) return this.load(offset)
+    if (!this.#sums.holds(this, this.#frameOf(offset), offset)) throw this.#damaged(offset)
+    return offset
+  }
+
+  #isTrusted(offset: number): boolean {
+    return this.#verified === undefined || (this.#verified[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0
+  }
+
+  /** See `ReadFile.isReadable`. */
+  isReadable(offset: number, length: number): boolean {
+    return (this.#source as ReadFile).isReadable?.(offset, length) !== false
+  }
+
+  /** Where the frame of a resident record begins. Throws unless all of the frame can be read. */
+  #frameOf(offset: number): number {
+    this.#checkReadable(offset, recordHeaderBytes, offset)
+    const start = frameOf(this.view, offset, offset)
+    if (start < framesStart || start >= offset) throw this.#damaged(offset)
+    this.#checkReadable(start, frameHeaderBytes, offset)
+    this.#checkReadable(start, frameHeaderBytes + this.view.getUint32(start + 4, true), offset)
+    return start
+  }
+
+  #checkReadable(start: number, length: number, record: number): void {
+    if (start + length > Math.min(this.end, this.bytes.length)) throw this.#damaged(record)
+    if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadable)
   }
 
   /** Reads bytes of the record, so that it is in the CPU's cache when it is loaded. */
   prefetch(offset: number): void {
     // The result is stored so that the compiler does not remove the reads.
-    if (this.#resident) this.#prefetched ^= this.bytes[offset]! ^ this.bytes[offset + 64]!
+    if (this.#resident && (this.#verified === undefined || this.isReadable(offset, 65)))
+      this.#prefetched ^= this.bytes[offset]! ^ this.bytes[offset + 64]!
   }
 
   /** Verifies the frame of a record, and marks all its records as verified. */
   #verify(verified: Uint8Array, offset: number): void {
     const { bytes, view } = this
-    const start = offset + recordHeaderBytes > this.end ? 0 : frameOf(view, offset, offset)
-    const end = start < framesStart || start >= offset ? 0 : frameEnd(view, bytes, this.salt, start)
+    const start = this.#frameOf(offset)
+    const end = frameEnd(view, bytes, this.salt, start)
     if (end === 0 || !holdsRecord(view, start + frameHeaderBytes, end, offset)) throw this.#damaged(offset)
     for (let record = start + frameHeaderBytes; record < end; record = recordEnd(view, record))
       verified[record >>> 8]! |= 1 << ((record >>> 5) & 7)

@@ -128,6 +128,7 @@ export class LsmBackground extends BackgroundWork {
     const now = this.#options.clock()
     if (!this.#compacting) this.#dropObsolete(now)
     if (this.#aside.size > 0 && this.#tree.version.ranges.latest > this.#asideSince) this.#aside.clear()
+    for (const number of this.#aside) if (!this.#tree.has(number)) this.#aside.delete(number)
     while (!this.#compacting && !this.isHalted) {
       const choice = chooseCompaction(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
       if (choice === undefined) break
@@ -571,7 +572,7 @@ export class LsmBackground extends BackgroundWork {
     const file = error instanceof CorruptionError ? error.file : undefined
     const named = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of named.length > 0 ? named : inputs) this.#aside.add(number)
-    // Open tables have checked their mapped blocks only once.
+    // Plain reads trust the mapped blocks that were checked before.
     for (const { meta, reader } of this.#tree.version.tables()) if (this.#aside.has(meta.number)) reader.distrust()
     this.#asideSince = this.#tree.version.ranges.latest
     this.#options.onEvent({ level: 'error', name: 'tables-set-aside', details: { reason: error.message } })

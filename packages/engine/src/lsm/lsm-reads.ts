@@ -5,6 +5,7 @@ import { CaskadeError, CorruptionError } from '../errors.js'
 import { hiddenSpace } from '../hidden-key-format.js'
 import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
+import { reads } from '../plain-reads.js'
 import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceAround, successor } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
@@ -70,7 +71,7 @@ export class LsmReads {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const found = this.#tablePrefetch.take(this.#tree.version, source, start, end)
+    const found = reads.arePlain ? this.#tablePrefetch.take(this.#tree.version, source, start, end) : undefined
     if (found !== undefined && !this.#isOverwritten(source, start, end)) {
       this.#countTableRead()
       return this.isVisible(found, false, Infinity) ? found.lend(this.#borrowed) : undefined
@@ -119,8 +120,18 @@ export class LsmReads {
 
   getSync(key: Uint8Array, options: ReadOptions | undefined): Uint8Array | undefined {
     checkKey(key)
-    if (!this.#find(key, 0, key.length, this.#sequenceMax(options))) return undefined
-    return this.#found.ownedValue()
+    return this.#value(key, this.#sequenceMax(options))
+  }
+
+  /** A plain read, unless it is part of an atomic batch, which may write the value. */
+  #value(key: Uint8Array, sequenceMax: number): Uint8Array | undefined {
+    const before = reads.arePlain
+    reads.arePlain = !this.#log.inAtomic
+    try {
+      return this.#find(key, 0, key.length, sequenceMax) ? this.#found.ownedValue() : undefined
+    } finally {
+      reads.arePlain = before
+    }
   }
 
   getEntry(key: Uint8Array, options: ReadOptions | undefined): Entry | undefined {
@@ -152,7 +163,7 @@ export class LsmReads {
     try {
       await this.#fetch(keys, version)
       if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the read ended')
-      return keys.map((key) => (this.#find(key, 0, key.length, sequenceMax) ? this.#found.ownedValue() : undefined))
+      return keys.map((key) => this.#value(key, sequenceMax))
     } finally {
       version.release()
       releaseSequence()

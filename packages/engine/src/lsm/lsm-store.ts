@@ -32,6 +32,7 @@ import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
+import { withPlainReads } from '../plain-reads.js'
 import { runQueryStep, type StepEnd, type StepRange, type StepSink } from '../query-step.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { tagIs } from '../spaces.js'
@@ -108,7 +109,7 @@ export const lsmDefaults = {
   tableBytes: 32 << 20,
   policy: defaultPolicy,
   retryMs: 1000,
-  damagedTables: 'stop',
+  damagedTables: 'set-aside',
   wakeLater,
   emptyKeysMin: 32,
   readOnly: false,
@@ -365,7 +366,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   [runQueryStep](range: StepRange, sink: StepSink): StepEnd | undefined {
     const reads = this.#open
     this.#queryStep ??= new LsmQueryStep(this.log, this.#tree, reads, this.loader)
-    return this.#queryStep.run(range, sink)
+    return withPlainReads(true, () => this.#queryStep!.run(range, sink))
   }
 
   prepareScan(): boolean {

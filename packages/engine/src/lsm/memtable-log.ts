@@ -27,7 +27,7 @@ const putsPerAttempt = 64
 export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #ranges: RangeTombstones
-  /** If set, reads verify checksums. */
+  /** If set, plain reads verify checksums too. */
   #onDamage: ((error: Error) => void) | undefined
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
@@ -141,7 +141,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     try {
       this.sortSome(Infinity, space)
     } catch (error) {
-      // `verifyReads` has reported it, and a scan meets it again. The write does not depend on it.
+      // A scan meets it again. The write does not depend on it.
       if (!(error instanceof CorruptionError)) throw error
     }
   }

@@ -2,6 +2,7 @@ import { viewOf } from '../bytes/bytes.js'
 import { CorruptionError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
+import { forSalvage } from '../io/unreadable.js'
 import { openSynced, replayLog } from '../log/replay.js'
 import { frameHeaderBytes, framesStart, recordHeaderBytes } from '../log/segment-format.js'
 import { walkFrames } from '../log/segment-frames.js'
@@ -46,7 +47,7 @@ export async function recover(
       file.locate(first)
     } catch (error) {
       if (!skipsDamage || !(error instanceof CorruptionError)) throw error
-      const bytes = readWhole(storage, path, end)
+      const bytes = readWhole(forSalvage(storage), path, end)
       const readable = nextFrame({ bytes, view: viewOf(bytes) }, salt, framesStart, end)
       if (readable < end) file.locate(readable + frameHeaderBytes)
     }

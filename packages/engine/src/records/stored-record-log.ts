@@ -4,6 +4,7 @@ import { noBytes } from '../bytes/copy-bytes.js'
 import { CaskadeError, CorruptionError, FilesLostError } from '../errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage, StorageLock, Witness } from '../io/storage.js'
+import { forSalvage } from '../io/unreadable.js'
 import type { JobRunner } from '../jobs/job-runner.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { DiskSpace, fileBytesFor } from '../log/disk-space.js'
@@ -242,8 +243,7 @@ export class StoredRecordLog implements RecordLog {
     try {
       const cached = this.#frames === undefined || file.isResident ? undefined : this.#frames.load(file, offset)
       if (cached !== undefined) return lend(cached, offset, this.#borrowed)
-      // The open frame has no checksum yet.
-      return lend(file, offset < this.#wholeEnd(file) ? file.load(offset) : offset, this.#borrowed)
+      return lend(file, file.loadVerified(offset), this.#borrowed)
     } catch (error) {
       if (error instanceof CorruptionError) this.#options.onDamage?.(error)
       throw error
@@ -270,7 +270,8 @@ export class StoredRecordLog implements RecordLog {
     const record: PlacedRecord = { place: 0, bytes: noBytes, start: 0, end: 0 }
     file.retain()
     try {
-      const segment = file.isResident ? { bytes: file.bytes, view: file.view } : this.#whole(file)
+      const segment =
+        file.isResident && file.isReadable(0, file.end) ? { bytes: file.bytes, view: file.view } : this.#whole(file)
       const { bytes, view } = segment
       for (let frame = framesStart; frame < this.#wholeEnd(file); ) {
         const end = frame + frameHeaderBytes + view.getUint32(frame + 4, true)
@@ -312,7 +313,7 @@ export class StoredRecordLog implements RecordLog {
   }
 
   #whole({ path, end }: RecordFile): SegmentBytes {
-    const bytes = readWhole(this.#storage, path, end)
+    const bytes = readWhole(forSalvage(this.#storage), path, end)
     return { bytes, view: viewOf(bytes) }
   }
 

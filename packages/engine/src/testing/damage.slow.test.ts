@@ -220,7 +220,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
       ? Number(viewOf(content).getBigUint64(content.length - footerBytes, true))
       : content.length
     content[lastBlockEnd - filterAlignment - 8]! ^= 1
-    const store = await backend.open(disk, options)
+    const store = await backend.open(disk, { ...options, ...{ damagedTables: 'stop' } })
     // Background work may have found it before.
     const code = expect.stringMatching(/CASKADE_(CORRUPTION|READ_ONLY)/)
     await expect(store.compactRange()).rejects.toMatchObject({ code, message: expect.stringContaining(table) })

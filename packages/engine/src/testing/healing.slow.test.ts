@@ -1,7 +1,8 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { CorruptionError } from '../errors.js'
-import type { LsmStore } from '../lsm/lsm-store.js'
+import type { LsmOptions, LsmStore } from '../lsm/lsm-store.js'
 import type { LostKeys } from '../store-healing.js'
+import { InlineJobs } from './inline-jobs.js'
 import { openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { tableDataEnd } from './table-data-end.js'
@@ -13,9 +14,9 @@ const pathsOf = (disk: PowerCutStorage, ending: string) =>
     .filter((name) => name.endsWith(ending))
     .map((name) => `/store/${name}`)
 
-async function filled() {
+async function filled(options: Partial<LsmOptions> = {}) {
   const disk = new PowerCutStorage({ mapped: true })
-  const store = await openInline(disk)
+  const store = await openInline(disk, options)
   for (const key of keys) store.putSync(key, Buffer.from(`value of ${key}`))
   await store.compactRange()
   return { disk, store }
@@ -226,8 +227,8 @@ describe('discardDamagedBlocks', () => {
   })
 })
 
-test('if nobody will heal it, a compaction that meets damage stops the store', async () => {
-  const { disk, store } = await filled()
+test('with damagedTables "stop", if nobody will heal it, a compaction that meets damage stops the store', async () => {
+  const { disk, store } = await filled({ damagedTables: 'stop' })
   flipBlock(disk)
   listen(store, false)
   store.putSync(keys[0]!, keys[0]!)
@@ -247,4 +248,32 @@ test('the option repairs opens a store with a missing table, and the repair is k
   expect(healing.wasRepaired).toBe(true)
   await healing.forgetRepair()
   expect((await openInline(after.crashClone(0, 1))).healing.wasRepaired).toBe(false)
+})
+
+test('a salvage does not wait for a compaction, whose result is then discarded', async () => {
+  const { disk, store } = await filled()
+  const { run } = InlineJobs.prototype
+  const held = new Promise<() => void>((resolve) => {
+    const spy = vi.spyOn(InlineJobs.prototype, 'run').mockImplementation(function (this: InlineJobs, job, callback) {
+      if (job.type !== 'compact') return run.call(this, job, callback)
+      spy.mockRestore()
+      const busy = vi.spyOn(this, 'busy', 'get').mockReturnValue(true)
+      run.call(this, job, (...answer) =>
+        resolve(() => {
+          busy.mockRestore()
+          callback(...answer)
+        }),
+      )
+    })
+  })
+  const compacted = store.compactRange()
+  const endCompaction = await held
+  listen(store)
+  flipBlock(disk, 0)
+  await damageOf(store)
+  expect((await store.healing.discardDamagedBlocks())!.ranges).toHaveLength(1)
+  const left = [...store.scan()].length
+  endCompaction()
+  await compacted
+  expect(await expectHealed(store)).toBe(left)
 })

@@ -34,6 +34,7 @@ export class Scripts {
   caller: User | undefined
   /** While a script runs as a large command. */
   killLarge: (() => void) | undefined
+  isRunning = false
   readonly #node: () => RespNode
   readonly #storeClock: StoreClock
   /** Made when a script needs it. */
@@ -102,6 +103,7 @@ export class Scripts {
     this.sample?.begin(script, args, request.keyCount, now)
     const { stoppedAt } = this.#storeClock
     this.#storeClock.stoppedAt = stoppedAt ?? now
+    this.isRunning = true
     try {
       this.#use((interpreter) => {
         // Compiling does not count for the attempt, which may be short.
@@ -121,6 +123,7 @@ export class Scripts {
       this.#node().counted.clear()
       throw error
     } finally {
+      this.isRunning = false
       this.#storeClock.stoppedAt = stoppedAt
     }
   }

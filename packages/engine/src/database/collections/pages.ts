@@ -1,5 +1,6 @@
 import { copyBytes, wideBytes } from '../../bytes/copy-bytes.js'
 import { hiddenSpace } from '../../hidden-key-format.js'
+import { borrowPlain } from '../../plain-reads.js'
 import { kindOf } from '../../spaces.js'
 import type { BorrowedRecord } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
@@ -148,7 +149,8 @@ export class Pages {
   #borrow(number: number): BorrowedRecord {
     if (this.cache.loads.mayWait && this.isOnItsWay(number)) throw pageNotLoaded
     this.cache.misses++
-    const record = this.place.hidden.borrow(this.key, 0, this.#keyEnd(number))
+    // Never a plain read: the page stays in the cache, where a later command may change it.
+    const record = borrowPlain(this.place.hidden, this.key, 0, this.#keyEnd(number), false)
     if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
     this.place.onPage?.(pagesFor(record.valueEnd - record.valueStart))
     return record

@@ -42,7 +42,7 @@ export function* damagedCollections(store: Store): Generator<{ key: Uint8Array; 
       const collection = record && storedCollection(store, key, record)
       collection?.check()
       const prefix = collection?.pagesPrefix
-      const owner = prefix && store.getSync(inSpace(prefix, hiddenSpace.owner))
+      const owner = prefix && store.getEntry(inSpace(prefix, hiddenSpace.owner))?.value
       if (prefix !== undefined && (owner === undefined || compareBytes(owner, key) !== 0))
         throw damagedCollection('its owner record is missing, or names another key')
     } catch (error) {

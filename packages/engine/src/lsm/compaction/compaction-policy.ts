@@ -57,7 +57,7 @@ export function compactionDebt(levels: Levels, options: PolicyOptions): number {
 /**
  * Returns the most urgent compaction, or `undefined` if none is due. Depends on nothing but its arguments. Tables that are
  * mostly tombstones or expired records come last. `oldestSnapshot` is the smallest snapshot sequence: tombstones and
- * expired records newer than it cannot be dropped.
+ * expired records newer than it cannot be dropped. `busy` tables are damaged: they can change their level, but cannot be read.
  */
 export function chooseCompaction(
   levels: Levels,
@@ -69,9 +69,11 @@ export function chooseCompaction(
   const hasDebt = compactionDebt(levels, options) > 0
   return (
     (hasDebt ? chooseForDebt(levels, busy, options) : undefined) ??
+    (hasDebt && busy.size > 0 ? chooseAroundBusy(levels, busy) : undefined) ??
     chooseDead(levels, busy, oldestSnapshot) ??
     chooseHalfExpired(levels, busy, oldestSnapshot, now) ??
-    (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined)
+    (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined) ??
+    (hasDebt && busy.size > 0 ? chooseBesideBusy(levels, busy, options) : undefined)
   )
 }
 
@@ -108,9 +110,12 @@ function chooseLevel0(
   options: PolicyOptions,
   cuts: readonly Uint8Array[],
 ): CompactionChoice | undefined {
-  const oldest = levels[0]!.slice(-(options.level0InputsMax ?? 16))
-  if (runShareMax(levels, options) === 0 && runBytesOf(levels) === 0)
-    return choose(levels, 0, oldest, levels.length - 1, busy)
+  const free = levels[0]!.slice(levels[0]!.findLastIndex(({ number }) => busy.has(number)) + 1)
+  const oldest = free.slice(-(options.level0InputsMax ?? 16))
+  if (oldest.length === 0) return undefined
+  const isSmall = runShareMax(levels, options) === 0 && runBytesOf(levels) === 0
+  const direct = isSmall ? choose(levels, 0, oldest, levels.length - 1, busy) : undefined
+  if (direct !== undefined) return direct
   const choice = choose(levels, 0, oldest, 1, busy)
   return (
     choice && {
@@ -121,15 +126,59 @@ function chooseLevel0(
   )
 }
 
+/** Moves busy tables down, uppermost first, so that the levels above them are free for newer records. */
+function chooseAroundBusy(levels: Levels, busy: ReadonlySet<number>): CompactionChoice | undefined {
+  const stuck = new Set<PolicyTable>()
+  /** The next step that takes one of the tables out of its level. */
+  const lower = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
+    if (level === levels.length - 1) return undefined
+    for (const table of tables.filter((each) => !stuck.has(each))) {
+      const below = overlapping(levels[level + 1]!, [table])
+      const isBusy = busy.has(table.number)
+      if (isBusy && below.length === 0)
+        return { inputs: [table.number], outputLevel: level + 1, bottom: false, move: true }
+      const choice = isBusy ? lower(below, level + 1) : choose(levels, level, [table], level + 1, busy)
+      if (choice !== undefined) return choice
+      stuck.add(table)
+    }
+    return undefined
+  }
+  for (let level = 0; level < levels.length - 1; level++) {
+    const tables = level === 0 ? levels[0]!.slice(-1) : levels[level]!
+    const choice = lower(
+      tables.filter(({ number }) => busy.has(number)),
+      level,
+    )
+    if (choice !== undefined) return choice
+  }
+  return undefined
+}
+
+/** A slice with a busy table cannot be merged as a whole, so its other tables go down one by one. */
+function chooseBesideBusy(
+  levels: Levels,
+  busy: ReadonlySet<number>,
+  options: PolicyOptions,
+): CompactionChoice | undefined {
+  const blocked = slicesOf(levels).filter((slice) => slice.levels.flat().some(({ number }) => busy.has(number)))
+  return chooseOneTable(
+    levels,
+    busy,
+    options,
+    levels.map((_, level) => blocked.flatMap((slice) => slice.levels[level]!)),
+  )
+}
+
 /** Merges one table of a run into the next level: of the deepest run if the runs are too large, or else of level 1. */
 function chooseOneTable(
   levels: Levels,
   busy: ReadonlySet<number>,
   options: PolicyOptions,
+  candidates = levels,
 ): CompactionChoice | undefined {
   const deepest = runBytesOf(levels) > runBytesMax(levels, options) ? levels.length - 2 : 1
   for (let level = deepest; level > 0; level--)
-    for (const table of levels[level]!) {
+    for (const table of candidates[level]!) {
       const choice = choose(levels, level, [table], level + 1, busy)
       if (choice !== undefined) return choice
     }

@@ -2,6 +2,7 @@ import { viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
+import { forSalvage } from '../../io/unreadable.js'
 import { align8, previousAt, readSegmentHeader } from '../../log/segment-format.js'
 import { checkFramesOf } from '../../log/segment-frames.js'
 import type { SegmentBytes } from '../../log/segment-record.js'
@@ -38,7 +39,7 @@ export interface FlushSteps {
  * afterwards.
  */
 export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { write: writeSorted }): WrittenTable[] {
-  const file = storage.openSegment(job.segment)
+  const file = (job.salvageSalt === undefined ? storage : forSalvage(storage)).openSegment(job.segment)
   try {
     const segment = { bytes: file.bytes, view: viewOf(file.bytes) }
     const run =

@@ -1,6 +1,6 @@
 import { crc32 } from '../../bytes/checksum.js'
 import { CorruptionError } from '../../errors.js'
-import { frameEnd, frameHeaderBytes } from '../../log/segment-format.js'
+import { align8, frameEnd, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../../log/segment-record.js'
 import type { SegmentWriter } from '../../log/segment-writer.js'
 
@@ -13,7 +13,7 @@ export interface MemtableBytes extends SegmentBytes {
 const cellOf = (offset: number): number => offset >>> 4
 
 /**
- * Verifies the records of a memtable at each read. A memtable is a mapped file, so it shows what the disk or another program
+ * Verifies the records of a memtable when they are read. A memtable is a mapped file, so it shows what the disk or another program
  * has changed.
  *
  * A record that is alone in its frame has the checksum of the frame. The frame of a batch may be large: it is verified once,
@@ -21,16 +21,15 @@ const cellOf = (offset: number): number => offset >>> 4
  */
 export class MemtableCheck {
   readonly #segment: SegmentWriter
-  readonly #batches: readonly number[]
-  readonly #onDamage: (error: Error) => void
+  #batches: readonly number[] | undefined
+  onDamage: ((error: Error) => void) | undefined
   /** By `cellOf`. 0: not computed. */
   #checksums: Uint16Array | undefined
 
-  /** `batches`: where the frames with several records begin, ascending. The memtable adds to it. */
-  constructor(segment: SegmentWriter, batches: readonly number[], onDamage: (error: Error) => void) {
+  /** `batches`: where the frames with several records begin, ascending. The memtable adds to it. `undefined`: not known. */
+  constructor(segment: SegmentWriter, batches: readonly number[] | undefined) {
     this.#segment = segment
     this.#batches = batches
-    this.#onDamage = onDamage
   }
 
   /** @throws CorruptionError */
@@ -58,6 +57,7 @@ export class MemtableCheck {
 
   /** 0: the record is in no batch. */
   #batchWith(offset: number): number {
+    this.#batches ??= this.#findBatches()
     const batches = this.#batches
     let low = 0
     for (let high = batches.length; low < high; ) {
@@ -67,6 +67,15 @@ export class MemtableCheck {
     }
     const start = low === 0 ? 0 : batches[low - 1]!
     return start !== 0 && offset < this.#endOf(start) ? start : 0
+  }
+
+  /** For a replayed segment. If a damaged header misleads this, later records fail their check. */
+  #findBatches(): number[] {
+    const { view, wholeEnd } = this.#segment
+    const batches: number[] = []
+    for (let frame = framesStart; frame + frameHeaderBytes <= wholeEnd; frame = align8(this.#endOf(frame)))
+      if (view.getUint32(frame + 8, true) > 1) batches.push(frame)
+    return batches
   }
 
   #endOf(frame: number): number {
@@ -89,7 +98,7 @@ export class MemtableCheck {
 
   #fail(offset: number): never {
     const error = new CorruptionError(this.#segment.file.path, offset, 'a record does not match its checksum')
-    this.#onDamage(error)
+    this.onDamage?.(error)
     throw error
   }
 }

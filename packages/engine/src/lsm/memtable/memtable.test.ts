@@ -299,7 +299,10 @@ test.each([false, true])(
     cursor.first()
     const { keyStart } = cursor
     if (isDamaged) memtable.bytes[keyStart]! += 9
-    for (let i = 0; i < 500; i++) cursor.seek(bytes('a'), 0, 1)
+    const seek = () => cursor.seek(bytes('a'), 0, 1)
+    for (let i = 0; i < 500; i++)
+      if (isDamaged) expect(seek).toThrow('is damaged')
+      else seek()
     if (isDamaged) memtable.bytes[keyStart]! -= 9
     for (const key of ['', 'z', ...Array.from({ length: 700 }, (_, i) => keyOf(5 * i))]) {
       cursor.seek(bytes(key), 0, key.length)

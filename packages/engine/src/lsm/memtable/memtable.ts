@@ -16,6 +16,7 @@ import {
   recordSpace,
 } from '../../log/segment-record.js'
 import { SegmentWriter } from '../../log/segment-writer.js'
+import { reads } from '../../plain-reads.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import type { PrefetchedKeys } from '../table-prefetch.js'
@@ -55,8 +56,9 @@ export class Memtable extends SegmentWriter {
   /** See `liveKeys`. */
   #live = 0
   /** Where the frames with several records begin. Not known of a replayed segment. */
-  #batches: number[] | undefined = []
-  check: MemtableCheck | undefined
+  readonly #batches: number[] = []
+  check: MemtableCheck = new MemtableCheck(this, this.#batches)
+  #verifiesPlainReads = false
   #references = 1
   #prefetched = 0
 
@@ -92,14 +94,15 @@ export class Memtable extends SegmentWriter {
       (records) => memtable.#indexHashed(records),
     )
     memtable.replayed(walk, watermark)
-    memtable.#batches = undefined
+    memtable.check = new MemtableCheck(memtable, undefined)
     memtable.entries.sort(Infinity, Infinity, Infinity)
     return { memtable, walk }
   }
 
-  /** From now on reads verify checksums. Not of a replayed segment: it was just verified, and is flushed at once. */
+  /** From now on plain reads verify checksums too. */
   verifyReads(onDamage: (error: Error) => void): void {
-    if (this.#batches !== undefined) this.check = new MemtableCheck(this, this.#batches, onDamage)
+    this.check.onDamage = onDamage
+    this.#verifiesPlainReads = true
   }
 
   /** Distinct keys, tombstones included. */
@@ -152,7 +155,7 @@ export class Memtable extends SegmentWriter {
     sequenceMax: number,
     target: RecordFields,
   ): boolean {
-    const { check } = this
+    const check = reads.arePlain && !this.#verifiesPlainReads ? undefined : this.check
     if (check !== undefined) this.#checkAllWith(hash, check)
     const cell = this.#cellOf(hash, source, start, end)
     if (cell < 0) return false
@@ -343,7 +346,7 @@ export class Memtable extends SegmentWriter {
   override commitFrame(): void {
     const { openFrameStart, openRecordCount } = this
     super.commitFrame()
-    if (openRecordCount > 1) this.#batches?.push(openFrameStart)
+    if (openRecordCount > 1) this.#batches.push(openFrameStart)
   }
 
   /** Removes the records of the open frame but its first `kept`. */

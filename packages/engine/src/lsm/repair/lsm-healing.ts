@@ -85,7 +85,7 @@ export class LsmHealing implements StoreHealing {
       const damage = await this.#damageOf(file, this.#parts.runners.onDemand)
       // A read may have met the same damage, and had the table replaced meanwhile.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
-        // The open table has checked its mapped blocks only once.
+        // Plain reads trust the mapped blocks that were checked before.
         this.#parts.tree.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }

@@ -4,6 +4,7 @@ import { hashKey } from '../../bytes/key-hash.js'
 import { checkKeys } from '../../encryption/key-check.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
+import { forSalvage } from '../../io/unreadable.js'
 import { FoundRecord, kindDeleteRange } from '../../log/record.js'
 import { checkSalt } from '../../log/replay.js'
 import { align8, frameHeaderBytes, framesStart, readSegmentHeader, readWatermark } from '../../log/segment-format.js'
@@ -63,7 +64,7 @@ export function repairLocked(storage: Storage, directory: string, options: Repai
   refuseUnfinished(storage, directory)
   // Without its key, each encrypted file would seem damaged.
   if (storage.encryptedOn === undefined) checkKeys(storage, directory, undefined, true)
-  return new Repair(storage, directory, options).run()
+  return new Repair(forSalvage(storage), directory, options).run()
 }
 
 class Repair {

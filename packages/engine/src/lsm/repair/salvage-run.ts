@@ -1,5 +1,6 @@
 import { hashKey } from '../../bytes/key-hash.js'
 import type { Storage } from '../../io/storage.js'
+import { forSalvage } from '../../io/unreadable.js'
 import { TableOutput } from '../compaction/table-output.js'
 import type { Salvaged, SalvageJob } from '../lsm-jobs.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
@@ -8,7 +9,7 @@ import { salvageOpenTable, salvageTable } from './table-salvage.js'
 
 /** Copies what is readable of a damaged table to a new one. */
 export function runSalvage(storage: Storage, { input, outline, output, tables }: SalvageJob): Salvaged {
-  const file = storage.open(input.path)
+  const file = forSalvage(storage).open(input.path)
   try {
     const lost: LostRange[] = []
     const { number, sequenceShift } = input

@@ -1,3 +1,4 @@
+import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
 
 /** Where a block lies in memory. The object is reused: each read changes it. */
@@ -30,7 +31,7 @@ export class ReusedBytes {
 /** A part of a file, read with pread. It reads ahead in either direction, so that one call serves many blocks. */
 export class FileWindow {
   readonly memory = new ReusedBytes()
-  readonly #aheadBytes: number
+  #aheadBytes: number
   #from = 0
   #to = 0
 
@@ -49,7 +50,14 @@ export class FileWindow {
       const to = backward ? end : Math.min(most, Math.max(end, offset + this.#aheadBytes))
       this.#to = 0
       this.memory.ensure(to - from)
-      file.read(this.memory.bytes, 0, to - from, from)
+      try {
+        file.read(this.memory.bytes, 0, to - from, from)
+      } catch (error) {
+        if (!(error instanceof CorruptionError) || to - from === length) throw error
+        // The unreadable sector may lie outside of what was asked for.
+        this.#aheadBytes = 0
+        return this.load(file, offset, length, least, most, backward)
+      }
       this.#from = from
       this.#to = to
     }

@@ -61,6 +61,38 @@ export function touchFilter(filter: Uint8Array, hashes: Uint32Array, count: numb
   return read
 }
 
+/**
+ * A checksum in memory for each line of a mapped filter. A bit that changes in the file would hide a record, and the
+ * checksum of the whole filter is too slow for one lookup.
+ */
+export class FilterSums {
+  readonly #view: DataView
+  readonly #sums: Uint16Array
+
+  constructor(filter: Uint8Array) {
+    this.#view = new DataView(filter.buffer, filter.byteOffset, filter.length)
+    const sums = new Uint16Array(filter.length / filterLineBytes)
+    for (let i = 0; i < sums.length; i++) sums[i] = lineSum(this.#view, i * filterLineBytes)
+    this.#sums = sums
+  }
+
+  get byteLength(): number {
+    return this.#sums.byteLength
+  }
+
+  /** Whether the line of this hash is unchanged. */
+  holds(hash: number): boolean {
+    const line = lineOf(hash, this.#sums.length)
+    return this.#sums[line / filterLineBytes] === lineSum(this.#view, line)
+  }
+}
+
+function lineSum(view: DataView, line: number): number {
+  let sum = 0
+  for (let at = line; at < line + filterLineBytes; at += 4) sum = ((sum << 1) | (sum >>> 31)) ^ view.getInt32(at, true)
+  return (sum ^ (sum >>> 16)) & 0xffff
+}
+
 /** Returns the offset of the line's first byte. */
 function lineOf(hash: number, lines: number): number {
   return Math.floor((hash * lines) / 2 ** 32) * filterLineBytes

@@ -1,7 +1,9 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
+import { unreadable } from '../../io/unreadable.js'
 import type { Kernel } from '../../kernel/kernel.js'
+import { reads } from '../../plain-reads.js'
 import { sleep } from '../../real-timers.js'
 import type { BlockCache, CachedBlock } from './block-cache.js'
 import { blockOffset, clearFlag, hasFlag, setFlag } from './block-entries.js'
@@ -61,8 +63,8 @@ export class BlockScratch {
  * The data blocks of an open table. Checks a block's checksum before anything else looks at the block, and its
  * structure before any of its records is used. So damage gets no further than here.
  *
- * A mapped block is checked only once, when it is first read, or by the worker that wrote it if this process did: a
- * checksum at every get would cost more than the get. A block that is read into memory is checked each time it is read.
+ * A mapped block is verified at each read, except for plain reads (see plain-reads.ts). Its structure is checked once. A
+ * block that is read into memory is checked each time it is read from the file. A block that the disk cannot read is damaged.
  */
 export class TableBlocks {
   readonly #file: ReadFile
@@ -97,11 +99,11 @@ export class TableBlocks {
 
   /**
    * For point reads: the block in place, or through the cache. It is valid until the next read of this table or through
-   * the same cache.
+   * the same cache. `isPlain`: a mapped block that was checked before is not verified again.
    */
-  read(block: number, place: BlockPlace): void {
+  read(block: number, place: BlockPlace, isPlain: boolean): void {
     if (this.#mapping !== undefined) {
-      this.#readInPlace(block, this.#mapping, place)
+      this.#readInPlace(block, this.#mapping, place, isPlain)
       return
     }
     const content = this.#cache.find(this.#cached, block) ?? this.#fetch(block)
@@ -114,7 +116,7 @@ export class TableBlocks {
   /** Tells where the block is, without reading it. False: it is not mapped, or not checked yet. */
   peek(block: number, place: BlockPlace): boolean {
     if (this.#mapping === undefined || !hasFlag(this.#entries, block, checked)) return false
-    this.#readInPlace(block, this.#mapping, place)
+    this.#readInPlace(block, this.#mapping, place, true)
     return true
   }
 
@@ -165,7 +167,11 @@ export class TableBlocks {
     if (this.#file.readNow === undefined) return true
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
-    if (!this.#file.readNow(content.bytes, 0, length + checksumBytes, this.offsetOf(block))) return false
+    try {
+      if (!this.#file.readNow(content.bytes, 0, length + checksumBytes, this.offsetOf(block))) return false
+    } catch (error) {
+      throw this.#readError(block, error)
+    }
     this.#keep(block, content)
     return true
   }
@@ -194,7 +200,7 @@ export class TableBlocks {
   readPastCache(block: number, place: BlockPlace, scratch: BlockScratch, backward: boolean): void {
     if (this.#mapping !== undefined) {
       if (scratch.pattern !== 'random' && !backward) this.#advise(block, scratch)
-      this.#readInPlace(block, this.#mapping, place)
+      this.#readInPlace(block, this.#mapping, place, reads.arePlain && scratch.pattern === 'random')
       return
     }
     const { window } = scratch
@@ -209,13 +215,18 @@ export class TableBlocks {
 
   /**
    * Copies the blocks from `first` up to `end` into the kernel's memory, and checks them there. Returns the first damaged
-   * one, or `end`.
+   * one, or `end`; or `first` if the disk cannot read them all.
    */
   copyToKernel(first: number, end: number, kernel: Kernel, at: number, scratch: BlockScratch): number {
     const { bytes, view, code } = kernel
     const from = this.offsetOf(first)
     if (this.#mapping !== undefined && scratch.pattern !== 'random') this.#advise(first, scratch)
-    this.#file.read(bytes, at, this.offsetOf(end) - from, from)
+    try {
+      this.#file.read(bytes, at, this.offsetOf(end) - from, from)
+    } catch (error) {
+      if (error instanceof CorruptionError) return first
+      throw error
+    }
     for (let block = first; block < end; block++) {
       const offset = this.offsetOf(block)
       const start = at + offset - from
@@ -235,7 +246,7 @@ export class TableBlocks {
     return blockOffset(this.#entries, block + 1) - blockOffset(this.#entries, block) - checksumBytes
   }
 
-  /** Skips the check of mapped blocks. Call it if another reader of this process has checked them. */
+  /** Plain reads skip the check of mapped blocks. Call it if another reader of this process has checked them. */
   trust(): void {
     if (this.#mapping === undefined) return
     for (let block = 0; block < this.#count; block++) setFlag(this.#entries, block, checked)
@@ -248,16 +259,25 @@ export class TableBlocks {
     this.#unchecked = this.#count
   }
 
-  #readInPlace(block: number, mapping: Uint8Array, place: BlockPlace): void {
+  #readInPlace(block: number, mapping: Uint8Array, place: BlockPlace, isPlain: boolean): void {
     const start = blockOffset(this.#entries, block)
-    if (!hasFlag(this.#entries, block, checked)) {
-      this.#verify(block, mapping, start)
-      this.#checkShape(block, mapping, start, this.storedBytes(block))
-    }
+    if (!isPlain || !hasFlag(this.#entries, block, checked)) this.#checkInPlace(block, mapping, start)
     place.bytes = mapping
     place.view = this.#mappingView!
     place.start = start
     place.length = this.storedBytes(block)
+  }
+
+  #checkInPlace(block: number, mapping: Uint8Array, start: number): void {
+    const length = this.storedBytes(block)
+    if (this.#file.isReadable?.(start, length + checksumBytes) === false) throw this.damaged(block, unreadable)
+    this.#verify(block, mapping, start)
+    this.#checkShape(block, mapping, start, length)
+  }
+
+  /** The error to throw if the read of a block from its file has failed. */
+  #readError(block: number, error: unknown): unknown {
+    return error instanceof CorruptionError ? this.damaged(block, unreadable) : error
   }
 
   async #fetchLater(block: number): Promise<void> {
@@ -271,7 +291,11 @@ export class TableBlocks {
   #fetch(block: number): CachedBlock {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
-    this.#file.read(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
+    try {
+      this.#file.read(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
+    } catch (error) {
+      throw this.#readError(block, error)
+    }
     this.#keep(block, content)
     return content
   }
@@ -279,11 +303,14 @@ export class TableBlocks {
   #load(block: number, window: FileWindow, backward: boolean): number {
     const start = this.offsetOf(block)
     const length = this.offsetOf(block + 1) - start
-    return window.load(this.#file, start, length, headerBytes, this.offsetOf(this.#count), backward)
+    try {
+      return window.load(this.#file, start, length, headerBytes, this.offsetOf(this.#count), backward)
+    } catch (error) {
+      throw this.#readError(block, error)
+    }
   }
 
   #verify(block: number, bytes: Uint8Array, start: number): void {
-    if (hasFlag(this.#entries, block, checked)) return
     const offset = this.offsetOf(block)
     const end = start + this.storedBytes(block)
     const expected = (bytes[end]! | (bytes[end + 1]! << 8) | (bytes[end + 2]! << 16) | (bytes[end + 3]! << 24)) >>> 0
@@ -321,6 +348,9 @@ export class TableBlocks {
   }
 
   damaged(block: number, what: string): CorruptionError {
+    // Plain reads must no longer trust it either.
+    if (hasFlag(this.#entries, block, checked)) this.#unchecked++
+    clearFlag(this.#entries, block, checked)
     const error = new CorruptionError(this.#file.path, this.offsetOf(block), what)
     this.#cache.onDamage?.(error)
     return error

@@ -3,6 +3,7 @@ import { CaskadeError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
 import { FoundRecord, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
+import { reads } from '../../plain-reads.js'
 import type { KeyInterval } from '../../scan-range.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -11,7 +12,7 @@ import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockPlace, newPlace } from './block-memory.js'
-import { filterMayContain, touchFilter } from './bloom-filter.js'
+import { FilterSums, filterMayContain, touchFilter } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
 import { indexColumns, readSections, type TableSections } from './table-sections.js'
@@ -29,7 +30,9 @@ export class TableReader {
   readonly #fileNumber: number
   readonly #sections: TableSections
   readonly #filter: Uint8Array
-  readonly #filterProbes: number
+  /** 0: there is no filter, or it is damaged. */
+  #filterProbes: number
+  readonly #filterSums: FilterSums | undefined
   readonly #baseStamp: number
   /** Added to every sequence in the file: an ingested table is written before its sequence is known. */
   readonly #sequenceShift: number
@@ -72,6 +75,7 @@ export class TableReader {
     this.#sections = sections
     this.#filter = sections.filter
     this.#filterProbes = sections.properties.filterProbes
+    this.#filterSums = file.mapping && new FilterSums(sections.filter)
     this.#baseStamp = sections.properties.baseStamp
     this.#built = built ?? buildIndex(indexColumns(file.path, sections))
     this.#index = new BlockIndex(sections.index, this.#built)
@@ -120,7 +124,7 @@ export class TableReader {
     const block = this.#index.locate(source, start, end)
     const loading = this.#blocks.load(block, loads, isMemoryShort)
     if (loading !== undefined) return loading
-    this.#blocks.read(block, this.#place)
+    this.#blocks.read(block, this.#place, true)
     return this.findInBlock(this.#place, hash, source, start, end, Infinity, unused) >= 0
   }
 
@@ -152,17 +156,23 @@ export class TableReader {
     maxSequence: number,
     target: RecordFields,
   ): boolean {
-    if (!this.mayHave(hash)) return false
+    if (!this.mayHave(hash) && (reads.arePlain || this.#isFilterSound(hash))) return false
     let block = this.#index.locate(source, start, end)
     const place = this.#place
     do {
-      this.#blocks.read(block, place)
+      this.#blocks.read(block, place, reads.arePlain)
       const size = this.findInBlock(place, hash, source, start, end, maxSequence, target)
       if (size > 0 && !this.decompress(place, target, size)) throw this.#blocks.damagedValue(block)
       if (size >= 0) return true
       block++
     } while (this.#anyContinues && this.#index.continuesWith(block, source, start, end))
     return false
+  }
+
+  /** Reads go on without a damaged filter. A compaction or a check of the file reports it. */
+  #isFilterSound(hash: number): boolean {
+    if (this.#filterSums?.holds(hash) === false) this.#filterProbes = 0
+    return this.#filterProbes !== 0
   }
 
   /** As `find`, in one block. Returns -1 if it has no such record, and otherwise what `decodeRecord` does. */
@@ -231,7 +241,7 @@ export class TableReader {
 
   /** Checks every mapped block, as its first read would. Throws `CorruptionError`. */
   check(): void {
-    for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#place)
+    for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#place, true)
   }
 
   /** Skips the check of mapped blocks. Call it if another reader has checked them since the file was written. */
@@ -259,7 +269,7 @@ export class TableReader {
   /** Memory besides the mapping and the cache. */
   get memoryBytes(): number {
     const { dictionary, filter } = this.#sections
-    const copied = dictionary.length + this.#index.sectionBytes + (this.mapped ? 0 : filter.length)
+    const copied = dictionary.length + this.#index.sectionBytes + (this.#filterSums?.byteLength ?? filter.length)
     return this.#index.memoryBytes + copied + (this.#decoder?.bytes.length ?? 0)
   }
 

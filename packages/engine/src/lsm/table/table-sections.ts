@@ -1,6 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
+import { checkReadable } from '../../io/unreadable.js'
 import { filterLineBytes } from './bloom-filter.js'
 import { PartChecksum } from './checksum.js'
 import { decodeIndex, type IndexColumns } from './index-section.js'
@@ -89,6 +90,7 @@ export function indexColumns(
 /** Returns a view of the mapping, or else a copy. */
 export function readPart(file: ReadFile, offset: number, length: number): Uint8Array {
   if (file.mapping === undefined) return copyPart(file, offset, length)
+  checkReadable(file, offset, length)
   return file.mapping.subarray(offset, offset + length)
 }
 

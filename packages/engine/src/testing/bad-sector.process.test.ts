@@ -1,0 +1,115 @@
+import { execSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { newEncryptionKey, type OpenOptions, openRecordLog, openStore, repairStore, type Store } from '../index.js'
+import { canMount } from './can-mount.js'
+
+const keys = Array.from({ length: 2000 }, (_, i) => Buffer.from(`key${1000 + i}`))
+const blocks = 1 << 17
+
+/**
+ * Copies the files that `write` leaves to a loop device that cannot read one page of the first file with this ending.
+ * `page` -1 is its last one.
+ */
+async function withBadSector(
+  ending: string,
+  page: number,
+  write: (directory: string) => Promise<{ close(): Promise<void> }>,
+) {
+  const root = mkdtempSync(join(tmpdir(), 'caskade-sector-'))
+  const sh = (line: string) => execSync(line, { cwd: root, stdio: 'pipe' })
+  onTestFinished(() => {
+    sh('umount -l disk || true')
+    rmSync(root, { recursive: true })
+  })
+  const directory = join(root, 'disk/data')
+  sh(`mkdir disk && truncate -s ${4096 * blocks} image && mkfs.ext4 -q -b 4096 image && mount -o loop image disk`)
+  const written = await write(join(root, 'source'))
+  cpSync(join(root, 'source'), directory, { recursive: true })
+  await written.close()
+  const name = readdirSync(directory).find((each) => each.endsWith(ending))!
+  const bad = page < 0 ? (statSync(join(directory, name)).size - 1) >> 12 : page
+  // The page moves to the last block of the device, which is then cut off.
+  sh(`umount disk && printf 'setb ${blocks - 1}\nbmap /data/${name} ${bad} ${blocks - 1}\n' | debugfs -w -f - image`)
+  sh('mount -o loop image disk && truncate -s -4096 image && losetup -c $(findmnt -n -o SOURCE disk)')
+  return directory
+}
+
+const filled =
+  (options: OpenOptions, closes = true) =>
+  async (directory: string) => {
+    const store = await openStore(directory, { ...options, ...(!closes && { memtableBytes: 4 << 20 }) })
+    for (const key of keys) store.putSync(key, randomBytes(500))
+    await (closes ? store.close() : store.sync())
+    return store
+  }
+
+async function expectMostlySaved(store: Store): Promise<void> {
+  expect((await store.verify()).errors).toEqual([])
+  expect([...store.scan()].length).toBeGreaterThan(keys.length - 30)
+}
+
+describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
+  test.for<[string, OpenOptions]>([
+    ['mapped', {}],
+    ['unmapped', { mmap: 'off' }],
+    ['encrypted', { encryption: { keys: [newEncryptionKey()] } }],
+  ])('heals in a table that is %s', async ([, options]) => {
+    await using store = await openStore(await withBadSector('.sst', 100, filled(options)), options)
+    let heard = 0
+    store.healing!.onDamage = () => ++heard > 0
+    for (const meet of [
+      () => keys.map((key) => store.getSync(key)),
+      () => [...store.scan()],
+      () => store.compactRange(),
+    ]) {
+      heard = 0
+      await expect(async () => meet()).rejects.toThrow(/is damaged.*EIO/)
+      expect(heard).toBeGreaterThan(0)
+    }
+    expect((await store.verify()).errors).toHaveLength(1)
+    expect((await store.healing!.discardDamagedBlocks())!.ranges).toHaveLength(1)
+    await expectMostlySaved(store)
+  })
+
+  test.for([
+    ['.sst', -1],
+    ['.sst', 0],
+    ['.log', 100],
+  ] as const)('is repaired by the open, in %s at page %i', async ([ending, page]) => {
+    const directory = await withBadSector(ending, page, filled({}, ending === '.sst'))
+    await expect(openStore(directory)).rejects.toThrow(/is damaged.*EIO/)
+    await using store = await openStore(directory, { repairs: true })
+    await expectMostlySaved(store)
+  })
+
+  test('is damage in a Bitcask store, which a repair removes', async () => {
+    const options = { store: 'bitcask' } as const
+    const directory = await withBadSector('.log', 100, filled(options))
+    await using damaged = await openStore(directory, options)
+    await expect(damaged.getMany(keys)).rejects.toThrow(/is damaged.*EIO/)
+    await damaged.close()
+    await repairStore(directory)
+    await using store = await openStore(directory, options)
+    await expectMostlySaved(store)
+  })
+
+  test('is skipped and reported in a record log', async () => {
+    const directory = await withBadSector('.log', 100, async (path) => {
+      const log = await openRecordLog(path, { segmentBytes: 4 << 20 })
+      for (const _ of keys) {
+        log.append(randomBytes(500), 0, 500)
+        log.commit()
+      }
+      await log.close()
+      return log
+    })
+    const heard: Error[] = []
+    await using log = await openRecordLog(directory, { onDamage: (error) => heard.push(error) })
+    expect([...log.records()].length).toBeGreaterThan(keys.length - 30)
+    expect(heard).toHaveLength(1)
+  })
+})
