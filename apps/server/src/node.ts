@@ -161,7 +161,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     store,
     tasks: ground.tasks,
     partitions,
-    notesKeys: config.encryption === undefined,
+    encryption: config.encryption,
     intervalMs: 1000 * config.scrubIntervalSeconds,
     clock: config.clock,
     log,

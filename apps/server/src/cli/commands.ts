@@ -433,7 +433,10 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   {
     name: 'dump',
     arguments: [
-      ['<file>', 'a file of a data directory: NNNNNN.log, .sst, .data, .hint or .keydir, MANIFEST-NNNNNN or CURRENT'],
+      [
+        '<file>',
+        'a file of a data directory: NNNNNN.log, .sst, .data, .hint or .keydir, MANIFEST-NNNNNN or CURRENT; or a directory lost/scrub-TIME',
+      ],
     ],
     help: 'Print a data file as text: offsets, fields, records and damage',
     examples: ['caskade dump data/000012.sst', 'caskade dump data/MANIFEST-000001'],

@@ -19,6 +19,7 @@ import {
   versionMin,
 } from '@caskade/engine'
 import { copyCatalog, leftOutBy, realRuntime, recordIs, stuckIndex } from '@caskade/engine/internal'
+import { replacedLines } from '../admin/scrub/replaced-records.js'
 import { bucketFileErrors, bucketFileOf } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText } from '../number-text.js'
@@ -110,8 +111,13 @@ export const repair: Command = async ({ config, args, out }) => {
 }
 
 export const dump: Command = async ({ config, args, out }) => {
+  const encryption = await encryptionFrom(config)
+  if (existsSync(join(args[0]!, 'CURRENT'))) {
+    for await (const line of replacedLines(args[0]!, encryption)) await write(out, `${line}\n`)
+    return exitCode.ok
+  }
   let damaged = false
-  for (const line of inspectFile(args[0]!, { encryption: await encryptionFrom(config) })) {
+  for (const line of inspectFile(args[0]!, { encryption })) {
     damaged ||= line.includes('DAMAGED: ')
     await write(out, `${line}\n`)
   }

@@ -30,9 +30,9 @@ test('equal copies are never taken for different ones, whenever each is read', (
       const owners = firsts.flatMap((first, i) =>
         first && seconds[i] ? [{ member: i + 1, first, second: seconds[i] }] : [],
       )
-      const verdict = owners.length > 1 ? judgeCopies(owners, 1) : undefined
+      const verdict = owners.length > 1 ? judgeCopies(owners) : undefined
       if (verdict === undefined) continue
-      expect(verdict, `seed ${seed}`).toEqual({ wrong: [], mayLoseWrites: false })
+      expect(verdict, `seed ${seed}`).toEqual({ keys: [], wrong: [], mayLoseWrites: false })
       judged++
       if (new Set(owners.map(({ first }) => JSON.stringify(first.marks))).size > 1) withOtherRecords++
     }
@@ -40,6 +40,8 @@ test('equal copies are never taken for different ones, whenever each is read', (
   expect(judged).toBeGreaterThan(20)
   expect(withOtherRecords).toBeGreaterThan(2)
 })
+
+const keys = [Buffer.from(new StrongHistory().partition.keyOf('a')).toString('latin1')]
 
 type Change = (list: WriteListBuilder, record: { key: Uint8Array; value: Uint8Array; version: number }) => void
 const put = (list: WriteListBuilder, key: Uint8Array, value: Uint8Array, version: number, expiresAt = 0, tag = 0) =>
@@ -67,10 +69,7 @@ function verdictAfter(changes: Record<number, Change>) {
       return read(member)!
     })
   const [firsts, seconds] = [readAll(), readAll()]
-  return judgeCopies(
-    firsts.map((first, i) => ({ member: i + 1, first, second: seconds[i]! })),
-    1,
-  )
+  return judgeCopies(firsts.map((first, i) => ({ member: i + 1, first, second: seconds[i]! })))
 }
 
 test.each<[string, Change]>([
@@ -81,20 +80,20 @@ test.each<[string, Change]>([
   ['another tag', (list, { key, value, version }) => put(list, key, value, version, 0, 2)],
 ])('%s at one owner is found, also at the leader', (_, change) => {
   for (const member of [1, 2, 3])
-    expect(verdictAfter({ [member]: change })).toEqual({ wrong: [member], mayLoseWrites: false })
+    expect(verdictAfter({ [member]: change })).toEqual({ keys, wrong: [member], mayLoseWrites: false })
 })
 
 test('a record that only one owner has is reported as a loss', () => {
-  expect(verdictAfter({ 1: hole, 2: hole })).toEqual({ wrong: [3], mayLoseWrites: true })
+  expect(verdictAfter({ 1: hole, 2: hole })).toEqual({ keys, wrong: [3], mayLoseWrites: true })
 })
 
-test('without a majority the copy of the leader counts, and a loss is reported', () => {
+test('without a majority no copy counts as wrong', () => {
   const other: Change = (list, { key, version }) => put(list, key, Buffer.from('other'), version)
-  expect(verdictAfter({ 2: hole, 3: other })).toEqual({ wrong: [2, 3], mayLoseWrites: true })
+  expect(verdictAfter({ 2: hole, 3: other })).toEqual({ keys, wrong: [], mayLoseWrites: false })
 })
 
 test('an owner that is behind is read again', () => {
   const at = (number: number) => ({ applied: { number, time: 0 }, livesUntilMs: 0, marks: [] })
   const owners = [5, 4].map((number, i) => ({ member: i + 1, first: at(number), second: at(number) }))
-  expect(judgeCopies(owners, 1)).toBeUndefined()
+  expect(judgeCopies(owners)).toBeUndefined()
 })

@@ -1,5 +1,4 @@
 import type { MemberNumber } from '../port/identity.js'
-import { majorityOf } from '../port/row.js'
 import { livesOn, type RecordMark } from './record-marks.js'
 
 /** What an owner had of one partition in a range of keys, at one moment. */
@@ -19,9 +18,11 @@ export interface OwnerReadings {
 }
 
 export interface CopyVerdict {
-  /** Owners that must learn the partition again. Empty: the copies are equal. */
+  /** The keys whose records differ, sorted. Empty: the copies are equal. */
+  readonly keys: readonly string[]
+  /** The owners that differ from the majority. Empty if no majority agrees. */
   readonly wrong: readonly MemberNumber[]
-  /** No majority agrees, or a wrong copy has a write that the others lack. */
+  /** A wrong copy has a write that the others lack. */
   readonly mayLoseWrites: boolean
 }
 
@@ -31,21 +32,23 @@ export interface CopyVerdict {
  * No two owners are read after the same entry. But if one owner has a record, then the record was there after every entry
  * since the one that wrote it. So an owner that was read after such an entry must have had it too.
  */
-export function judgeCopies(owners: readonly OwnerReadings[], leader: MemberNumber): CopyVerdict | undefined {
+export function judgeCopies(owners: readonly OwnerReadings[]): CopyVerdict | undefined {
   const newest = Math.max(...owners.map(({ first }) => first.applied.number))
   if (owners.some(({ second }) => second.applied.number < newest)) return undefined
   const agree = (a: OwnerReadings, b: OwnerReadings) =>
     a === b || missingIn(a.first, b.second).length + missingIn(b.first, a.second).length === 0
   const votesOf = (owner: OwnerReadings) => owners.filter((other) => agree(owner, other)).length
-  // With equal votes, the leader's copy counts: clients have read that one.
-  const rankOf = (owner: OwnerReadings) => 2 * votesOf(owner) + Number(owner.member === leader)
-  const right = owners.reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a))
+  const missing = owners.flatMap((a) => owners.flatMap((b) => (a === b ? [] : missingIn(a.first, b.second))))
+  const keys = [...new Set(missing.map(({ key }) => key))].sort()
+  const right = owners.reduce((a, b) => (votesOf(b) > votesOf(a) ? b : a))
+  if (2 * votesOf(right) <= owners.length) return { keys, wrong: [], mayLoseWrites: false }
   const wrong = owners.filter((owner) => !agree(right, owner))
+  // One owner agrees with two that differ: the key was written between the readings.
+  if (wrong.length === 0) return { keys: [], wrong: [], mayLoseWrites: false }
   const versions = new Map(right.first.marks.map(({ key, version }) => [key, version]))
   const hasMore = ({ second }: OwnerReadings) =>
     missingIn(right.first, second).some(({ key, version }) => version > (versions.get(key) ?? 0))
-  const hasMajority = votesOf(right) >= majorityOf(owners.map(({ member }) => member))
-  return { wrong: wrong.map(({ member }) => member), mayLoseWrites: !hasMajority || wrong.some(hasMore) }
+  return { keys, wrong: wrong.map(({ member }) => member), mayLoseWrites: wrong.some(hasMore) }
 }
 
 /** The records of `later` that `earlier` must have had, and did not. */

@@ -56,6 +56,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Raise its limit (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.',
   ],
   [
+    /^copies-not-replaced$/,
+    'The copies of a partition differ, and the scrub has changed none of them.',
+    'Run "caskade check --cluster", and write or delete the keys that it names.',
+  ],
+  [
     /^(store-damaged|journal-damaged|repaired|copies-differ|scrub-ended)$/,
     'Damage was found. The damaged node learns its records again from the other owners.',
     'Check its disk. Stop no other node until "caskade status" shows all copies.',

@@ -5,7 +5,7 @@ import { type AskNode, expiryMarginMs, type ScrubQuestions, type Timed } from '.
 export interface CopyCheckOptions {
   readonly ask: AskNode
   /** By partition, as the topology has them now. */
-  readonly rows: () => readonly { readonly leader: number; readonly owners: readonly number[] }[]
+  readonly rows: () => readonly { readonly owners: readonly number[] }[]
   readonly runtime: Runtime
   readonly clock: () => number
 }
@@ -117,13 +117,13 @@ export class CopyCheck {
       if (tries > 0) await this.#options.runtime.sleep(10 * tries)
       const seconds = await this.#readings(range, open, rows)
       open = open.filter((partition) => {
-        const { owners, leader } = rows[partition]!
+        const { owners } = rows[partition]!
         const readings = owners.flatMap((member) => {
           const [first, second] = [firsts, seconds].map((all) => all.get(member)?.get(partition))
           return first === undefined || second === undefined ? [] : [{ member, first, second }]
         })
         if (readings.length < owners.length) return false
-        const verdict = judgeCopies(readings, leader)
+        const verdict = judgeCopies(readings)
         if (verdict !== undefined) verdicts.set(partition, verdict)
         return verdict === undefined
       })

@@ -249,7 +249,9 @@ test('on five nodes under writes, the check finds copies that differ although al
   await writing
   expect(code).toBe(4)
   expect(out).toMatch(
-    new RegExp(`^The copies of node ${leader.number} were wrong in 1 partition.\n.*\nThe damage has healed`),
+    new RegExp(
+      `^The copies of node ${leader.number} were wrong in 1 partition.\n.*1 key: "key:7".\n.*\nThe damage has healed`,
+    ),
   )
   expect(await wrongKeys(cluster.node(1))).toEqual([])
   expect(await check(cluster.node(4))).toMatchObject({ code: 0 })

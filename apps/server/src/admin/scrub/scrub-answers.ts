@@ -1,8 +1,10 @@
+import { join } from 'node:path'
 import { type CopyReading, digestRange, markRange, type RangeDigests, type ScrubRange } from '@caskade/cluster'
-import type { Store } from '@caskade/engine'
+import type { EncryptionOptions, Store } from '@caskade/engine'
 import type { Cancel, Tasks } from '@caskade/engine/internal'
 import type { Partitions } from '../../routing/partitions.js'
 import { FileCheck, type FileProgress, filesOf } from './file-check.js'
+import { type KeepProgress, ReplacedRecords } from './replaced-records.js'
 
 /** What the node that runs a scrub asks each node, as JSON, and the answers. */
 export interface ScrubQuestions {
@@ -12,7 +14,10 @@ export interface ScrubQuestions {
   digests: [RangeQuestion & { recordsMax: number }, Timed<RangeDigests & { unreadable: number[] }>]
   /** Partitions that the node cannot read now are left out. */
   marks: [RangeQuestion & { partitions: number[] }, Timed<{ readings: [partition: number, CopyReading][] }>]
-  distrust: [{ partitions: number[] }, boolean]
+  /** See `ReplacedRecords.keep`. `beganAt` names the scrub. Keys are Latin-1 text; without them, nothing more will come. */
+  keep: [{ beganAt: number; step: number; keys: string[] | undefined }, KeepProgress]
+  /** Refused without `areKept`: the scrub of an older release keeps nothing of what it replaces. */
+  distrust: [{ partitions: number[]; areKept?: true }, boolean]
   ended: [{ endedAt: number }, true]
 }
 export type ScrubTopic = keyof ScrubQuestions
@@ -56,8 +61,11 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
   readonly #partitions: Partitions | undefined
   readonly #checks = new Map<string, { check: FileCheck; stopping: AbortController; cancelTimer?: Cancel }>()
   readonly #tasks: Tasks
+  readonly #encryption: EncryptionOptions | undefined
+  readonly #replaced = new Map<number, { records: ReplacedRecords; cancelTimer: Cancel }>()
 
-  constructor(store: Store, partitions: Partitions | undefined, tasks: Tasks) {
+  constructor(store: Store, partitions: Partitions | undefined, tasks: Tasks, encryption?: EncryptionOptions) {
+    this.#encryption = encryption
     this.#tasks = tasks
     this.#store = store
     this.#partitions = partitions
@@ -106,8 +114,21 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
     })
   }
 
-  distrust({ partitions }: ScrubQuestions['distrust'][0]): boolean {
-    return this.#partitions?.node.files?.distrust(partitions) ?? false
+  keep({ beganAt, step, keys }: ScrubQuestions['keep'][0]): KeepProgress {
+    const store = this.#store
+    const known = this.#replaced.get(beganAt)
+    const name = `scrub-${new Date(beganAt).toISOString().replace(/[-:.]/g, '')}`
+    const records = known?.records ?? new ReplacedRecords(join(store.directory, 'lost', name), this.#encryption)
+    known?.cancelTimer()
+    this.#replaced.set(beganAt, {
+      records,
+      cancelTimer: this.#tasks.runtime.after(forgetMs, () => void records.close()),
+    })
+    return records.keep(step, keys && (() => keys.flatMap((key) => store.getEntry(Buffer.from(key, 'latin1')) ?? [])))
+  }
+
+  distrust({ partitions, areKept }: ScrubQuestions['distrust'][0]): boolean {
+    return areKept === true && this.#partitions?.node.files?.distrust(partitions) === true
   }
 
   #read<Answer>(
@@ -130,7 +151,11 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
     this.#checks.delete(id)
   }
 
-  close(): void {
+  async close(): Promise<void> {
     for (const id of this.#checks.keys()) this.#forget(id)
+    for (const { records, cancelTimer } of this.#replaced.values()) {
+      cancelTimer()
+      await records.close()
+    }
   }
 }

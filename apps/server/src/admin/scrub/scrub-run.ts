@@ -1,5 +1,6 @@
 import { type Round, sleepUnless } from '@caskade/engine/internal'
 import { CopyCheck, type CopyCheckOptions } from './copy-check.js'
+import { CopyRepair, type Difference } from './copy-repair.js'
 import type { FileProgress } from './file-check.js'
 import type { ScrubReport } from './scrub-schema.js'
 import { scrubSummary } from './scrub-summary.js'
@@ -12,7 +13,7 @@ export interface ScrubRunOptions extends CopyCheckOptions {
   /** An earlier run has verified the files, and compared the copies up to this key. */
   readonly after?: string | undefined
   readonly onCompared?: (upTo: string) => void
-  readonly onDifference: (difference: ScrubReport['differences'][number]) => void
+  readonly onDifference: (difference: Difference) => void
   readonly round: Round
 }
 
@@ -22,6 +23,8 @@ const healingPatienceMs = 30_000
 const triesMax = 5
 /** One in the background waits for more than an hour. */
 const pacedTriesMax = 1000
+/** Its rests are so many times shorter once it has found a difference, which stays until the comparison ends. */
+const haste = 20
 
 /** One scrub of the whole cluster: checksums first, and when that damage has healed, the comparison of the copies. */
 export class ScrubRun {
@@ -30,7 +33,7 @@ export class ScrubRun {
   readonly #pollMs: number
   #step: ScrubReport['step'] = 'files'
   readonly #files = new Map<number, FileProgress>()
-  readonly #differences: ScrubReport['differences'] = []
+  readonly #repair: CopyRepair
   readonly #uncheckedNodes = new Set<number>()
   readonly #uncheckedPartitions = new Set<number>()
   #damagedNodes: number[] = []
@@ -39,6 +42,7 @@ export class ScrubRun {
   constructor(options: ScrubRunOptions, pollMs: number) {
     this.#options = options
     this.#pollMs = pollMs
+    this.#repair = new CopyRepair(options)
   }
 
   get report(): ScrubReport {
@@ -54,7 +58,7 @@ export class ScrubRun {
       bytes,
       records,
       damage: files.flatMap(([node, { damage }]) => damage.map((message) => ({ node, message }))),
-      differences: this.#differences,
+      differences: this.#repair.differences,
       uncheckedNodes: [...this.#uncheckedNodes].sort((a, b) => a - b),
       uncheckedPartitions: this.#uncheckedPartitions.size,
       damagedNodes: this.#damagedNodes,
@@ -109,8 +113,13 @@ export class ScrubRun {
       // Without a cluster, no other node has the records.
       const cannotHeal = (node: number) =>
         rows().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
+      // A damaged node that does not answer is not known to have healed.
+      const wasDamaged = (node: number) =>
+        this.#damagedNodes.includes(node) ||
+        (this.#files.get(node)?.damage.length ?? 0) > 0 ||
+        this.#repair.differences.some(({ nodes, isReplaced }) => isReplaced && nodes.includes(node))
       this.#damagedNodes = all
-        .filter((each) => each.healing || each.hasLastingDamage || cannotHeal(each.node))
+        .filter((each) => (each.healing ?? wasDamaged(each.node)) || each.hasLastingDamage || cannotHeal(each.node))
         .map(({ node }) => node)
       this.#options.round.total = all.reduce((sum, { records = 0 }) => sum + records, 0)
       const left = all.reduce((sum, { healing = 0 }) => sum + healing, 0)
@@ -120,42 +129,25 @@ export class ScrubRun {
   }
 
   async #compareCopies(start: string): Promise<void> {
-    const { isPaced, round, onCompared } = this.#options
+    const { isPaced, round, onCompared, onDifference } = this.#options
     this.#step = 'copies'
     const check = new CopyCheck(this.#options)
-    /** Partitions that are being learned again, or that could not be compared. */
-    const skipped = new Set<number>()
+    let hasFound = false
     for (let after: string | undefined = start, tries = 1; after !== undefined; tries++) {
-      const { upTo, records, workedMs, verdicts, unchecked } = await check.step(after, skipped)
-      const found = [...verdicts].filter(([, { wrong }]) => wrong.length > 0)
-      for (const [partition] of found) skipped.add(partition)
-      await this.#heal(
-        found.map(([partition, { wrong, mayLoseWrites }]) => ({ partition, nodes: [...wrong], mayLoseWrites })),
-      )
-      await round.pause(workedMs)
+      const { upTo, records, workedMs, verdicts, unchecked } = await check.step(after, this.#uncheckedPartitions)
+      await round.pause(hasFound ? workedMs / haste : workedMs)
       if (unchecked.length > 0 && tries < (isPaced ? pacedTriesMax : triesMax)) {
         await this.#pause()
         continue
       }
-      for (const partition of unchecked) {
-        skipped.add(partition)
-        this.#uncheckedPartitions.add(partition)
-      }
+      for (const partition of unchecked) this.#uncheckedPartitions.add(partition)
+      await this.#repair.note(verdicts)
+      hasFound ||= this.#repair.differences.length > 0
       round.done += records
       ;[after, tries] = [upTo, 0]
-      if (upTo !== undefined) onCompared?.(upTo)
+      // A scrub that goes on after a restart must find the differences again.
+      if (upTo !== undefined && !hasFound) onCompared?.(upTo)
     }
-  }
-
-  async #heal(differences: ScrubReport['differences']): Promise<void> {
-    const { ask, onDifference } = this.#options
-    this.#differences.push(...differences)
-    // Before the wrong copies are gone.
-    for (const difference of differences) onDifference(difference)
-    for (const node of new Set(differences.flatMap(({ nodes }) => nodes))) {
-      const partitions = differences.filter(({ nodes }) => nodes.includes(node)).map(({ partition }) => partition)
-      if ((await ask(node, 'distrust', { partitions })) !== true)
-        throw new Error(`node ${node} could not note that its copies are wrong`)
-    }
+    await this.#repair.replace(this.#uncheckedPartitions, onDifference)
   }
 }

@@ -17,10 +17,19 @@ export const ScrubAnswer = Type.Object({
   differences: Type.Array(
     Type.Object({
       partition: Type.Integer(),
-      nodes: Nodes('Their copies were wrong. They learn the partition again.'),
+      nodes: Nodes('Their copies differ from those of the majority.'),
       mayLoseWrites: Type.Boolean({
-        description: 'No majority agreed, or a wrong copy had a write that the others lack.',
+        description: 'A wrong copy has a write that the others lack.',
       }),
+      keyCount: Type.Integer({ description: 'Of the keys whose records differ.' }),
+      keys: Type.Array(Type.String(), {
+        description: 'The first 10, in quotes, with escaped bytes, and cut after 80 bytes.',
+      }),
+      kept: Type.Array(Type.Object({ node: Type.Integer(), directory: Type.String() }), {
+        description: 'Where the nodes keep their differing records. "caskade dump" prints them.',
+      }),
+      isReplaced: Type.Boolean({ description: 'The nodes were told to learn the partition again.' }),
+      unresolved: Type.Optional(Type.String({ description: 'Why no copy is replaced.' })),
     }),
   ),
   uncheckedNodes: Nodes('They did not answer, or run a release without the scrub.'),

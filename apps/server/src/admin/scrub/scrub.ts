@@ -1,5 +1,5 @@
 import type { Topology } from '@caskade/cluster'
-import type { Store } from '@caskade/engine'
+import type { EncryptionOptions, Store } from '@caskade/engine'
 import { type AddedTask, type Cancel, every, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
 import type { Partitions } from '../../routing/partitions.js'
@@ -7,11 +7,11 @@ import { type AskNode, ScrubAnswers, type ScrubQuestions, type ScrubTopic } from
 import { ScrubRun, type ScrubRunOptions } from './scrub-run.js'
 import { ScrubSchedule, scrubNotesOf } from './scrub-schedule.js'
 import type { ScrubReport } from './scrub-schema.js'
-import { hasFoundDamage, isComplete } from './scrub-summary.js'
+import { hasFoundDamage, isComplete, scrubSummary } from './scrub-summary.js'
 
 export interface ScrubOptions {
-  /** False: the plain file with its progress has no key, so a scrub begins again after a restart. */
-  readonly notesKeys?: boolean
+  /** With it, neither the log nor the plain file with the progress has a key, so a scrub begins again after a restart. */
+  readonly encryption: EncryptionOptions | undefined
   readonly store: Store
   readonly tasks: Tasks
   readonly partitions: Partitions | undefined
@@ -42,8 +42,8 @@ export class Scrub {
   constructor(options: ScrubOptions) {
     const { store, partitions, tasks, intervalMs } = options
     this.#options = options
-    this.#answers = new ScrubAnswers(store, partitions, tasks)
-    this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.notesKeys)
+    this.#answers = new ScrubAnswers(store, partitions, tasks, options.encryption)
+    this.#schedule = new ScrubSchedule(scrubNotesOf(store.directory), intervalMs, options.encryption === undefined)
     partitions?.topics.set('scrub', ({ topic, question }: Question) => this.#answer(topic, question))
     const onCompared = (upTo: string) => this.#schedule.compared(upTo)
     this.#background = tasks.add({
@@ -97,6 +97,7 @@ export class Scrub {
   async #run(options: Pick<ScrubRunOptions, 'isPaced' | 'round' | 'after' | 'onCompared'>): Promise<void> {
     const { clock, log, intervalMs, tasks } = this.#options
     const cluster = this.#cluster
+    const showsKeys = this.#options.encryption === undefined
     const topology = () => cluster?.node.topology
     // A dead node that is out has no records that count.
     const isAsked = ({ number, state }: Topology['members'][number]) =>
@@ -113,8 +114,10 @@ export class Scrub {
         runtime: tasks.runtime,
         nodes,
         rows: () => topology()?.rows.map((rows) => rows.at(-1)!) ?? [],
-        onDifference: ({ partition, nodes, mayLoseWrites }) => {
-          log.warn({ event: 'copies-differ', partition, nodes })
+        onDifference: ({ partition, nodes, mayLoseWrites, keyCount, keys, kept, unresolved }) => {
+          const facts = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
+          if (unresolved !== undefined) return log.error({ event: 'copies-not-replaced', ...facts, reason: unresolved })
+          log.warn({ event: 'copies-differ', ...facts })
           if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'the copies of its owners differ' })
         },
       },
@@ -124,7 +127,7 @@ export class Scrub {
     await run.run().finally(() => {
       const { report } = run
       if (this.#isClosed || (options.isPaced && !this.#isDue)) return
-      log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, report.summary.join(' '))
+      log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, scrubSummary(report, showsKeys).join(' '))
       const endedAt = clock()
       // One that has failed in the background is not repeated at once.
       if (cluster !== undefined && (isComplete(report) || options.isPaced))
@@ -156,7 +159,7 @@ export class Scrub {
   async close(): Promise<void> {
     this.#cancelTimer?.()
     this.#isClosed = true
-    this.#answers.close()
+    await this.#answers.close()
     await this.#keeping
   }
 }

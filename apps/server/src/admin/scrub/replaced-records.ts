@@ -1,0 +1,76 @@
+import { type EncryptionOptions, type Entry, openStore, type Store, versionMin } from '@caskade/engine'
+
+/** `directory`: absent while there are no records. */
+export type KeepProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
+
+/** With this clock no record expires. */
+const clock = (): number => 0
+
+/** The records of this node that one scrub will replace. They are kept in an ordinary store. */
+export class ReplacedRecords {
+  readonly #directory: string
+  readonly #encryption: EncryptionOptions | undefined
+  #store: Store | undefined
+  #work: Promise<void> = Promise.resolve()
+  #step = 0
+  #progress: KeepProgress = { isDone: true }
+
+  constructor(directory: string, encryption: EncryptionOptions | undefined) {
+    this.#directory = directory
+    this.#encryption = encryption
+  }
+
+  /** Call it with the same step until it is done: then the records are on disk. Without `read`, it closes the store. */
+  keep(step: number, read: (() => readonly Entry[]) | undefined): KeepProgress {
+    if (step === this.#step) return this.#progress
+    const progress = { isDone: false }
+    this.#step = step
+    this.#progress = progress
+    this.#work = this.#work
+      .then(() => (read === undefined ? this.#closeStore() : this.#write(read())))
+      .then(
+        () => this.#store && { directory: this.#directory },
+        ({ message }: Error) => ({ failure: message }),
+      )
+      .then((result) => void Object.assign(progress, result, { isDone: true }))
+    return progress
+  }
+
+  async #write(entries: readonly Entry[]): Promise<void> {
+    if (entries.length === 0) return
+    this.#store ??= await openStore(this.#directory, { encryption: this.#encryption, clock, memtableBytes: 4 << 20 })
+    for (const { key, value, expiresAt, tag, version, writtenAt } of entries)
+      await this.#store.put(key, value, { expiresAt, tag, ...(version < versionMin ? { writtenAt } : { version }) })
+    await this.#store.sync()
+  }
+
+  async #closeStore(): Promise<void> {
+    const store = this.#store
+    this.#store = undefined
+    await store?.close()
+  }
+
+  close(): Promise<void> {
+    this.keep(-1, undefined)
+    return this.#work
+  }
+}
+
+/** The records of such a store, each as a line of JSON. */
+export async function* replacedLines(
+  directory: string,
+  encryption: EncryptionOptions | undefined,
+): AsyncGenerator<string> {
+  const store = await openStore(directory, { encryption, clock, readOnly: true })
+  try {
+    for await (const { key, value, version, expiresAt, tag } of store.scan())
+      yield JSON.stringify({ key: shown(key), value: shown(value), version, expiresAt, tag })
+  } finally {
+    await store.close()
+  }
+}
+
+function shown(bytes: Uint8Array): string | { base64: string } {
+  const text = Buffer.from(bytes).toString()
+  return /[\p{Cc}\p{Cf}\ufffd]/u.test(text) ? { base64: Buffer.from(bytes).toString('base64') } : text
+}
