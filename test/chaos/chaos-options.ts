@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { type FaultName, faultNames, needsCalm, needsMachines } from './faults.js'
+import { type FaultName, faultNames, needsMachines } from './faults.js'
 import { plans } from './plans.js'
 
 export const usage = `npm run -s chaos -- [options]
@@ -12,7 +12,7 @@ all nodes, while a plan causes faults. The last line is a JSON object. If it cou
   --seed N        repeats the faults of an earlier run; what they interrupt still varies
   --plan NAME     default mixed
   --faults A,B    only these: ${faultNames.join(',')}
-  --partitions N  a power of two; default 1024 as in every cluster, but 128 in the plans mixed and damage, to save time
+  --partitions N  a power of two; default 1024 as in every cluster, but 128 in mixed, damage, gray and recopy, to save time
   --speed N       multiplies the requests per second: one for each partition, and about 200 more
   --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
@@ -61,7 +61,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
   )
   if (leftOut.length > 0 && leftOut.length === wanted.length)
     throw new RangeError(`this machine cannot cause ${leftOut}: run it as root on Linux, with ip, nft and loop devices`)
-  const partitions = whole('partitions', plan === 'mixed' || plan === 'damage' ? 128 : 1024, 32, 4096)
+  const partitions = whole('partitions', ['mixed', 'damage', 'gray', 'recopy'].includes(plan) ? 128 : 1024, 32, 4096)
   if (!Number.isInteger(Math.log2(partitions)))
     throw new RangeError(`--partitions must be a power of two, not ${partitions}`)
   const seed = whole('seed', Date.now() % 2 ** 32, 0, 2 ** 32 - 1)
@@ -86,11 +86,9 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
 
 function faultsOf(plan: string, list: string | undefined): readonly FaultName[] {
   if (!Object.hasOwn(plans, plan)) throw new RangeError(`--plan must be one of ${Object.keys(plans)}, not ${plan}`)
-  const { faults } = plans[plan]!
+  const { faults, possible = faultNames } = plans[plan]!
   if (list === undefined) return faults ?? []
   if (faults === undefined) throw new RangeError(`the plan ${plan} takes no --faults`)
-  // Other changes of the members would get in the way of its own.
-  const possible = faultNames.filter((name) => plan !== 'resize' || !(needsCalm(name) || name === 'storm'))
   const wrong = list.split(',').find((name) => !possible.includes(name as FaultName))
   if (wrong !== undefined) throw new RangeError(`--faults must be some of ${possible}, not ${wrong}`)
   return list.split(',') as FaultName[]

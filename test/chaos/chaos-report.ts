@@ -69,6 +69,7 @@ const missedAlways = (findings: Findings, pastDeadline: number) => [
   pastDeadline > 0 && 'no request past its deadline',
   findings.writableAfterKillMs.some((ms) => ms >= 2000) && 'writable within 2 s after a kill',
   findings.writableAfterCutMs.some((ms) => ms >= 5000) && 'writable within 5 s after a cut',
+  findings.demotedAfterMs.some((ms) => ms > 30_000) && 'an unfit node leads nothing after 30 s',
   findings.eventualWritesInSplit.some(({ acknowledged }) => acknowledged === 0) &&
     'eventual writes on both sides of a split',
 ]

@@ -38,6 +38,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     writableAfterCutMs: [],
     writableWithCoresMs: { writableAfterKillMs: [], writableAfterCutMs: [] },
     eventualWritesInSplit: [],
+    demotedAfterMs: [],
     refusedStarts: 0,
     messages: [],
   }

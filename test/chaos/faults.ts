@@ -4,6 +4,7 @@ import { encodeCommand, RespClient } from '@caskade/client/internal'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { succeedsWithin } from '@caskade/server/verify'
 import { dataFaults } from './data-faults.js'
+import { grayFaults, preparations } from './gray-faults.js'
 import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
 import type { CutLink } from './machines.js'
 import type { NodeProcess } from './node-process.js'
@@ -16,6 +17,10 @@ export interface FaultChoices {
   /** The cluster is complete, and has no other fault: so times can be compared with the goals. */
   readonly isAlone: boolean
   readonly random: SeededRandom
+  /** A fault that makes its node unfit lasts until that node leads nothing. */
+  readonly untilDemoted?: boolean
+  /** The end of what the plan does meanwhile. Checks that need a complete cluster wait for it. */
+  readonly beside?: Promise<void>
 }
 
 /** Resolves when the fault has ended. */
@@ -180,7 +185,7 @@ async function needSpareNode({ nodes }: LoadedCluster): Promise<void> {
   if (nodes.members.length === 3) await nodes.add(1)
 }
 
-const faults = { ...processFaults, ...networkFaults, ...machineFaults, ...dataFaults, ...memberFaults }
+const faults = { ...processFaults, ...networkFaults, ...machineFaults, ...grayFaults, ...dataFaults, ...memberFaults }
 export type FaultName = keyof typeof faults
 export const faultNames = Object.keys(faults) as FaultName[]
 
@@ -188,9 +193,30 @@ export const needsMachines = (name: FaultName): boolean =>
   name in networkFaults || name === 'disk' || name === 'page-cache'
 
 /** They begin with a complete cluster, and nothing else happens meanwhile. */
-export const needsCalm = (name: FaultName): boolean => name in memberFaults || name in dataFaults
+export const needsCalm = (name: FaultName): boolean =>
+  name in memberFaults || name in dataFaults || name in preparations || name === 'absence'
 
 export async function cause(cluster: LoadedCluster, name: FaultName, choices: FaultChoices): Promise<void> {
+  await preparations[name]?.(cluster)
+  await causePrepared(cluster, name, choices)
+}
+
+/** Runs an operation, which chooses the moment of the fault. Resolves when both have ended. */
+export async function causeBeside(
+  cluster: LoadedCluster,
+  name: FaultName,
+  choices: FaultChoices,
+  operation: (beginFault: () => void) => Promise<void>,
+): Promise<void> {
+  await preparations[name]?.(cluster)
+  let beside!: Promise<void>
+  const begun = new Promise<void>((resolve) => {
+    beside = operation(resolve)
+  })
+  await Promise.all([beside, begun.then(() => causePrepared(cluster, name, { ...choices, beside }))])
+}
+
+async function causePrepared(cluster: LoadedCluster, name: FaultName, choices: FaultChoices): Promise<void> {
   const { findings, print } = cluster
   findings.faults[name] = (findings.faults[name] ?? 0) + 1
   print(name === 'add' ? name : `${name} ${choices.node}${name in memberFaults ? '' : ` for ${choices.forMs} ms`}`)

@@ -13,6 +13,7 @@ export interface Findings {
   /** The same two, less the time for which the other nodes and the clients have waited for a core. */
   readonly writableWithCoresMs: Record<keyof typeof writableMsMax, number[]>
   readonly eventualWritesInSplit: { nodes: number; sent: number; acknowledged: number }[]
+  readonly demotedAfterMs: number[]
   refusedStarts: number
   readonly messages: string[]
 }

@@ -40,8 +40,13 @@ export class NodeProcess implements TargetNode {
     const args = ['--machine', `machine${number}`, '--log-file', `${directory}.log`]
     args.push('--repair-interval-seconds', String(repairIntervalSeconds))
     if (machines !== undefined) args.push('--insecure', '--resp-host', host, '--http-host', host, '--peer-host', host)
-    const nodeArgs = [...nodeFlags, '--import', new URL('wrong-clock-main.js', import.meta.url).href]
-    const env = { CLOCK_ERROR_FILE: `${directory}.clock`, NODE_COMPILE_CACHE: join(parent, 'compiled') }
+    const hooks = ['wrong-clock-main.js', 'hanging-sync-main.js']
+    const nodeArgs = [...nodeFlags, ...hooks.flatMap((name) => ['--import', new URL(name, import.meta.url).href])]
+    const env = {
+      CLOCK_ERROR_FILE: `${directory}.clock`,
+      HANGING_SYNC_FILE: `${directory}.hangs`,
+      NODE_COMPILE_CACHE: join(parent, 'compiled'),
+    }
     return new NodeProcess(number, peerPort, seeds, {
       directory,
       host,
@@ -117,6 +122,15 @@ export class NodeProcess implements TargetNode {
 
   setClockError(ms: number): void {
     writeFileSync(`${this.directory}.clock`, String(ms))
+  }
+
+  setSyncsHanging(areHanging: boolean): void {
+    if (areHanging) writeFileSync(`${this.directory}.hangs`, '')
+    else rmSync(`${this.directory}.hangs`)
+  }
+
+  get isRunning(): boolean {
+    return this.#isMeantToRun
   }
 
   expectExit(): void {

@@ -13,6 +13,7 @@ export interface Cluster {
   readonly nodes: readonly {
     readonly node: number
     readonly leads: number
+    readonly unfit?: readonly string[]
     readonly recopy?: { phase: string; brake?: string }
   }[]
 }
@@ -133,6 +134,14 @@ export class NodeProcesses {
       const leads = (await this.members[0]!.ask<Cluster>('cluster')).nodes.map((node) => node.leads)
       const share = leads.reduce((a, b) => a + b) / leads.length
       return Math.min(...leads) >= Math.floor(0.9 * share) ? undefined : leads.join()
+    })
+  }
+
+  /** Resolves when `asked` reports one of these phases or brakes for the re-replication of a member. */
+  untilRecopy(asked: NodeProcess, member: number, stages: readonly string[]): Promise<void> {
+    return this.until(`the copying for member ${member} is not ${stages.join(' or ')}`, async () => {
+      const { recopy } = (await asked.ask<Cluster>('cluster')).nodes.find(({ node }) => node === member)!
+      return stages.includes(recopy?.brake ?? recopy?.phase ?? '') ? undefined : JSON.stringify({ recopy })
     })
   }
 

@@ -55,6 +55,23 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
     expect(out.match(/is lost for good/g)).toHaveLength(2)
   })
 
+  test('sick nodes give up their partitions, and neither bit rot nor a wrong clock loses a record', async ({
+    expect,
+  }) => {
+    const [[code], out, err] = await seeded('--plan gray --partitions 32 --seconds 1').ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(Object.keys(report.faults)).toHaveLength(7)
+    expect(report.demotedAfterMs).toHaveLength(3)
+  })
+
+  test('re-replication and a rolling restart outlast the faults of other nodes', async ({ expect }) => {
+    for (const plan of ['recopy --nodes 5 --faults rot-many', 'rolling-restart --faults absence,hang-sync,rot']) {
+      const [[code], out, err] = await seeded(`--plan ${plan} --partitions 32 --seconds 1 --strong-only`).ended
+      expect(code, out + err).toBe(0)
+    }
+  })
+
   test.for([
     ['blocks', blockBugs['a follower does not store what a block has committed']!, '', /stale|lost|missing|differ/i],
     ['indexes', indexBugs['a deletion leaves its entries'], ' --indexes', /the index \w+ (differs|has missing)/],

@@ -2,7 +2,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { dataFaults } from './data-faults.js'
 import { cause, type FaultName, faultNames, needsCalm, processFaults } from './faults.js'
+import { grayFaults } from './gray-faults.js'
 import { endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
+import { recopyWith, restartAsInRunbook, restartWith } from './operations-with-faults.js'
 import { recopyAfterSeconds, unattended } from './unattended.js'
 
 interface PlanChoices {
@@ -18,6 +20,8 @@ export interface Plan {
   readonly help: string
   /** Unless others are named. Absent: the plan takes none. */
   readonly faults?: readonly FaultName[]
+  /** Those that may be named. Absent: all. */
+  readonly possible?: readonly FaultName[]
   /** Settings of the nodes. */
   readonly env?: Readonly<Record<string, string>>
   /** It begins with a complete cluster. */
@@ -26,6 +30,10 @@ export interface Plan {
 
 const faultMsMin = 300
 const faultMsMax = 30_000
+const grayNames = Object.keys(grayFaults) as FaultName[]
+const earlyRecopy = { CASKADE_RECOPY_AFTER_SECONDS: String(recopyAfterSeconds), CASKADE_RECOPY_DISK_PERCENT: '100' }
+/** Records reach a table sooner. */
+const smallMemtables = { CASKADE_MEMTABLE_BYTES: '8MiB' }
 
 export const plans: Readonly<Record<string, Plan>> = {
   mixed: { help: 'all faults in random order, some at the same time', faults: faultNames, run: mixed },
@@ -51,6 +59,8 @@ export const plans: Readonly<Record<string, Plan>> = {
   resize: {
     help: 'grows to 5 and to 10 nodes, and shrinks to 3; with --faults, one of them follows each change at once',
     faults: [],
+    // Other changes of the members would get in the way of its own.
+    possible: faultNames.filter((name) => !needsCalm(name) && name !== 'storm'),
     async run(cluster, { seconds, faults, random }) {
       const { nodes } = cluster
       await measureBefore(cluster, seconds)
@@ -69,13 +79,43 @@ export const plans: Readonly<Record<string, Plan>> = {
   },
 
   'rolling-restart': {
-    help: 'each node is stopped normally and started again',
-    async run(cluster, { seconds, random }) {
+    help: 'each node is stopped normally and started again; with --faults, another node has one of them each time',
+    faults: [],
+    possible: grayNames,
+    async run(cluster, { seconds, faults, random }) {
+      const { members } = cluster.nodes
+      const names = random.shuffled(faults)
       await measureBefore(cluster, seconds)
       beginPhase(cluster, 'restarts')
-      for (const node of cluster.nodes.members) {
-        await cause(cluster, 'restart', { node, forMs: 0, isAlone: true, random })
-        await cluster.nodes.balanced()
+      for (let i = 0; i < Math.max(members.length, names.length); i++) {
+        const [node, name] = [members[i % members.length]!, names[i % names.length]]
+        if (name === undefined) await restartAsInRunbook(cluster, node, random)
+        else await restartWith(cluster, node, name, random.fork())
+        await cluster.nodes.complete()
+      }
+    },
+  },
+
+  gray: {
+    help: 'bit rot, hanging syncs, starvation, a crash loop, a clock a day ahead and an absence, each at least once',
+    faults: grayNames,
+    env: smallMemtables,
+    run: (cluster, choices) => oneAtATime(cluster, { ...choices, isEachCaused: true }, 5000, true),
+  },
+
+  recopy: {
+    help: 'each fault of the plan gray, while five machines make new copies for a dead one',
+    faults: grayNames,
+    possible: grayNames,
+    // The low limit stands for a large store.
+    env: { ...smallMemtables, ...earlyRecopy, CASKADE_MOVE_BYTES_PER_SECOND: '512k' },
+    async run(cluster, choices) {
+      const { nodes } = cluster
+      await nodes.add(Math.max(0, 5 - nodes.members.length))
+      beginPhase(cluster, 'faults')
+      for (const [name, random] of rounds({ ...choices, isEachCaused: true })) {
+        await nodes.complete()
+        await recopyWith(cluster, name, random)
       }
     },
   },
@@ -91,7 +131,7 @@ export const plans: Readonly<Record<string, Plan>> = {
 
   unattended: {
     help: 'five machines make new copies by themselves: nodes return, the network splits, and two are lost for good',
-    env: { CASKADE_RECOPY_AFTER_SECONDS: String(recopyAfterSeconds), CASKADE_RECOPY_DISK_PERCENT: '100' },
+    env: earlyRecopy,
     run(cluster) {
       beginPhase(cluster, 'faults')
       return unattended(cluster)
@@ -135,13 +175,18 @@ function* rounds({
     }
 }
 
-async function oneAtATime(cluster: LoadedCluster, choices: PlanChoices, forMs: number): Promise<void> {
+async function oneAtATime(
+  cluster: LoadedCluster,
+  choices: PlanChoices,
+  forMs: number,
+  untilDemoted = false,
+): Promise<void> {
   beginPhase(cluster, 'faults')
   for (const [name, random] of rounds(choices)) {
     await cluster.nodes.complete()
     // A node that has returned gets back its share of the leaders.
     await delay(2000)
-    await cause(cluster, name, { node: random.pick(cluster.nodes.members), forMs, isAlone: true, random })
+    await cause(cluster, name, { node: random.pick(cluster.nodes.members), forMs, isAlone: true, random, untilDemoted })
   }
 }
 

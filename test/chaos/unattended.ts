@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { bothWays } from './faults.js'
 import { type LoadedCluster, measureWritable, othersThan } from './loaded-cluster.js'
 import type { NodeProcess } from './node-process.js'
-import { type Cluster, memberNumberOf } from './node-processes.js'
+import { memberNumberOf } from './node-processes.js'
 
 export const recopyAfterSeconds = 5
 
@@ -15,11 +15,7 @@ export async function unattended(cluster: LoadedCluster): Promise<void> {
   for (const node of nodes.members) numbers.set(node, await memberNumberOf(node))
   const ranked = nodes.members.toSorted((a, b) => numbers.get(a)! - numbers.get(b)!)
   const witness = ranked.at(-1)!
-  const reaches = (node: NodeProcess, ...stages: string[]) =>
-    nodes.until(`the copying for ${node} is not ${stages.join(' or ')}`, async () => {
-      const { recopy } = (await witness.ask<Cluster>('cluster')).nodes.find((each) => each.node === numbers.get(node))!
-      return stages.includes(recopy?.brake ?? recopy?.phase ?? '') ? undefined : JSON.stringify({ recopy })
-    })
+  const reaches = (node: NodeProcess, ...stages: string[]) => nodes.untilRecopy(witness, numbers.get(node)!, stages)
 
   if (clients.multiMaster) clients.multiMaster.faults.wasAnyOut = true
   const stages = ['waiting', 'copying', 'copied']
