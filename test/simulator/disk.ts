@@ -15,6 +15,8 @@ export interface Disk {
   replace(): void
   /** Additional duration of each sync. */
   slownessMs: number
+  /** No sync begins. Only `ModelDisk` has this fault. */
+  hangs?: boolean
   /** The disk is full. */
   full: boolean
   /** Reads a record, for the checkers. Throws if it is damaged. */
@@ -34,6 +36,7 @@ export type After = (delayMs: number, task: () => void) => void
 /** A disk over `ModelReplicaStore`, which is fast enough for thousands of seeds. It runs one sync at a time. */
 export class ModelDisk implements Disk {
   slownessMs = 0
+  hangs = false
   readonly rotsWhenOff = false
   readonly store = new ModelReplicaStore()
   readonly #random: SeededRandom
@@ -69,7 +72,7 @@ export class ModelDisk implements Disk {
   work(): void {
     const { store } = this
     const ticket = store.syncWantedTicket
-    if (this.#syncing || ticket <= store.durableTicket) return
+    if (this.hangs || this.#syncing || ticket <= store.durableTicket) return
     this.#syncing = true
     const opening = this.#openings
     const [min, max] = this.#syncMs

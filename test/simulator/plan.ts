@@ -69,6 +69,8 @@ export interface Plan {
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number
+  /** Nodes run the health verdict. Plans that aim at a bug leave it out, so that its messages do not shift their timing. */
+  readonly hasHealth?: boolean
   /** When all faults end. */
   readonly healAtMs: number
   /** The features that the seed has selected, for reports. */

@@ -5,13 +5,14 @@ import type { MakeCluster } from './cluster-under-test.js'
 import { hasCollections, withCollections } from './collection-plans.js'
 import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
+import { grayPlan } from './gray-plans.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
 import { withRecopy } from './recopy-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
-import { drawNodes, drawPlan } from './swarm-policy.js'
+import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 
 /** The options of a run besides its seed. They are plain data, because they are passed to worker threads. */
@@ -57,7 +58,17 @@ const makeDisks: Record<Fidelity, MakeDisk> = {
 
 export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(makeDisks, name)
 
-export function planOf(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
+export function planOf(seed: number, options: SeedRunOptions): Plan {
+  const { nodes, faults, fidelity, cluster } = options
+  if (isGray(seed) && nodes === undefined && faults === undefined && fidelity === 'model') return grayPlan(seed)
+  // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
+  return { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
+}
+
+/** These seeds have strong partitions and gray failures, in place of the other faults. */
+export const isGray = (seed: number): boolean => hasStrong(seed) && seed % 7 === 3
+
+function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
   const drawn = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
   const indexed = hasIndexes(drawn) ? withIndexes(drawn) : drawn

@@ -1,4 +1,5 @@
 import type { Asker, CommandOutcome, RunCommand, Transaction } from '@caskade/cluster'
+import { ClusterClock } from '@caskade/cluster/internal'
 import {
   type ChangeResult,
   type ClientRequest,
@@ -30,6 +31,8 @@ export interface Surroundings {
   /** The running task may have settled promises. */
   readonly settled: () => void
   readonly trace: Trace
+  /** See `Plan`. */
+  readonly hasHealth: boolean
   /** The node's process has ended. */
   readonly ended: (node: SimulatedNode) => void
   /** Sends a frame to another node. */
@@ -65,6 +68,8 @@ export class SimulatedNode {
   readonly strongDisk: StrongDisk
   identity: NodeIdentity
   process: NodeProcess | undefined
+  /** Of its latest process, in runs with health verdicts. */
+  clock: ClusterClock | undefined
   /** The error of its wall clock in milliseconds. */
   clockErrorMs = 0
   clockErrorMaxMs = 0
@@ -144,6 +149,14 @@ export class SimulatedNode {
     this.#end(() => {
       this.disk.crash()
       this.strongDisk.crash()
+    })
+  }
+
+  /** Ends the process without a clean stop. Its journals keep what was not synced. */
+  kill(): void {
+    this.#end(() => {
+      this.disk.crash()
+      this.strongDisk.stop()
     })
   }
 
@@ -297,12 +310,19 @@ export class SimulatedNode {
   }
 
   #now(): Now {
-    const { nowMs } = this.#around
-    return { monotonicMs: this.monotonicMs(), wallMs: Math.floor(wallClockBeginsMs + nowMs() + this.clockErrorMs) }
+    const machineMs = this.#wallMs()
+    return { monotonicMs: this.monotonicMs(), wallMs: this.clock?.now() ?? machineMs, machineMs }
+  }
+
+  #wallMs(): number {
+    return Math.floor(wallClockBeginsMs + this.#around.nowMs() + this.clockErrorMs)
   }
 
   #live(store: ReplicaStore, start: number): void {
     const { trace, nowMs, after } = this.#around
+    if (this.#around.hasHealth)
+      this.clock = new ClusterClock({ wallMs: () => this.#wallMs(), monotonicMs: () => this.monotonicMs() })
+    this.clock?.distrust()
     try {
       this.process = this.#factory({
         index: this.index,
@@ -333,6 +353,7 @@ export class SimulatedNode {
       if (start === this.#starts) this.#input(() => task())
     }
     return {
+      clock: this.clock,
       now: () => this.#now(),
       act,
       after: (ms, task) => this.#around.after(ms / this.clockSpeed, () => act(task)),

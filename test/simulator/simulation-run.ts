@@ -22,6 +22,8 @@ import { type MakeDisk, modelDisk, World } from './world.js'
 export interface RunOptions {
   readonly cluster: MakeCluster
   readonly makeDisk?: MakeDisk
+  /** Called before the run, for example to plan observations. */
+  readonly prepare?: (world: World) => void
   /** Called with each line of the trace. */
   readonly log?: (line: string) => void
 }
@@ -86,6 +88,7 @@ class SimulationRun {
       factory,
       owners,
       makeDisk: options.makeDisk ?? modelDisk,
+      hasHealth: plan.hasHealth === true,
       clockDrift: plan.clockDrift,
       reportsDisconnects: plan.reportsDisconnects,
       losesDisks: plan.faults.some(({ kind }) => kind === diskLost.name),
@@ -103,6 +106,7 @@ class SimulationRun {
     for (let i = 0; i < plan.nodes; i++) world.addNode().jumpClock(plan.clockErrorsMs[i] ?? 0)
     const boot = randomStream(plan.seed, 'boot')
     for (const node of world.nodes) world.at(boot.next() * 50, () => node.start())
+    this.#options.prepare?.(world)
     const nemesis = new Nemesis(world, plan.faults)
     await world.run(warmUpMs)
     // So far there were only pings, to the nodes that started later and had refused a connection.

@@ -10,6 +10,8 @@ export class StrongDisk {
   readonly scannedMax = { records: 0, bytes: 0 }
   /** It has lost or damaged something at some time. */
   wasHarmed = false
+  /** Whose syncs do not end. Those of the store also wait for the journal. */
+  hangs = { journal: false, store: false }
   readonly #random: SeededRandom
   readonly #syncMs: readonly [min: number, max: number]
   readonly #after: After
@@ -38,7 +40,7 @@ export class StrongDisk {
   work(): void {
     const { storage, store } = this
     this.#noteScanned()
-    if (this.#isSyncing || !(storage.isSyncing || store.isSyncing)) return
+    if (this.#isSyncing || this.hangs.journal || !(storage.isSyncing || (store.isSyncing && !this.hangs.store))) return
     this.#isSyncing = true
     const start = this.#starts
     const [min, max] = this.#syncMs
@@ -46,7 +48,7 @@ export class StrongDisk {
       if (start !== this.#starts) return
       this.#isSyncing = false
       storage.becomeSynced()
-      store.becomeSynced()
+      if (!this.hangs.store) store.becomeSynced()
       this.#onDurable()
     })
   }

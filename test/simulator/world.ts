@@ -38,6 +38,7 @@ export interface WorldOptions {
   readonly clockDrift?: number
   /** See `Plan`. */
   readonly reportsDisconnects?: boolean
+  readonly hasHealth?: boolean
   /** The plan contains the loss of a disk. */
   readonly losesDisks?: boolean
   readonly trace: Trace
@@ -76,6 +77,8 @@ export class World {
   /** Messages of multi-master requests that were sent. */
   requestMessages = 0
   endedProcesses = 0
+  /** When the newest fault began. */
+  lastFaultAtMs = Number.NEGATIVE_INFINITY
   /** Changes by faults that have not ended. */
   openChanges = 0
   /** How many members were told to leave. Counted only if `losesDisks` is set. */
@@ -218,6 +221,7 @@ export class World {
       settled: () => {
         this.#hasSettled = true
       },
+      hasHealth: this.options.hasHealth === true,
       trace,
       ended: (node) => {
         this.endedProcesses++

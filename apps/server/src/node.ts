@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
+import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { inTurns } from '@caskade/engine/internal'
-import { ClockWatch } from './admin/clock-watch.js'
 import { ClusterView } from './admin/cluster-view.js'
 import { LiveView } from './admin/live/live-view.js'
 import { RecentWarnings } from './admin/live/recent-warnings.js'
@@ -108,7 +108,12 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   let phase: ReadinessFacts['phase'] = 'starting'
 
   const directory = resolve(config.dataDir)
-  const storeClock = new StoreClock(config.clock)
+  const clusterClock = new ClusterClock({
+    wallMs: config.clock,
+    monotonicMs: () => config.runtime.nowMs(),
+    allWallsMs: config.testCluster?.allWallsMs,
+  })
+  const storeClock = new StoreClock(clusterClock.now)
   const storeConfig = { ...config, clock: storeClock.now }
   let certificate: NodeCertificate | undefined
   try {
@@ -120,7 +125,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const savedNotes = { directory, saved: await readPartitionNotes(directory) }
   const startProbes = new StartProbes(config, log, certificate)
   const stranger = new StrangerFile(directory, log)
-  const start = { stranger, waits: (reason: string) => startProbes.waits(reason) }
+  const start = { stranger, clusterClock, waits: (reason: string) => startProbes.waits(reason) }
   const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, start).catch(
     async (error: unknown) => {
       await startProbes.close()
@@ -139,10 +144,8 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     partitions,
     machine: config.machine,
     zone: config.zone,
-    clock: config.clock,
+    clock: clusterClock.now,
   })
-  const clockWatch =
-    partitions && new ClockWatch(partitions, config.clock, (offsetMs) => log.warn({ event: 'clock-differs', offsetMs }))
   const router = new Router({
     store,
     partitions,
@@ -163,11 +166,11 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     partitions,
     encryption: config.encryption,
     intervalMs: 1000 * config.scrubIntervalSeconds,
-    clock: config.clock,
+    clock: clusterClock.now,
     log,
   })
   const tasks = () => Object.keys(taskUnits).map((name) => ground.tasks.status(name))
-  const clockOffsetMs = () => clockWatch?.offsetMs ?? 0
+  const clockOffsetMs = () => partitions?.node.clockOffsetMs ?? 0
   const writesRefused = () =>
     store.stats().writesRefused ??
     (partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
@@ -187,7 +190,6 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
 
   /** After the ports. */
   async function closeRest(): Promise<void> {
-    clockWatch?.stop()
     loopDelay.stop()
     certificate?.close()
     await scrub.close()
@@ -310,7 +312,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
           residentMemoryBytes: process.memoryUsage.rss(),
           store: { ...store.stats(), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
           backup: backups.target.reported,
-          history: router.history.figures(config.clock()),
+          history: router.history.figures(clusterClock.now()),
           eviction: router.eviction.figures,
           tasks: tasks(),
         }),
@@ -340,7 +342,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         certificateExpiresAt: () => certificate?.expiresAt ?? 0,
         stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
         damage: () => partitions?.node.files?.damage,
-        history: () => router.history.figures(config.clock()),
+        history: () => router.history.figures(clusterClock.now()),
         eviction: router.eviction,
         tasks,
         scrubbedAt: () => scrub.endedAt,
@@ -366,6 +368,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       version,
       ...addresses,
       clockOffsetMs: clockOffsetMs(),
+      isClockCorrected: clusterClock.correctionMs !== 0,
       tasks: tasks(),
       refusesWrites: writesRefused() !== undefined,
       stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],

@@ -2,8 +2,12 @@
 
 import { gates } from './port/protocol.js'
 
+export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
+export { ClusterClock } from './health/cluster-clock.js'
+export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
 export { firstIndex } from './port/first-index.js'
 export { gates } from './port/protocol.js'
+export { lacksData, nodesThatMayEnd } from './rebalance/spare-policy.js'
 export type { LargeJob, LargeNews, LargeRun, LargeRunner, Supply, Wants } from './strong/commands/large-run.js'
 export { runLarge, storedKeys } from './strong/commands/large-store.js'
 export { defaultWriteSizes } from './strong/commands/large-writes.js'

@@ -42,6 +42,10 @@ export class ExpiryClock implements StoreClock {
     return Math.max(0, this.latestMs - this.#clock())
   }
 
+  forgetTime(): void {
+    this.latestMs = this.#keptMs
+  }
+
   hasExpired(expiresAt: number, nowMs?: number): boolean {
     if (expiresAt <= this.#keptMs && nowMs === undefined) return true
     this.meet(expiresAt)

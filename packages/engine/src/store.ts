@@ -219,6 +219,8 @@ export interface StoreClock {
   readonly latestMs: number
   /** By how much `clock` is behind `latestMs`. */
   readonly behindMs?: number
+  /** Lets the time go back to that of `clock`. Only for a store that has never had a record. */
+  forgetTime?(): void
   /**
    * Whether a record that expires at this time (not 0) has expired. If so, it also has after the next open. `nowMs`: an
    * earlier result of `now`, by which to judge.

@@ -47,6 +47,9 @@ const ownFacts = {
     Type.Integer({ description: 'In so many it has reported since its start that writes may be lost.' }),
   ),
   clockOffsetMs: Type.Optional(Type.Number({ description: 'How far its clock is ahead of those of most others.' })),
+  isClockCorrected: Type.Optional(
+    Type.Boolean({ description: 'It uses the time of the others instead of its clock.' }),
+  ),
   tasks: Type.Optional(Type.Array(Task, { description: 'Its background tasks.' })),
 }
 type ToldFacts = Static<ReturnType<typeof Type.Object<typeof ownFacts>>>
@@ -126,6 +129,14 @@ export const ClusterAnswer = Type.Object({
         ),
       ),
       deadSince: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
+      unfitReasons: Type.Optional(
+        Type.Array(Type.String(), {
+          description: 'Why it is unfit: disk-stalled, starved, wrong-clock or crash-loop. Absent: it is fit.',
+        }),
+      ),
+      isSilent: Type.Optional(
+        Type.Boolean({ description: 'It is considered alive, but has not answered. It is no spare.' }),
+      ),
       recopy: Type.Optional(Recopy),
       maintenanceUntil: Type.Optional(Type.Integer({ description: 'Milliseconds since the epoch.' })),
       leads: Type.Integer({ description: 'Partitions that it leads.' }),

@@ -1,6 +1,7 @@
-import { countText, durationText } from '../number-text.js'
-import { clockOffsetMaxMs } from './clock-watch.js'
+import { lacksData, nodesThatMayEnd } from '@caskade/cluster/internal'
+import { countText } from '../number-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
+import { clockSentences, unfitSentences } from './health-summary.js'
 import { nodeNames } from './node-names.js'
 import { recopySentences } from './recopy-summary.js'
 import { lackSentences, lossSentences } from './scrub/damage-summary.js'
@@ -17,6 +18,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     return [
       `One node has all records. Others join it with: --join ${nodes[0]!.peers}`,
       ...stallSentences(nodes),
+      ...nodes.flatMap(unfitSentences),
       ...lacks,
       ...losses,
     ]
@@ -46,12 +48,12 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   }
   const refusing = nodes.filter(({ state, refusesWrites }) => state === 'alive' && refusesWrites === true)
   for (const { node } of refusing) sentences.push(`The disk of node ${node} refuses writes, so its copies fall behind.`)
-  sentences.push(...lacks)
+  sentences.push(...nodes.flatMap(unfitSentences), ...lacks)
   if (sentences.length === 0) sentences.push(`Every partition has a leader and ${copies(copiesWanted)}.`)
   if (report.etcdProblem !== undefined)
     sentences.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
-  const unfit = new Set([...refusing, ...nodes.filter((node) => lackSentences(node).length > 0)]).size
-  const spareNodes = Math.max(0, report.spareNodes - unfit)
+  const unfit = nodes.filter((node) => lacksData(node) || unfitSentences(node).length > 0).length
+  const spareNodes = nodesThatMayEnd(report.spareNodes, nodes)
   if (withoutLeader + stalls.length === 0 && report.pair === undefined)
     sentences.push(spareSentence(spareNodes, dead.length + unfit))
   return [
@@ -59,7 +61,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...recopySentences(nodes),
     ...losses,
     ...pairSentences(report.pair),
-    ...nodes.flatMap(clockSentence),
+    ...nodes.flatMap(clockSentences),
   ]
 }
 
@@ -83,12 +85,6 @@ export function pairSentences(pair: ClusterReport['pair']): string[] {
     `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
     `If node ${pair.owner} ends, requests wait until it is back. With a third node, any one may end.`,
   ]
-}
-
-function clockSentence({ node, state, clockOffsetMs = 0 }: ClusterReport['nodes'][number]): string[] {
-  if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
-  const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
-  return [`The clock of node ${node} is ${how}: records expire at wrong times.`]
 }
 
 function spareSentence(spareNodes: number, dead: number): string {

@@ -38,18 +38,21 @@ function sentence(
   return `No new copies are made for ${which} of ${who}: ${reason}.`
 }
 
+const isMissed = ({ state, unfitReasons }: ClusterReport['nodes'][number]) =>
+  state === 'dead' || unfitReasons !== undefined
+
 /** What the cluster does about dead nodes. Those of which the same is to say share a sentence, as the nodes of a machine do. */
 export function recopySentences(nodes: ClusterReport['nodes']): string[] {
   const groups = new Map<string, ClusterReport['nodes']>()
   for (const each of nodes) {
     if (each.recopy === undefined) continue
-    const text = sentence(each.recopy, each.state === 'dead', '')
+    const text = sentence(each.recopy, isMissed(each), '')
     groups.set(text, [...(groups.get(text) ?? []), each])
   }
   const planned = nodes.filter(({ state, maintenanceUntil }) => state === 'alive' && maintenanceUntil !== undefined)
   return [
     ...Array.from(groups.values(), (same) =>
-      sentence(same[0]!.recopy!, same[0]!.state === 'dead', nodeNames(same.map(({ node }) => node))),
+      sentence(same[0]!.recopy!, isMissed(same[0]!), nodeNames(same.map(({ node }) => node))),
     ),
     ...planned.map(({ node, maintenanceUntil }) => maintenanceSentence([node], maintenanceUntil!)),
   ]

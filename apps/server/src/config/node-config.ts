@@ -103,7 +103,9 @@ export interface NodeConfig {
   /** For tests. */
   httpLimits: Partial<HttpLimits>
   /** Only in `createTestCluster`. */
-  testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder' | 'newId'>
+  testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder' | 'newId' | 'ignoresCrashes'> & {
+    allWallsMs?: () => number[]
+  }
   /** Of the cluster: a power of two. All its nodes need the same number, for good. */
   partitions: number
   /** Keeps nodes with protocol 5 out: they take 1024 partitions for granted. */

@@ -174,7 +174,7 @@ export class RespServer {
       sessions: new Map(),
       info: options.info ?? (() => ({})),
       onEvent: options.onEvent ?? (() => {}),
-      startedAt: clock(),
+      startedAt: machineClock(),
       runId: randomBytes(20).toString('hex'),
       port: 0,
       host: '',

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
+import { type ClusterClock, clockOffsetMaxMs } from '@caskade/cluster/internal'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import { every } from '@caskade/engine/internal'
 import { hasOwnClusterSecret, peerSecretOf } from '../config/cluster-secret.js'
@@ -21,6 +22,8 @@ export interface OpenRecords {
 
 export interface Start {
   readonly stranger: StrangerMark
+  /** The source of `config.clock`. */
+  readonly clusterClock: ClusterClock
   /** See `RunningNodeSink.waits`. */
   waits(reason: string): void
 }
@@ -57,6 +60,7 @@ export async function openRecords(
       staggersFlushes: true,
       blocksWriters: false,
       onEvent(event) {
+        if (isWaitForTime(event, start.clusterClock)) return
         log[event.level]({ component: 'store', event: event.name, ...event.details })
         onFilesLost(event)
       },
@@ -108,6 +112,10 @@ export async function openRecords(
   }
 }
 
+/** A starting member holds the time of its store back on purpose. That is no sign of a wrong clock. */
+const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
+  name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
+
 /** Otherwise it is a second node on its machine that has the default port by chance, and the port belongs to the first. */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   const usual = resolveNodeConfig({})
@@ -156,6 +164,8 @@ const warnings = [
   'collection-stopped',
   'away-too-long',
   'recopy-held',
+  'node-unfit',
+  'clock-differs',
   'writes-may-be-lost',
   'journal-damaged',
   'store-behind',
@@ -170,7 +180,7 @@ async function openPartitions(
   open: (options: OpenOptions) => Promise<Store>,
   onEvent: (event: StoreEvent) => void,
   log: Logger,
-  { stranger, waits }: Start,
+  { stranger, clusterClock, waits }: Start,
 ): Promise<Partitions> {
   const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock, config.runtime)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
@@ -180,6 +190,7 @@ async function openPartitions(
     recordsDirectory: dirname(directory),
     clock: config.clock,
     runtime: config.runtime,
+    clusterClock,
     ...config.testCluster,
     signal: config.signal,
     stranger,

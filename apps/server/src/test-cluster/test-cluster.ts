@@ -26,6 +26,7 @@ export class TestCluster implements AsyncDisposable {
   readonly #network = new Network(this.#nodes)
   readonly #partitions: number
   readonly #configOf: (node: number) => TestNodeConfig
+  readonly #clocks: (() => number)[] = []
   #aheadMs = 0
   /** Nodes join one after the other, so that their numbers are those of the members. */
   #added: Promise<unknown> = Promise.resolve()
@@ -204,7 +205,9 @@ export class TestCluster implements AsyncDisposable {
       dataDir: join(this.directory, `node-${number}`),
       partitions: this.#partitions,
       clock: () => (given.clock?.() ?? Date.now()) + this.#aheadMs,
+      testCluster: { ...own.testCluster, ignoresCrashes: true, allWallsMs: () => this.#clocks.map((clock) => clock()) },
     }
+    this.#clocks.push(config.clock)
     const node = new NodeRunner(number, config, this.#network)
     this.#nodes.push(node)
     return node

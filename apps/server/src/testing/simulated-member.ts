@@ -1,4 +1,5 @@
 import type { Now } from '@caskade/cluster'
+import type { ClusterClock } from '@caskade/cluster/internal'
 import {
   type ClusterHistory,
   type CoordinatedNode,
@@ -10,6 +11,8 @@ import type { Runtime } from '@caskade/engine/internal'
 
 /** What the simulator gives a process. Its tasks wait while it is paused, and are dropped when it has ended. */
 export interface ProcessHost {
+  /** Absent: the run has no health verdicts. */
+  readonly clock?: ClusterClock | undefined
   now(): Now
   act(task: () => void): void
   after(ms: number, task: () => void): void
@@ -28,7 +31,7 @@ export class SimulatedMember extends NodeRequests {
   readonly #store: ModelStrongStore
 
   constructor(host: ProcessHost, store: ModelStrongStore, random: () => number) {
-    super(runtimeOf(host, random))
+    super(runtimeOf(host, random), undefined, host.clock)
     this.#store = store
     this.records = engineOver(store, this.runtime)
     this.onCollection = undefined

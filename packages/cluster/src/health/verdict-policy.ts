@@ -46,7 +46,7 @@ interface Rule {
   readonly recoveryMs: number
 }
 
-export const syncStallMs = 5000
+const syncStallMs = 5000
 const starvedShareMin = 0.3
 const crashesMin = 3
 /** A sample counts for at most this time, so a single long pause is not starvation. */
@@ -70,7 +70,7 @@ const rules: Readonly<Record<UnfitReason, Rule>> = {
     tripMs: 8000,
     recoveryMs: 10_000,
   },
-  'wrong-clock': { isPresent: ({ isClockWrong }) => isClockWrong, tripMs: 4000, recoveryMs: 5000 },
+  'wrong-clock': { isPresent: ({ isClockWrong }) => isClockWrong, tripMs: 3000, recoveryMs: 5000 },
   'crash-loop': {
     isPresent: ({ crashes, uptimeMs, peers, members }) =>
       uptimeMs < crashProbationMs(crashes) &&
@@ -111,3 +111,7 @@ export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
 /** Whether the node is unfit and still has the symptom, as opposed to waiting out its recovery time. */
 export const isAcute = (verdict: HealthVerdict): boolean =>
   reasonsOf(verdict).some((reason) => verdict[reason].clearMs === 0)
+
+/** Whether a fit peer shows no early sign of a stall or of starvation, so that moving leadership there helps. */
+export const isHealthier = (peer: Vitals, own: Vitals): boolean =>
+  peer.syncMs === 0 && (peer.starvedShare < starvedShareMin || own.syncMs >= syncStallMs)

@@ -1,3 +1,4 @@
+import { wallMsOf } from '@caskade/engine'
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
 import type { EtcdKey } from '../coordination/etcd-key.js'
@@ -5,6 +6,8 @@ import { hasAddresses, storableAddresses } from '../coordination/member-changes.
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
+import { Health, type HealthOptions } from '../health/health.js'
+import { healthType } from '../health/health-format.js'
 import { Membership } from '../membership/membership.js'
 import { defaultMembershipConfig, type MembershipConfig } from '../membership/membership-config.js'
 import { membershipType } from '../membership/membership-format.js'
@@ -23,6 +26,7 @@ import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
 import { type StrongOptions, StrongPartitions } from '../strong/commands/strong-partitions.js'
+import { reservedAhead } from '../strong/journal/reserved-times.js'
 import { countBoot, forgetLife, type StoredIdentity, storedIdentity, storeIdentity } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
 import { MultiMasterNode } from './multi-master-node.js'
@@ -73,6 +77,8 @@ export interface CoordinatedNodeOptions {
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Absent: the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
+  /** Absent: the node has no health verdict, and uses `Now.wallMs` unchecked. */
+  readonly health?: HealthOptions | undefined
   /** Absent: the disk has room for anything. */
   readonly diskUse?: () => DiskUse
   /** About how many records the store of the strong partitions has, to tell the progress of copies. */
@@ -85,6 +91,9 @@ const readdressMs = 30_000
 const readdressRetryMs = 500
 /** After this time without success, the topology is read again. */
 const readMs = 2000
+/** See `SyncSource.quietMs`. The journal is synced every 5 seconds anyway, to reserve times. */
+const journalQuietMs = 4000
+const storeQuietMs = 10_000
 
 /**
  * A complete member of a cluster: a `MultiMasterNode`, which serves requests, with the node's stored identity, joining,
@@ -99,7 +108,14 @@ export class CoordinatedNode {
   #coordination: Coordination | undefined
   #strong: StrongPartitions | undefined
   #recopy: Recopy | undefined
+  #health: Health | undefined
+  /** Multi-master requests that wait for the time. */
+  readonly #held: ClientRequest[] = []
+  /** The first of their deadlines. */
+  #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
+  /** The strong partitions start when the time is known. `Health` asks for the turns until then. */
+  #awaitsTime = false
   /** The topology has been read from its register since the start. */
   #hasRead = false
   /** How often this node's process has been started. 0 until it has been read and stored. */
@@ -126,6 +142,9 @@ export class CoordinatedNode {
       throw new RangeError(
         `this disk is of node ${id} in cluster ${clusterId}, not of ${options.id} in ${options.clusterId}`,
       )
+    const reservedTime = options.strong?.storage.reservedTime ?? 0
+    if (options.health !== undefined)
+      options.health.clock.lowerBoundMs = wallMsOf(Math.max(0, reservedTime - reservedAhead))
     const topology = storedTopology(store)
     if (member !== 0 && topology !== undefined) this.#node = this.#makeNode(topology)
     else this.#joining = this.#makeJoining()
@@ -152,6 +171,11 @@ export class CoordinatedNode {
    */
   get halted(): string | undefined {
     return this.#halted
+  }
+
+  /** `undefined` until this node is a member. */
+  get health(): Health | undefined {
+    return this.#health
   }
 
   /** 0 until this node is a member. */
@@ -198,8 +222,12 @@ export class CoordinatedNode {
 
   get wakeAtMs(): number {
     if (this.#joining !== undefined) return this.#joining.wakeAtMs
-    const { wakeAtMs } = this.#node!
-    if (this.#halted !== undefined) return wakeAtMs
+    if (this.#halted !== undefined) return this.#node!.wakeAtMs
+    const wakeAtMs = Math.min(
+      this.#node!.wakeAtMs,
+      this.#health?.wakeAtMs ?? Number.POSITIVE_INFINITY,
+      this.#heldUntilMs,
+    )
     if (this.#boot === 0) return Math.min(wakeAtMs, this.#bootAtMs)
     if (this.#coordination === undefined && this.#options.store.durableTicket >= this.#bootTicket) return 0
     return Math.min(
@@ -207,7 +235,9 @@ export class CoordinatedNode {
       this.#membership?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#coordination?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#recopy?.wakeAtMs ?? Number.POSITIVE_INFINITY,
-      this.#options.strong === undefined ? Number.POSITIVE_INFINITY : (this.#strong?.wakeAtMs ?? this.#strongAtMs),
+      this.#options.strong === undefined || this.#awaitsTime
+        ? Number.POSITIVE_INFINITY
+        : (this.#strong?.wakeAtMs ?? this.#strongAtMs),
     )
   }
 
@@ -219,13 +249,39 @@ export class CoordinatedNode {
 
   /** The answer is given to the sink, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
-    if (this.#joining === undefined && this.#halted === undefined) this.#node!.request(request, now)
+    if (this.#joining === undefined && this.#halted === undefined) this.#requestInTime(request, now)
     else
       this.#options.sink.reply(request.id, {
         status: 'error',
         code: 'CASKADE_UNAVAILABLE',
         message: this.#halted === undefined ? 'this node has not joined yet' : `this node is ${this.#halted}`,
       })
+  }
+
+  #requestInTime(request: ClientRequest, now: Now): void {
+    const clock = this.#options.health?.clock
+    if (clock?.doubtedAtMs === undefined && this.#held.length === 0) this.#node!.request(request, now)
+    else {
+      this.#held.push(request)
+      this.#heldUntilMs = Math.min(this.#heldUntilMs, request.deadlineMs)
+    }
+  }
+
+  /** Returns `now` with any correction of the clock. */
+  #tickHealth(options: HealthOptions, given: Now): Now {
+    const { clock } = options
+    this.#health ??= this.#makeHealth(options, this.#node!, given)
+    const mayBeCorrected = this.#health.onTimer(given)
+    const releases =
+      this.#held.length > 0 && (!this.#health.awaitsTime(given) || given.monotonicMs >= this.#heldUntilMs)
+    if (!mayBeCorrected && !releases) return given
+    if (releases) clock.trust()
+    const now = { ...given, wallMs: clock.now() }
+    if (releases) {
+      this.#heldUntilMs = Number.POSITIVE_INFINITY
+      for (const request of this.#held.splice(0)) this.#node!.request(request, now)
+    }
+    return now
   }
 
   /** The answer is given to the sink, possibly before this call returns. */
@@ -258,11 +314,13 @@ export class CoordinatedNode {
     this.#membership?.leave(now)
   }
 
-  tick(now: Now): void {
+  tick(given: Now): void {
     if (this.#joining !== undefined) {
-      this.#joining.tick(now)
+      this.#joining.tick(given)
       return
     }
+    const { health } = this.#options
+    const now = health === undefined || this.#halted !== undefined ? given : this.#tickHealth(health, given)
     if (this.#halted === undefined) {
       if (this.#coordination === undefined) this.#takePart(now)
       else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
@@ -333,8 +391,47 @@ export class CoordinatedNode {
       liveness: { of: (id) => this.#membership?.of(id) ?? 'alive' },
       ...(merges === undefined ? {} : { merges }),
     })
+    const clock = this.#options.health?.clock
+    if (clock !== undefined) node.holdWritesWhile((now) => this.#health?.awaitsTime(now) === true || !clock.isKnown)
     sink.adopted(topology)
     return node
+  }
+
+  #makeHealth(options: HealthOptions, node: MultiMasterNode, now: Now): Health {
+    const { store, sink } = this.#options
+    const parts = {
+      ...options,
+      self: this.#identity.member,
+      topology: () => node.topology,
+      store,
+      send: node.send,
+      event: sink.event,
+      changed: () => this.#strong?.onVerdict(),
+    }
+    const health = new Health(parts, now)
+    node.register(Object.values(healthType), health)
+    node.rebalance.cannotStore = (member) => health.cannotStore(member)
+    return health
+  }
+
+  #watchSyncs({ storage, store, config }: StrongOptions): void {
+    this.#health?.watch({
+      quietMs: config.durability === 'machine' ? 0 : journalQuietMs,
+      synced: () => storage.syncedTicket,
+      sync() {
+        const { ticket } = storage
+        if (ticket > storage.syncedTicket) storage.sync()
+        return ticket
+      },
+    })
+    this.#health?.watch({
+      quietMs: storeQuietMs,
+      synced: () => store.durableTicket,
+      sync() {
+        if (store.ticket > store.durableTicket) store.sync()
+        return store.ticket
+      },
+    })
   }
 
   /**
@@ -424,6 +521,7 @@ export class CoordinatedNode {
       config: config.node,
       topology: () => node.topology,
       dead: () => this.#strong?.dead ?? node.dead,
+      cannotStore: node.rebalance.cannotStore,
       disk: diskUse ?? (() => ({ device: 0, totalBytes: 0, usedBytes: 0, dataBytes: 0 })),
       isDamaged: (partition) => node.repair.isDamaged(partition),
       copied: (partitions) =>
@@ -444,7 +542,8 @@ export class CoordinatedNode {
 
   /** If the disk is full, it is tried again later. */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
-    if (now.monotonicMs < this.#strongAtMs) return
+    this.#awaitsTime = this.#health?.awaitsTime(now) === true
+    if (now.monotonicMs < this.#strongAtMs || this.#awaitsTime) return
     if (strong.storage.isDamaged && !this.#hasRead) {
       this.#strongAtMs = now.monotonicMs + readMs
       this.#read(now)
@@ -452,6 +551,7 @@ export class CoordinatedNode {
     }
     try {
       this.#strong = this.#makeStrong(strong, node, now)
+      this.#watchSyncs(strong)
     } catch (error) {
       const code = storeErrorCode(error)
       if (code === undefined) throw error
@@ -478,6 +578,8 @@ export class CoordinatedNode {
       boot: this.#boot,
       topology: node.topology,
       liveness: this.#membership!,
+      fitness: this.#health,
+      clock: this.#options.health?.clock,
       send: node.send,
       sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,

@@ -32,6 +32,8 @@ export interface Receivers {
 /** Decodes frames and passes each message to the state machine that handles it. */
 export class FrameReceiver {
   newerEpoch: ((from: NodeId, epoch: number, now: Now) => void) | undefined
+  /** Whether forwarded writes must wait, because this node could give them a wrong stamp. */
+  lacksTime = (_now: Now): boolean => false
   readonly #parts: SharedParts
   readonly #own: FrameHeader
   readonly #to: Receivers
@@ -70,7 +72,7 @@ export class FrameReceiver {
   passEarly(now: Now): void {
     if (this.#early.isEmpty) return
     const ready = this.#early.take(
-      ({ from, header, type }) => this.#isEarly(this.#memberOf(from, header), header, type),
+      ({ from, header, type }) => this.#isEarly(this.#memberOf(from, header), header, type) || this.#isHeld(type, now),
       now,
     )
     for (const { from, header, type, body } of ready) {
@@ -104,11 +106,12 @@ export class FrameReceiver {
       if (length > end - start)
         throw new MalformedFrameError(start, `a message of ${length} bytes, ${end - start} left`)
       reader.end = start + length
-      if (this.#isEarly(member, header, type))
+      const isHeld = this.#isHeld(type, now)
+      if (isHeld || this.#isEarly(member, header, type))
         this.#early.keep({ from, header, type, body: frame.subarray(start, reader.end) }, now)
       // A request keeps its key and value, and the records that owners have answered.
       if (type === messageType.forward || type === messageType.reply) reader.reset(ownedCopy(frame, start, reader.end))
-      this.#pass(from, member, type, now)
+      if (!isHeld) this.#pass(from, member, type, now)
       reader.reset(frame, start + length, end)
     }
   }
@@ -116,6 +119,10 @@ export class FrameReceiver {
   /** Its sender may be a member in the next topology, or its receiver has not started yet. */
   #isEarly(member: MemberNumber, { epoch }: FrameHeader, type: number): boolean {
     return member === 0 ? epoch > this.#own.epoch : type >= 32 && !this.#cold.has(type)
+  }
+
+  #isHeld(type: number, now: Now): boolean {
+    return type === messageType.forward && this.lacksTime(now)
   }
 
   /** The reader has the body. */

@@ -169,6 +169,11 @@ export class MultiMasterNode {
     this.#frames.newerEpoch = listener
   }
 
+  /** See `FrameReceiver.lacksTime`. */
+  holdWritesWhile(lacksTime: (now: Now) => boolean): void {
+    this.#frames.lacksTime = lacksTime
+  }
+
   readonly send: SendCold = (to, type, body, canWait) => {
     const writer = this.outbox.begin(this.#parts.peers.queueOf(to), type, body.length, waitsForSync(type), canWait)
     if (writer === undefined) return false

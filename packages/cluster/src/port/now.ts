@@ -7,8 +7,10 @@ export interface Now {
    * writes.
    */
   wallMs: number
+  /** The machine's own wall clock, if `wallMs` may be corrected. Only this one shows that the machine was suspended. */
+  machineMs?: number | undefined
 }
 
 /** Stamps are stored as whole milliseconds. With fractions, their order in memory would differ from the stored one. */
 export const inWholeMs = (now: Now): Now =>
-  Number.isInteger(now.wallMs) ? now : { monotonicMs: now.monotonicMs, wallMs: Math.floor(now.wallMs) }
+  Number.isInteger(now.wallMs) ? now : { ...now, wallMs: Math.floor(now.wallMs) }

@@ -80,6 +80,8 @@ export const gates = {
   fullDisks: { protocol: 8, text: 'The full disk of one node does not cut the history of the cluster.' },
   /** Member stores have manifest version 4, which programs without this protocol refuse. */
   manifestV4: { protocol: 8 },
+  /** Members exchange health reports and clock readings, and store their number of crashes. */
+  health: { protocol: 8, text: 'An unfit node gives up leadership, and a wrong clock is outvoted.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

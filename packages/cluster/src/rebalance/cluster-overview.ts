@@ -1,5 +1,6 @@
 import { type Pair, pairOf } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
+import { isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type Rows } from '../port/row.js'
 import type { Member, Topology } from '../port/topology.js'
@@ -9,6 +10,8 @@ import { type Alive, isAlive, works } from './row-policy.js'
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
   /** For how long it has been considered dead. `undefined`: it is alive. */
   readonly deadForMs: number | undefined
+  /** Why it is unfit. Absent: it is fit. Of a dead member only a crash loop is named. */
+  readonly unfitReasons?: readonly string[]
   /** How many partitions it leads. */
   readonly leads: number
   /** Of how many partitions it has a copy. A dead member still has them when it returns. */
@@ -63,7 +66,8 @@ export function clusterOverview(
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
   const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(alive, node)).length
-  const spareOf = (nodes: readonly MemberNumber[]) => Math.max(0, livingOf(nodes) - majorityOf(nodes))
+  const fitOf = (nodes: readonly MemberNumber[]) => livingOf(nodes.filter((node) => isFit(alive.fitness, node)))
+  const spareOf = (nodes: readonly MemberNumber[]) => Math.max(0, fitOf(nodes) - majorityOf(nodes))
   // A majority of the voters appoints new leaders.
   let spareNodes = topology.etcd === undefined ? spareOf(topology.voters) : topology.members.length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
@@ -78,7 +82,7 @@ export function clusterOverview(
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
     const complete = isBehind ? claimed : holders
     for (const { n, r, w } of buckets)
-      spareNodes = Math.min(spareNodes, Math.max(0, livingOf(claimed.slice(0, n)) - Math.max(r, w)))
+      spareNodes = Math.min(spareNodes, Math.max(0, fitOf(claimed.slice(0, n)) - Math.max(r, w)))
     const copies = livingOf(complete)
     if (copies >= copiesWanted) continue
     withFewerCopies++
@@ -95,6 +99,7 @@ export function clusterOverview(
       address,
       state: number === pair?.copy && !copyingTo.has(number) ? 'up' : state,
       deadForMs: alive.deadForMs(number),
+      ...unfitReasonsOf(alive, number),
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
     }))
@@ -113,10 +118,18 @@ export function clusterOverview(
   }
 }
 
+function unfitReasonsOf(alive: Alive, member: MemberNumber): Pick<MemberOverview, 'unfitReasons'> {
+  const unfitReasons = alive.fitness
+    ?.reasonsOf(member)
+    .filter((each) => isAlive(alive, member) || each === 'crash-loop')
+  return unfitReasons?.length ? { unfitReasons } : {}
+}
+
 /** A status is up to a second old. That of a member which has returned in time no longer counts. */
 export function withRecopy(member: MemberOverview, statuses: readonly RecopyStatus[]): MemberOverview {
   const status = statuses.find((each) => each.member === member.number)
-  if (status === undefined || (member.deadForMs === undefined && member.state !== 'out')) return member
+  if (status === undefined || (member.deadForMs === undefined && !member.unfitReasons && member.state !== 'out'))
+    return member
   const { member: _, ...recopy } = status
   return { ...member, recopy }
 }

@@ -48,6 +48,8 @@ export class Rebalance implements ColdReceiver {
   propose: Propose | undefined
   /** See `PlannedPace`. */
   stretch = (): number => 1
+  /** Moves treat such a member as dead, because it would never be ready. */
+  cannotStore = (_member: MemberNumber): boolean => false
   readonly #parts: SharedParts
   readonly #pulls: Pulls
   readonly #send: SendCold
@@ -155,7 +157,7 @@ export class Rebalance implements ColdReceiver {
     return from
   }
 
-  readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#parts, member)
+  readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#parts, member) && !this.cannotStore(member)
 
   #tell(driver: MemberNumber, moves: readonly ReadyMove[]): void {
     const { self, peers } = this.#parts

@@ -31,6 +31,8 @@ export interface RecopyParts {
   readonly config: NodeConfig
   readonly topology: () => Topology
   readonly dead: () => readonly MemberNumber[]
+  /** Such a member counts as dead although it answers. */
+  readonly cannotStore: (member: MemberNumber) => boolean
   readonly disk: () => DiskUse
   /** How much of these partitions this node has given to learners, in partitions. */
   readonly copied: (partitions: readonly number[]) => number
@@ -79,8 +81,9 @@ export class Recopy implements ColdReceiver {
     if (nowMs < this.#looksAtMs) return
     this.#looksAtMs = nowMs + lookEveryMs
     const { self, config } = this.#parts
-    const [topology, dead] = [this.#parts.topology(), this.#parts.dead()]
-    const living = topology.members.filter(({ number, state }) => state !== 'removed' && !dead.includes(number))
+    const [topology, silent] = [this.#parts.topology(), this.#parts.dead()]
+    const living = topology.members.filter(({ number, state }) => state !== 'removed' && !silent.includes(number))
+    const dead = [...silent, ...living.map(({ number }) => number).filter(this.#parts.cannotStore)]
     for (const [member, { atMs }] of this.#reports)
       if (member === self || nowMs - atMs > reportMs || dead.includes(member)) this.#reports.delete(member)
     if (protocolOf(topology) >= gates.recopy.protocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
@@ -90,8 +93,8 @@ export class Recopy implements ColdReceiver {
     this.statuses = statuses
     this.#log(nowMs)
     this.#dueSinceMs = change === undefined ? Number.POSITIVE_INFINITY : Math.min(this.#dueSinceMs, nowMs)
-    const rank = living.findIndex(({ number }) => number === self)
-    if (change !== undefined && nowMs - this.#dueSinceMs >= rank * turnMs) this.#propose(change, now)
+    const rank = living.filter(({ number }) => !dead.includes(number)).findIndex(({ number }) => number === self)
+    if (change !== undefined && rank >= 0 && nowMs - this.#dueSinceMs >= rank * turnMs) this.#propose(change, now)
   }
 
   #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): Finding[] {

@@ -1,6 +1,7 @@
 import type { RowStep } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { evenLeaders } from '../placement/leader-policy.js'
+import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
 import { isDeparting, type Topology } from '../port/topology.js'
@@ -11,6 +12,8 @@ const turnMs = 500
 export interface Alive {
   /** For how long the member has been considered dead. `undefined`: it is alive. */
   readonly deadForMs: (member: MemberNumber) => number | undefined
+  /** Absent: all members are fit. */
+  readonly fitness?: Fitness | undefined
 }
 
 /** What a member knows in addition to the topology. Most is about partitions that it leads, or is to lead. */
@@ -34,6 +37,7 @@ export interface RowView extends Alive {
  * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
  *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: of partitions that
  *   still work, only so many that at most `handOversMax` are not settled.
+ * - An unfit leader proposes a fit owner, if one can take office.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
  *   two kinds there are at most `plannedMax`.
@@ -48,7 +52,8 @@ export function nextRows(
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
   if (rank < 0) return []
   const layout = layoutOf(topology)
-  const steps = [...restore(layout, view, rank * turnMs, handOversMax), ...settle(layout, view)]
+  const restoring = restore(layout, view, rank * turnMs, handOversMax)
+  const steps = [...restoring, ...settle(layout, view), ...relieve(layout, view, restoring)]
   if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
   const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
@@ -65,7 +70,7 @@ export function canWait({ rows }: Topology, view: RowView, step: RowStep): boole
   if ('settled' in step) return works(view, known[0]!) && !view.refuses(known[0]!.leader)
   const { settled, leader, term } = known.at(-1)!
   const isUnable = view.refuses(leader) || (leader === view.self && view.hasRestarted(step.partition, term))
-  return settled && !isUnable && works(view, known.at(-1)!)
+  return settled && !isUnable && isFit(view.fitness, leader) && works(view, known.at(-1)!)
 }
 
 /** What follows from a topology alone. It is computed once, because `nextRows` runs twenty times a second after a change. */
@@ -139,7 +144,7 @@ export function isHandingOver({ rows, voters }: Topology, view: RowView): boolea
   if (!hasMajority(view, voters)) return false
   return rows.some((each) => {
     const { owners } = each.at(-1)!
-    const hasSuccessor = owners.some((owner) => isAlive(view, owner) && !view.refuses(owner))
+    const hasSuccessor = owners.some((owner) => canStore(view, owner) && !view.refuses(owner))
     return each.some(({ leader }) => leader === view.self) && hasSuccessor && hasMajority(view, owners)
   })
 }
@@ -167,12 +172,16 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
     const { term, leader, owners } = row
     const better = leader === self ? view.better(partition, term) : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
-    const givesWay = leader === self && !mayLead(self) && owners.some(mayLead) && handOvers++ < handOversMax
+    const givesWay =
+      leader === self &&
+      !mayLead(self) &&
+      owners.some((owner) => mayLead(owner) && canStore(view, owner)) &&
+      handOvers++ < handOversMax
     if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, row))) continue
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue
     const willing = next.filter(mayLead)
-    const choice = willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner))
+    const choice = fittest(view, willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner)))
     const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
     counts.set(successor, (counts.get(successor) ?? 0) + 1)
     const deadMs = Math.min(...owners.map((owner) => deadForMs(owner) ?? Number.POSITIVE_INFINITY))
@@ -180,6 +189,37 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
       steps.push({ partition, term, leader: successor, owners: next })
   }
   return steps
+}
+
+const canStore = (alive: Alive, member: MemberNumber) => isAlive(alive, member) && !alive.fitness?.isStalled(member)
+
+/** The fit ones of these members. Without any, those whose disks work, or else all: an unfit leader is better than none. */
+function fittest(view: RowView, members: readonly MemberNumber[]): readonly MemberNumber[] {
+  const tiers = [members.filter((each) => isFit(view.fitness, each)), members.filter((each) => canStore(view, each))]
+  return tiers.find(({ length }) => length > 0) ?? members
+}
+
+/** The hand-overs of an unfit leader. It keeps a partition unless a healthier owner can get the promises of a majority. */
+function relieve(layout: Layout, view: RowView, restoring: readonly RowStep[]): RowStep[] {
+  const { topology, last, wanted, led } = layout
+  const { self, fitness } = view
+  if (fitness?.shouldGiveWay !== true) return []
+  const canAgree = (members: readonly MemberNumber[]) =>
+    members.filter((each) => canStore(view, each) && !view.refuses(each)).length >= majorityOf(members)
+  if (topology.etcd === undefined && !canAgree(topology.voters)) return []
+  const counts = countsOf(layout)
+  const restored = new Set(restoring.map(({ partition }) => partition))
+  return (led.get(self) ?? []).flatMap((partition) => {
+    const { term, owners } = last[partition]!
+    // A stalled leader may never take office, and then cannot know who is level.
+    const isReady = (owner: MemberNumber) =>
+      view.isLevel(partition, owner) || (fitness.isStalled(self) && !last[partition]!.settled && !view.refuses(owner))
+    const successors = owners.filter((owner) => isAlive(view, owner) && fitness.mayTakeOver(owner) && isReady(owner))
+    if (restored.has(partition) || successors.length === 0 || !canAgree(owners)) return []
+    const leader = leastLoaded(wanted[partition]!, successors, counts)
+    counts.set(leader, (counts.get(leader) ?? 0) + 1)
+    return { partition, term, leader }
+  })
 }
 
 /**
@@ -246,7 +286,7 @@ function changeOwners(layout: Layout, view: RowView, most: number): RowStep[] {
     else {
       const successors = owners.filter((each) => each !== self && isAlive(view, each) && isLevel(partition, each))
       if (successors.length === 0) continue
-      const successor = leastLoaded(wanted[partition]!, successors, counts)
+      const successor = leastLoaded(wanted[partition]!, fittest(view, successors), counts)
       counts.set(successor, (counts.get(successor) ?? 0) + 1)
       steps.push({ partition, term, leader: successor })
     }
@@ -292,13 +332,18 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
  */
 function even({ last, wanted, led }: Layout, view: RowView): RowStep[] {
   const own = led.get(view.self)?.length ?? 0
-  if (![...led].some(([member, { length }]) => length < own - 1 && isAlive(view, member))) return []
+  if (
+    ![...led].some(([member, { length }]) => length < own - 1 && isAlive(view, member) && isFit(view.fitness, member))
+  )
+    return []
   if (last.some((row) => !row.settled && hasMajority(view, row.owners))) return []
   const candidates = last.map((row, partition) => {
     const living = wanted[partition]!.filter((member) => isAlive(view, member))
     // Another leader would have to begin the snapshots for learners again.
     const hasLearners = living.some((member) => !row.owners.includes(member))
-    return works(view, row) && !hasLearners ? row.owners.filter((owner) => living.includes(owner)) : []
+    return works(view, row) && !hasLearners
+      ? row.owners.filter((owner) => living.includes(owner) && isFit(view.fitness, owner))
+      : []
   })
   const leaders = last.map(({ leader }) => leader)
   return evenLeaders(leaders, candidates)

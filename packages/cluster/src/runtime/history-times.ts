@@ -35,7 +35,8 @@ export class HistoryTimes {
     this.#node = node
     this.#catalog = catalog
     this.#ownId = newTimelineId(node.runtime)
-    this.#startedMs = Math.floor(node.now.wallMs)
+    const { wallMs, machineMs = wallMs } = node.now
+    this.#startedMs = Math.floor(machineMs)
     this.#records = records
   }
 
@@ -82,6 +83,7 @@ export class HistoryTimes {
 
   /** Call it about once a second. It asks the others only if a time is ahead of the clock here. */
   async noteClockLead(): Promise<void> {
+    if (this.#node.clusterClock?.isKnown === false) return
     const history = this.#history
     const time = history && this.#node.strong?.times.latest
     const { wallMs, monotonicMs } = this.#node.now
@@ -126,7 +128,8 @@ export class HistoryTimes {
 
   /** `undefined`: the question of the other member is about something else. */
   answer(asked: Uint8Array): Uint8Array | undefined {
-    return question.equals(asked) ? Buffer.from(JSON.stringify(this.#report())) : undefined
+    if (!question.equals(asked)) return undefined
+    return Buffer.from(this.#node.clusterClock?.isKnown === false ? '' : JSON.stringify(this.#report()))
   }
 
   #report(): TimeReport {
@@ -135,7 +138,7 @@ export class HistoryTimes {
     return {
       member,
       found,
-      startedMs: this.#startedMs,
+      startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
       // Only a process in the newest timeline lets others note a time.
       isInTimeline: this.#isInTimeline || hasNoted,

@@ -1,6 +1,7 @@
 import { type Runtime, until } from '@caskade/engine/internal'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
+import type { ClusterClock } from '../health/cluster-clock.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -23,6 +24,8 @@ const nothing = new Uint8Array()
  */
 export abstract class NodeRequests {
   readonly runtime: Runtime
+  /** Absent: the time is not compared with that of other members. */
+  readonly clusterClock: ClusterClock | undefined
   isClosed = false
   /** `undefined` until this node takes part in a cluster. */
   protected core: CoordinatedNode | undefined
@@ -42,14 +45,15 @@ export abstract class NodeRequests {
   /** By id: who waits for a change of the topology. */
   readonly #changes = new Map<number, (result: ChangeResult) => void>()
 
-  constructor(runtime: Runtime, clock: () => number = () => runtime.wallMs()) {
+  constructor(runtime: Runtime, clock: () => number = () => runtime.wallMs(), clusterClock?: ClusterClock) {
+    this.clusterClock = clusterClock
     this.runtime = runtime
     this.#clock = clock
     this.#questionId = Math.floor(runtime.random() * 2 ** 48)
   }
 
   get now(): Now {
-    return { monotonicMs: this.runtime.nowMs(), wallMs: this.#clock() }
+    return { monotonicMs: this.runtime.nowMs(), wallMs: this.#clock(), machineMs: this.clusterClock?.machineMs }
   }
 
   get topology(): Topology | undefined {

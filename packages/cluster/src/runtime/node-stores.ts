@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
+import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { storedIdentity } from '../node/identity-store.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
@@ -84,7 +85,7 @@ export class NodeStores {
     const notes = new NoteWriter(this.#options.directory, engine, this.#node.noted, this.#node.runtime)
     this.#notes = notes
     const mustReachDisk = (name: string) => {
-      if (name.startsWith('hint/')) return false
+      if (name.startsWith('hint/') || name === crashesName) return false
       notes.changed()
       return true
     }

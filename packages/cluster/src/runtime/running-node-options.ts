@@ -1,5 +1,6 @@
 import type { Catalog, OpenOptions } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
+import type { ClusterClock } from '../health/cluster-clock.js'
 import type { NodeId } from '../port/identity.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
@@ -48,6 +49,10 @@ export interface RunningNodeOptions {
   readonly runtime?: Runtime | undefined
   /** Milliseconds since 1970. Absent: those of `runtime`. */
   readonly clock?: () => number
+  /** If given, `clock` and the store of `openRecords` must read it. Absent: the node makes one from `clock`, for itself. */
+  readonly clusterClock?: ClusterClock
+  /** See `HealthOptions`. */
+  readonly ignoresCrashes?: boolean
   /** A node never starts in, or joins, a cluster with another number. */
   readonly partitions: number
   /** Nodes with protocol 5, which cannot tell their number of partitions, are refused. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
 import { groundOf, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
-import { fitVerdict, reasonsOf } from '../health/verdict-policy.js'
+import { ClusterClock, outvotesClocks } from '../health/cluster-clock.js'
 import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import { partitionsRefusal } from '../node/node-card.js'
@@ -31,8 +31,10 @@ import { openEtcd } from './etcd/open-etcd.js'
 import { FormatGate } from './format-gate.js'
 import { type Founder, foundedTopology } from './founding.js'
 import { GivenUpNodes } from './given-up-nodes.js'
+import { healthSources } from './health-sources.js'
 import { HoldUps } from './hold-ups.js'
 import { askMembers } from './join-list.js'
+import { answerClockQuestion, askClockQuestions } from './legacy-clock-question.js'
 import { LongRecords } from './long-records.js'
 import type { MemberFiles } from './member-files.js'
 import { type Note, readNote } from './member-note.js'
@@ -64,6 +66,7 @@ const isNoMember =
  * `records` directly. Then its records become those of the strong partitions, and only `submit` may change them.
  */
 export class RunningNode extends NodeRequests {
+  declare readonly clusterClock: ClusterClock
   /** To all other nodes. */
   framesSent = 0
   /** The same in bytes, with the copies of partitions. */
@@ -108,6 +111,7 @@ export class RunningNode extends NodeRequests {
   /** Where the node looks for members before it is one. */
   #seeds = new Map<NodeId, Address>()
   #replaces: MemberNumber | undefined
+  #stopClockQuestions: (() => void) | undefined
   readonly #holdUps = new HoldUps()
 
   /** Resolves when the node is alone, or a member of a cluster. */
@@ -128,8 +132,10 @@ export class RunningNode extends NodeRequests {
   }
 
   private constructor(options: RunningNodeOptions) {
-    super(options.runtime ?? realRuntime, options.clock)
-    const { runtime, formats, wake } = this
+    const { runtime = realRuntime, clock: wallMs = () => runtime.wallMs() } = options
+    const clock = options.clusterClock ?? new ClusterClock({ wallMs, monotonicMs: () => runtime.nowMs() })
+    super(runtime, (options.clusterClock && options.clock) ?? clock.now, clock)
+    const { formats, wake } = this
     this.#options = options
     this.#stores = new NodeStores(options, { runtime, formats, wake, noted: () => this.#noted })
     this.#finder = new ClusterFinder(options, {
@@ -189,9 +195,15 @@ export class RunningNode extends NodeRequests {
     return this.core?.overview
   }
 
-  /** Why this node is unfit. Empty if it is fit. */
+  /** Why this node is unfit. Empty if it is fit, and also if no other member is: probes must not take all nodes out. */
   get unfitReasons(): readonly string[] {
-    return reasonsOf(fitVerdict)
+    const health = this.core?.health
+    return health?.hasFitPeer === true ? health.reasonsOf(this.member) : []
+  }
+
+  /** How far the machine's clock is ahead of most others. Negative: behind. */
+  get clockOffsetMs(): number {
+    return this.core?.health?.clocks.offsetMs ?? 0
   }
 
   /** Where other nodes reach this one. */
@@ -234,6 +246,7 @@ export class RunningNode extends NodeRequests {
       identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#stores.state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
+    if (this.#isEntering || (this.#stored !== undefined && outvotesClocks(this.#stored))) this.clusterClock.distrust()
     const lowest = this.#options.needsHighestProtocol === true ? gates.catalog.protocol : undefined
     await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {
@@ -416,6 +429,11 @@ export class RunningNode extends NodeRequests {
       store: this.#stores.state!,
       seeds: [...this.#seeds.keys()],
       replaces: this.#replaces,
+      health: {
+        ...healthSources(this.#stores.stateStore!, sink.failed),
+        clock: this.clusterClock,
+        ignoresCrashes: this.#options.ignoresCrashes,
+      },
       diskUse: () => diskUseOf(this.#options.directory, [this.records, this.#stores.stateStore!]),
       recordCount: () => this.records.stats().keysEstimate,
       ...(this.#seeds.size === 0 && {
@@ -454,7 +472,11 @@ export class RunningNode extends NodeRequests {
         runInPlace: this.#options.runInPlace,
         prefetch: this.#options.prefetch,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
-        tell: (question) => history.answer(question) ?? tell?.(question) ?? new Uint8Array(),
+        tell: (question) =>
+          history.answer(question) ??
+          answerClockQuestion(question, this.clusterClock) ??
+          tell?.(question) ??
+          new Uint8Array(),
         told: this.progress.told,
       },
     })
@@ -463,6 +485,7 @@ export class RunningNode extends NodeRequests {
     if (this.#clientAddresses !== undefined) this.core.clientAddresses = this.#clientAddresses
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     if (!this.isClosed) this.#finder.search()
+    if (!this.isClosed) this.#stopClockQuestions = askClockQuestions(this, () => this.core?.health)
     this.wake()
   }
 
@@ -495,6 +518,8 @@ export class RunningNode extends NodeRequests {
       this.#seeds = new Map()
       this.#earlyFrames = []
       await this.#stores.closeAfter(count)
+      this.clusterClock.isGuarded = false
+      this.clusterClock.trust()
       this.records.catalog?.takeBack()
       this.#isAlone = true
       this.progress.staysAlone()
@@ -531,6 +556,8 @@ export class RunningNode extends NodeRequests {
     this.#transport.clusterId = clusterId
     this.#seeds = seeds
     this.#replaces = replaces
+    this.clusterClock.distrust()
+    this.records.clock.forgetTime?.()
     this.#leaveAlone()
   }
 
@@ -614,6 +641,7 @@ export class RunningNode extends NodeRequests {
     this.core?.tick(this.now)
     this.progress.closed()
     this.#turns.close()
+    this.#stopClockQuestions?.()
     this.#finder.close()
     this.files?.close()
     this.history?.close()

@@ -1,4 +1,5 @@
 import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
+import { unfitReasons } from '@caskade/cluster/internal'
 import type { StoreStats } from '@caskade/engine'
 import type { TaskStatus } from '@caskade/engine/internal'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
@@ -197,6 +198,19 @@ export function createMetrics(sources: MetricSources): Metrics {
       this.reset()
       this.set({ phase: 'copying', brake: '' }, 0)
       for (const labels of recopyLabels(sources.cluster())) this.inc(labels)
+    },
+  })
+  new Gauge({
+    name: 'caskade_cluster_unfit',
+    help: '1 for each node that is unfit, by reason. All members report it, because the unfit one may not answer.',
+    labelNames: ['member', 'reason'],
+    registers,
+    collect() {
+      const overview = sources.cluster()
+      this.reset()
+      for (const reason of unfitReasons) this.set({ member: overview?.self ?? 0, reason }, 0)
+      for (const { number: member, unfitReasons: reasons = [] } of overview?.members ?? [])
+        for (const reason of reasons) this.set({ member, reason }, 1)
     },
   })
   gauge(

@@ -1,4 +1,5 @@
 import type { MemberDamage } from '@caskade/cluster'
+import { nodesThatMayEnd } from '@caskade/cluster/internal'
 import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
 
@@ -46,6 +47,6 @@ export function withoutLackingCopies(report: Omit<ClusterReport, 'summary'>): Fi
   return {
     withFewerCopies: Math.max(withFewerCopies, ...counts),
     fewestCopies: Math.max(0, fewestCopies - counts.length),
-    spareNodes: Math.max(0, spareNodes - counts.length),
+    spareNodes: nodesThatMayEnd(spareNodes, nodes),
   }
 }

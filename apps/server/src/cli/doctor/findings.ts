@@ -1,5 +1,5 @@
+import { clockOffsetMaxMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
-import { clockOffsetMaxMs } from '../../admin/clock-watch.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { stallSentences } from '../../admin/cluster-summary.js'
 import { nodeNames } from '../../admin/node-names.js'

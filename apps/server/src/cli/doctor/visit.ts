@@ -1,5 +1,5 @@
+import { clockOffsetMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
-import { clockOffsetMs } from '../../admin/clock-watch.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { exchange, failureOf, reachMs } from '../../admin/reach.js'
 import { portsFor } from '../../routing/client-ports.js'

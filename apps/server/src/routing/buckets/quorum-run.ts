@@ -62,6 +62,8 @@ export class QuorumRun {
   #hasEnded = false
 
   constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
+    // Before a time to live is counted from the clock.
+    partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
     this.#request = request

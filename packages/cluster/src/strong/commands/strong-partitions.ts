@@ -1,6 +1,7 @@
 import { markedHash, OwnedMemory, ownedCopy } from '@caskade/engine'
 import type { RowStep } from '../../coordination/row-changes.js'
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
+import { type Fitness, isFit } from '../../port/fitness.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
@@ -85,6 +86,9 @@ export interface StrongPartitionsOptions extends StrongOptions {
   /** See `StrongNodeOptions.terms`. */
   readonly topology: Topology
   readonly liveness: Liveness
+  readonly fitness?: Fitness | undefined
+  /** While the time is not known, this node neither leads nor follows. */
+  readonly clock?: { readonly isKnown: boolean } | undefined
   readonly send: SendCold
   /** See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
@@ -194,6 +198,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#silence = new SilenceWatch(options.liveness)
     this.#view = {
       self,
+      fitness: options.fitness,
       deadForMs: (member) => {
         const sinceMs = this.#deadSinceMs.get(member)
         return sinceMs === undefined ? undefined : Math.max(0, this.#now.monotonicMs - sinceMs)
@@ -204,7 +209,8 @@ export class StrongPartitions implements ColdReceiver {
         return unfit?.term === term ? unfit.better : undefined
       },
       hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
-      isLevel: (partition, member) => this.#node.isLevel(partition, member) && !this.#hasJustReturned(member),
+      isLevel: (partition, member) =>
+        this.#node.isLevel(partition, member) && !this.#hasJustReturned(member) && !options.fitness?.isStalled(member),
       refuses: (member) => this.#node.refusals.refuses(member),
     }
     this.#node = new StrongNode({
@@ -455,11 +461,13 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * The living voters, one after the other, then this member. If all members proposed their own changes at the same time,
+   * The living, fit voters, one after the other, then this member. If all members proposed their own changes at the same time,
    * they would hold each other up.
    */
   #proposer({ monotonicMs }: Now): MemberNumber {
-    const voters = this.#topology.voters.filter((voter) => !this.#deadSinceMs.has(voter))
+    const voters = this.#topology.voters.filter(
+      (voter) => !this.#deadSinceMs.has(voter) && isFit(this.#options.fitness, voter),
+    )
     const turn = Math.floor((monotonicMs - this.#wishesSinceMs) / patienceMs)
     return [...voters, this.#options.self][turn % (voters.length + 1)]!
   }
@@ -544,7 +552,7 @@ export class StrongPartitions implements ColdReceiver {
       const messages: StrongMessage[] = []
       while (reader.remaining > 0) messages.push(readStrong(reader))
       this.#silence.heard(member, now)
-      this.#node.receive(member, messages, now)
+      if (this.#options.clock?.isKnown !== false) this.#node.receive(member, messages, now)
     }
   }
 

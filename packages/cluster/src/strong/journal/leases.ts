@@ -151,8 +151,8 @@ export class Leases {
    * The clock for leases that this node holds. The monotonic clock may stand still while the machine is suspended, so
    * this one follows the wall clock when that has jumped forwards.
    */
-  heldClockMs({ monotonicMs, wallMs }: Now): number {
-    const aheadMs = wallMs - monotonicMs
+  heldClockMs({ monotonicMs, wallMs, machineMs = wallMs }: Now): number {
+    const aheadMs = machineMs - monotonicMs
     // The wall clock has whole milliseconds only.
     if (Math.abs(aheadMs - this.#aheadMs) > 2) {
       this.#suspendedMs += Math.max(0, aheadMs - this.#aheadMs)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { clockOffsetMs } from './clock-watch.js'
+import { clockOffsetMs } from './clock-policy.js'
 
 const offsetOf = (others: number[], tookMs = 0) =>
   clockOffsetMs(others.map((otherMs) => ({ ownMs: 10_000, otherMs, tookMs })))

@@ -1,0 +1,25 @@
+import { clockOffsetMaxMs, type UnfitReason } from '@caskade/cluster/internal'
+import { durationText } from '../number-text.js'
+import type { ClusterReport } from './cluster-schema.js'
+
+type Member = ClusterReport['nodes'][number]
+
+const reasonTexts: Readonly<Record<UnfitReason, string>> = {
+  'disk-stalled': 'its disk does not finish syncs',
+  starved: 'its process gets too little CPU time',
+  'wrong-clock': 'its clock is far from the majority',
+  'crash-loop': 'its process keeps crashing',
+}
+
+export function unfitSentences({ node, unfitReasons = [], isSilent }: Member): string[] {
+  if (unfitReasons.length === 0) return isSilent === true ? [`Node ${node} does not answer.`] : []
+  const reasons = unfitReasons.map((reason) => `${reasonTexts[reason as UnfitReason]} (${reason})`)
+  return [`Node ${node} is unfit: ${reasons.join(', and ')}.`]
+}
+
+export function clockSentences({ node, state, clockOffsetMs = 0, isClockCorrected }: Member): string[] {
+  if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
+  const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
+  const effect = isClockCorrected === true ? 'it uses the time of the others' : 'records expire at wrong times'
+  return [`The clock of node ${node} is ${how}: ${effect}.`]
+}

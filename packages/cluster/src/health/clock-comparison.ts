@@ -1,0 +1,89 @@
+import type { MemberNumber } from '../port/identity.js'
+import { majorityOf } from '../port/row.js'
+import { isPlaced, presentMembers, type Topology } from '../port/topology.js'
+import {
+  clockOffsetMaxMs,
+  clockOffsetMs,
+  fallbackCorrectionMs,
+  majorityCorrectionMs,
+  type PeerClock,
+} from './clock-policy.js'
+import { type ClusterClock, outvotesClocks } from './cluster-clock.js'
+
+const readingMs = 5000
+/** A starting node whose peers disagree waits so long for more of them. */
+const disagreementMs = 1000
+
+/** Keeps the latest reading of each member's clock, and corrects the `ClusterClock` by them. */
+export class ClockComparison {
+  /** See `clockOffsetMs`. */
+  offsetMs = 0
+  /** A majority has confirmed this node's time since its start. */
+  isConfirmed = false
+  readonly #self: MemberNumber
+  readonly #clock: ClusterClock
+  readonly #readings = new Map<MemberNumber, PeerClock & { readonly atMs: number }>()
+  #isOutvoted = false
+  #disagreesSinceMs: number | undefined
+
+  constructor(self: MemberNumber, clock: ClusterClock) {
+    this.#self = self
+    this.#clock = clock
+  }
+
+  get isWrong(): boolean {
+    return this.#isOutvoted && this.#clock.correctionMs !== 0
+  }
+
+  has(member: MemberNumber): boolean {
+    return this.#readings.has(member)
+  }
+
+  /** A slow round trip would agree with a wrong clock. It is used only by a node that has no time at all. */
+  note(member: MemberNumber, reading: PeerClock, atMs: number): void {
+    if (reading.tookMs <= clockOffsetMaxMs || !this.#clock.isKnown) this.#readings.set(member, { ...reading, atMs })
+  }
+
+  /** After a jump of that member's clock, or without a member, of the local one. */
+  forget(member?: MemberNumber): void {
+    if (member === undefined) this.#readings.clear()
+    else this.#readings.delete(member)
+  }
+
+  decide(topology: Topology, nowMs: number): void {
+    const clock = this.#clock
+    for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingMs) this.#readings.delete(member)
+    const readings = [...this.#readings.values()]
+    this.offsetMs = clockOffsetMs(readings)
+    const members = [...presentMembers(topology).values()]
+      .filter((member) => isPlaced(member) || this.#isHeard(member.number))
+      .map(({ number }) => number)
+    clock.isGuarded = outvotesClocks(topology)
+    const correctionMs = clock.isGuarded ? majorityCorrectionMs(readings, members, this.isWrong) : 0
+    if (correctionMs !== undefined) {
+      clock.correct(correctionMs)
+      this.isConfirmed = clock.isGuarded
+      this.#isOutvoted = correctionMs !== 0
+    } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
+    // Without a majority nobody is wrong. While members are only silent, the last decision stands.
+    else if (members.every((member) => this.#isHeard(member))) this.#isOutvoted = false
+  }
+
+  /** A node that could serve must not wait for a majority of clocks that may never come. */
+  #fallBack({ etcd, voters, rows }: Topology, readings: readonly PeerClock[], nowMs: number): void {
+    const clock = this.#clock
+    const heardOf = (members: readonly MemberNumber[]) => members.filter((member) => this.#isHeard(member)).length
+    const couldServe =
+      etcd === undefined
+        ? heardOf(voters) >= majorityOf(voters)
+        : rows.some((each) => 2 * heardOf(each.at(-1)!.owners) >= each.at(-1)!.owners.length)
+    if (!couldServe && readings.every(({ correctionMs }) => correctionMs === undefined)) return
+    this.#disagreesSinceMs ??= nowMs
+    if (nowMs - this.#disagreesSinceMs >= disagreementMs)
+      clock.correct(fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.machineMs))
+  }
+
+  #isHeard(member: MemberNumber): boolean {
+    return member === this.#self || this.#readings.has(member)
+  }
+}

@@ -1,0 +1,72 @@
+import { majorityOf } from '../port/row.js'
+
+/* Decides which time a member uses: docs/cluster/health.md#cluster-time. */
+
+/** Clocks that differ by more than this disagree. */
+export const clockOffsetMaxMs = 1000
+
+/** One round trip to another node. */
+export interface ClockReading {
+  /** The local clock when the request left. */
+  readonly ownMs: number
+  readonly otherMs: number
+  /** The round-trip time. */
+  readonly tookMs: number
+}
+
+export interface PeerClock extends ClockReading {
+  /** What the peer adds to its clock. `undefined`: no majority has confirmed its time. */
+  readonly correctionMs: number | undefined
+}
+
+/** The least distance that a reading proves. Network delay never counts as an offset. */
+const provenLeadMs = ({ ownMs, otherMs, tookMs }: ClockReading): number =>
+  otherMs < ownMs ? ownMs - otherMs : Math.min(0, ownMs + Math.ceil(tookMs) - otherMs)
+
+/** The best estimate of what must be added to the local clock to get the other one. */
+const gapMs = ({ ownMs, otherMs, tookMs }: ClockReading): number => Math.round(otherMs - ownMs - tookMs / 2)
+
+const lowerMedian = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[(values.length - 1) >> 1]!
+
+/** How far the local clock is at least ahead of the median clock; negative: behind. Two nodes that differ both report it. */
+export function clockOffsetMs(readings: readonly ClockReading[]): number {
+  const offsets = [0, ...readings.map(provenLeadMs)].sort((a, b) => a - b)
+  const [lower, upper] = [offsets[(offsets.length - 1) >> 1]!, offsets[offsets.length >> 1]!]
+  return Math.abs(lower) > Math.abs(upper) ? lower : upper
+}
+
+/**
+ * What this node must add to its clock to get the time of a majority of `members`: 0 if it belongs to that majority, and
+ * `undefined` if there is none. A clock that `isCorrected` must come twice as close to be used again.
+ */
+export function majorityCorrectionMs(
+  readings: readonly ClockReading[],
+  members: readonly number[],
+  isCorrected: boolean,
+): number | undefined {
+  const agreesWithin = (ms: number) =>
+    1 + readings.filter((reading) => Math.abs(provenLeadMs(reading)) <= ms).length >= majorityOf(members)
+  if (agreesWithin(clockOffsetMaxMs / (isCorrected ? 2 : 1))) return 0
+  for (const centre of readings) {
+    const group = readings.filter((reading) => Math.abs(gapMs(reading) - gapMs(centre)) <= clockOffsetMaxMs)
+    if (group.length >= majorityOf(members)) return lowerMedian(group.map(gapMs))
+  }
+  return agreesWithin(clockOffsetMaxMs) ? 0 : undefined
+}
+
+/**
+ * The correction of a starting node that finds no majority. It prefers peers with a confirmed time. Otherwise it takes the
+ * median clock, and of two the earlier one, because expiry cannot be undone. Corrections below `leastMs` would lead to a
+ * time before the node's last run.
+ */
+export function fallbackCorrectionMs(peers: readonly PeerClock[], leastMs: number): number {
+  const correctionTo = (reading: ClockReading) =>
+    Math.abs(provenLeadMs(reading)) <= clockOffsetMaxMs ? 0 : gapMs(reading)
+  const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
+    correctionMs === undefined ? [] : correctionTo({ ...reading, otherMs: reading.otherMs + correctionMs }),
+  )
+  if (confirmed.length > 0) return lowerMedian(confirmed)
+  const all = [0, ...peers.map(correctionTo)]
+  const plausible = all.filter((ms) => ms >= leastMs - clockOffsetMaxMs)
+  return lowerMedian(plausible.length > 0 ? plausible : all)
+}

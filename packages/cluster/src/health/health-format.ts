@@ -1,0 +1,64 @@
+import { ByteReader } from '../wire/byte-reader.js'
+import { written } from '../wire/byte-writer.js'
+import { MalformedFrameError } from '../wire/malformed-frame-error.js'
+import { messageTypeBase } from '../wire/message-type.js'
+import { type UnfitReason, unfitReasons, type Vitals } from './verdict-policy.js'
+
+/* docs/cluster/peer-formats.md#health-format */
+
+export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
+
+const version = 1
+
+/** What a member says about itself. */
+export interface HealthReport extends Vitals {
+  readonly reasons: readonly UnfitReason[]
+}
+
+export interface HealthMessage extends HealthReport {
+  /** Identifies a ping. Its pong repeats it. */
+  readonly token: number
+  readonly machineMs: number
+  /** The cluster time at the sender. 0: no majority has confirmed it. */
+  readonly confirmedMs: number
+  /** See `ClusterClock.jumps`. */
+  readonly jumps: number
+}
+
+export function encodeHealth(message: HealthMessage): Uint8Array {
+  const { reasons, starvedShare, crashes, jumps, syncMs, token, machineMs, confirmedMs } = message
+  return written((writer) => {
+    writer.u8(version)
+    writer.u8(reasons.reduce((bits, reason) => bits | (1 << unfitReasons.indexOf(reason)), 0))
+    writer.u8(Math.round(100 * starvedShare))
+    writer.u8(crashes)
+    writer.u32(jumps)
+    for (const value of [syncMs, token, machineMs, confirmedMs]) writer.u53(Math.max(0, Math.floor(value)))
+  })
+}
+
+export function decodeHealth(body: Uint8Array): HealthMessage {
+  const reader = new ByteReader()
+  reader.reset(body)
+  if (reader.u8() !== version) throw new MalformedFrameError(0, 'a health message of an unknown version')
+  const bits = reader.u8()
+  const message = {
+    reasons: unfitReasons.filter((_, bit) => (bits >> bit) & 1),
+    starvedShare: reader.u8() / 100,
+    crashes: reader.u8(),
+    jumps: reader.u32(),
+    syncMs: reader.u53(),
+    token: reader.u53(),
+    machineMs: reader.u53(),
+    confirmedMs: reader.u53(),
+  }
+  reader.expectEnd()
+  return message
+}
+
+/** The name of the metadata with the number of crashes that the next start has if this run crashes too. */
+export const crashesName = 'crashes'
+
+export const encodeCrashes = (crashes: number): Uint8Array => Uint8Array.of(version, Math.min(crashes, 255))
+
+export const decodeCrashes = (bytes: Uint8Array | undefined): number => (bytes?.[0] === version ? (bytes[1] ?? 0) : 0)

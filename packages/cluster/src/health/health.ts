@@ -1,0 +1,280 @@
+import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
+import type { Fitness } from '../port/fitness.js'
+import type { MemberNumber, NodeId } from '../port/identity.js'
+import type { NodeSink } from '../port/node-sink.js'
+import type { Now } from '../port/now.js'
+import { gates, protocolOf } from '../port/protocol.js'
+import { isPlaced, presentMembers, type Topology } from '../port/topology.js'
+import type { ReplicaStore } from '../store/replica-store.js'
+import { storeErrorOf } from '../store/store-error.js'
+import { ClockComparison } from './clock-comparison.js'
+import { clockOffsetMaxMs } from './clock-policy.js'
+import type { ClusterClock } from './cluster-clock.js'
+import {
+  crashesName,
+  decodeCrashes,
+  decodeHealth,
+  encodeCrashes,
+  encodeHealth,
+  type HealthMessage,
+  type HealthReport,
+  healthType,
+} from './health-format.js'
+import { StarvationMeter } from './starvation-meter.js'
+import { type SyncSource, SyncWatch } from './sync-watch.js'
+import {
+  crashProbationMs,
+  fitVerdict,
+  isAcute,
+  isHealthier,
+  nextVerdict,
+  reasonsOf,
+  type UnfitReason,
+} from './verdict-policy.js'
+
+export interface HealthOptions {
+  /** The source of `Now.wallMs`. */
+  readonly clock: ClusterClock
+  /** See `StarvationMeter`. */
+  readonly cpuMs?: () => number
+  /** Syncs the node's own state to disk, whatever the durability is. Absent: `ReplicaStore.sync` does that. */
+  readonly stateSync?: Omit<SyncSource, 'quietMs'>
+  /** For test clusters, whose nodes are killed on purpose. */
+  readonly ignoresCrashes?: boolean | undefined
+}
+
+export interface HealthParts extends HealthOptions {
+  readonly self: MemberNumber
+  readonly topology: () => Topology
+  readonly store: ReplicaStore
+  readonly send: SendCold
+  readonly event: NodeSink['event']
+  /** The verdict of a member has changed. */
+  readonly changed: () => void
+}
+
+const roundMs = 1000
+/** After a start or a jump of the clock, pings are repeated this often, for `hurryMs`. */
+const retryMs = 100
+const hurryMs = 2000
+/** Work that needs the time waits at most so long for the other members. */
+const doubtMsMax = 500
+/** A report counts for so many rounds. Counting rounds ignores pauses of this process. */
+const reportRounds = 4
+const pingsMax = 64
+/** A run that lasts so much longer than its probation resets the count of crashes. */
+const stableMs = 60_000
+const stateQuietMs = 10_000
+const noReasons: readonly UnfitReason[] = []
+
+/**
+ * Measures this node, runs the verdict once a second, and exchanges reports and clock readings with all other members:
+ * docs/cluster/health.md.
+ */
+export class Health implements ColdReceiver, Fitness {
+  readonly clocks: ClockComparison
+  shouldGiveWay = false
+  readonly #parts: HealthParts
+  readonly #startedAtMs: number
+  readonly #meter: StarvationMeter
+  readonly #syncs: SyncWatch[] = []
+  readonly #reports = new Map<MemberNumber, HealthMessage & { readonly round: number }>()
+  /** Tokens of recent pings: their monotonic times in microseconds. */
+  #pings: number[] = []
+  #verdict = fitVerdict
+  #own: HealthReport = { reasons: noReasons, syncMs: 0, starvedShare: 0, crashes: 0 }
+  #crashes = 0
+  #round = 0
+  #offsetRounds = 0
+  #roundAtMs: number
+  #pingsAtMs = 0
+  #jumps: number
+  #hasNewReading = false
+
+  constructor(parts: HealthParts, { monotonicMs }: Now) {
+    const { self, clock, store, stateSync } = parts
+    this.#parts = parts
+    this.#startedAtMs = this.#roundAtMs = monotonicMs
+    this.#jumps = clock.jumps
+    this.clocks = new ClockComparison(self, clock)
+    this.#meter = new StarvationMeter(monotonicMs, parts.cpuMs)
+    storeErrorOf(() => {
+      if (store.lostUnsynced && parts.ignoresCrashes !== true) this.#crashes = decodeCrashes(store.getMeta(crashesName))
+      this.#storeCrashes()
+    })
+    this.watch({
+      quietMs: stateQuietMs,
+      synced: () => stateSync?.synced() ?? store.durableTicket,
+      sync: () => {
+        // This write also gives an idle register something to sync.
+        this.#storeCrashes()
+        return stateSync?.sync() ?? store.ticket
+      },
+    })
+    this.#judge(monotonicMs)
+  }
+
+  watch(source: SyncSource): void {
+    this.#syncs.push(new SyncWatch(source))
+  }
+
+  // Verdicts
+
+  reasonsOf(member: MemberNumber): readonly UnfitReason[] {
+    return (member === this.#parts.self ? this.#own : this.#reports.get(member))?.reasons ?? noReasons
+  }
+
+  isStalled(member: MemberNumber): boolean {
+    return this.reasonsOf(member).includes('disk-stalled')
+  }
+
+  /** Such a member counts as dead for re-replication. */
+  cannotStore(member: MemberNumber): boolean {
+    return this.isStalled(member) || this.reasonsOf(member).includes('crash-loop')
+  }
+
+  mayTakeOver(member: MemberNumber): boolean {
+    const report = this.#reports.get(member)
+    return report?.reasons.length === 0 && this.#isRecent(report) && isHealthier(report, this.#own)
+  }
+
+  /** Whether another member is fit, so that clients have a better node to go to. */
+  get hasFitPeer(): boolean {
+    return this.#peers.some(({ reasons }) => reasons.length === 0)
+  }
+
+  /** Whether the other members are about to confirm or correct this node's time. */
+  awaitsTime({ monotonicMs }: Now): boolean {
+    return monotonicMs < this.#doubtedAtMs + doubtMsMax
+  }
+
+  get #doubtedAtMs(): number {
+    const { doubtedAtMs } = this.#parts.clock
+    return doubtedAtMs === undefined ? Number.NEGATIVE_INFINITY : Math.max(doubtedAtMs, this.#startedAtMs)
+  }
+
+  get #peers(): HealthReport[] {
+    return [...this.#reports.values()].filter((report) => this.#isRecent(report))
+  }
+
+  #isRecent({ round }: { readonly round: number }): boolean {
+    return this.#round - round <= reportRounds
+  }
+
+  get #isOn(): boolean {
+    return protocolOf(this.#parts.topology()) >= gates.health.protocol
+  }
+
+  // Turns
+
+  get wakeAtMs(): number {
+    return Math.min(this.#meter.wakeAtMs, this.#pingsAtMs)
+  }
+
+  /** Call it first in each turn. Returns whether the clock may have been corrected. */
+  onTimer({ monotonicMs: nowMs }: Now): boolean {
+    this.#meter.onTurn(nowMs)
+    this.#noteJump()
+    const isDue = nowMs >= this.#pingsAtMs
+    if (!isDue && !this.#hasNewReading) return false
+    this.#hasNewReading = false
+    this.clocks.decide(this.#parts.topology(), nowMs)
+    if (!isDue) return true
+    if (nowMs >= this.#roundAtMs + roundMs) this.#judge(nowMs)
+    this.#pingsAtMs = nowMs < this.#doubtedAtMs + hurryMs ? nowMs + retryMs : this.#roundAtMs + roundMs
+    for (const [id, { number }] of this.#isOn ? presentMembers(this.#parts.topology()) : [])
+      if (number !== this.#parts.self) this.#ping(id, nowMs)
+    return true
+  }
+
+  #noteJump(): void {
+    const { jumps } = this.#parts.clock
+    if (jumps === this.#jumps) return
+    this.#jumps = jumps
+    this.clocks.forget()
+    this.#pings = []
+    this.#pingsAtMs = 0
+  }
+
+  /** Not in the first round with an offset: the only reading so far may be that of the wrong clock. */
+  #reportOffset(): void {
+    const { offsetMs } = this.clocks
+    this.#offsetRounds = Math.abs(offsetMs) > clockOffsetMaxMs ? this.#offsetRounds + 1 : 0
+    if (this.#offsetRounds === 2) this.#parts.event('clock-differs', { offsetMs })
+  }
+
+  #judge(nowMs: number): void {
+    const { topology, event, changed } = this.#parts
+    const [elapsedMs, uptimeMs] = [nowMs - this.#roundAtMs, nowMs - this.#startedAtMs]
+    this.#roundAtMs = nowMs
+    this.#round++
+    this.#reportOffset()
+    if (this.#crashes > 0 && uptimeMs > crashProbationMs(this.#crashes) + stableMs) {
+      this.#crashes = 0
+      storeErrorOf(() => this.#storeCrashes())
+    }
+    const [before, peers] = [this.#own, this.#peers]
+    const vitals = {
+      syncMs: this.#syncMs(elapsedMs, peers),
+      starvedShare: (before.starvedShare + this.#meter.take(elapsedMs)) / 2,
+      crashes: this.#crashes,
+    }
+    const members = Math.max(1 + peers.length, topology().members.filter(isPlaced).length)
+    const isClockWrong = this.clocks.isWrong
+    this.#verdict = nextVerdict(this.#verdict, { ...vitals, elapsedMs, uptimeMs, isClockWrong, members, peers })
+    const reasons = reasonsOf(this.#verdict)
+    this.#own = { ...vitals, reasons }
+    this.shouldGiveWay = isAcute(this.#verdict)
+    if (reasons.join() === before.reasons.join()) return
+    if (reasons.length > 0) event('node-unfit', { reasons: reasons.join() })
+    else event('node-fit', {})
+    changed()
+  }
+
+  #syncMs(elapsedMs: number, peers: readonly HealthReport[]): number {
+    // While a stall begins elsewhere, this node tests its own disk: the two may share the cause.
+    const isUrgent = this.isStalled(this.#parts.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
+    // A paused process cannot see a sync end, so a pause counts as one round.
+    return Math.max(...this.#syncs.map((watch) => watch.look(Math.min(elapsedMs, roundMs), isUrgent)))
+  }
+
+  #storeCrashes(): void {
+    if (this.#isOn) this.#parts.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
+  }
+
+  // Messages
+
+  receive(from: NodeId, type: number, body: Uint8Array, { monotonicMs: nowMs }: Now, member: MemberNumber): void {
+    if (member === 0) return
+    const { clock, changed } = this.#parts
+    const [message, before] = [decodeHealth(body), this.#reports.get(member)]
+    const { token, machineMs: otherMs, confirmedMs, jumps, reasons } = message
+    this.#noteJump()
+    this.#reports.set(member, { ...message, round: this.#round })
+    if (reasons.join() !== (before?.reasons ?? noReasons).join()) changed()
+    if (jumps !== before?.jumps) this.clocks.forget(member)
+    if (type === healthType.ping) {
+      this.#send(from, healthType.pong, token)
+      // A node that waits for its time asks a peer as soon as that appears.
+      if (!clock.isKnown && !this.clocks.has(member) && nowMs - (this.#pings.at(-1) ?? 0) / 1000 > retryMs / 10)
+        this.#pingsAtMs = 0
+    } else if (this.#pings.includes(token)) {
+      const tookMs = nowMs - token / 1000
+      const correctionMs = confirmedMs === 0 ? undefined : confirmedMs - otherMs
+      this.clocks.note(member, { ownMs: Math.floor(clock.machineMs - tookMs), otherMs, tookMs, correctionMs }, nowMs)
+      this.#hasNewReading = clock.doubtedAtMs !== undefined
+    }
+  }
+
+  #ping(to: NodeId, nowMs: number): void {
+    const token = Math.floor(1000 * nowMs)
+    if (this.#pings.at(-1) !== token) this.#pings = [...this.#pings.slice(1 - pingsMax), token]
+    this.#send(to, healthType.ping, token)
+  }
+
+  #send(to: NodeId, type: number, token: number): void {
+    const { machineMs, correctionMs, jumps } = this.#parts.clock
+    const confirmedMs = this.clocks.isConfirmed ? machineMs + correctionMs : 0
+    this.#parts.send(to, type, encodeHealth({ ...this.#own, token, machineMs, confirmedMs, jumps }))
+  }
+}

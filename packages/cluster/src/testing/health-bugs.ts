@@ -1,0 +1,10 @@
+import { inFile } from './strong-bugs.js'
+
+/** Deliberate bugs in the handling of gray failures. The simulator must find each. */
+export const healthBugs = {
+  'an unfit node counts as a spare': inFile('cluster-overview.js')('isFit(alive.fitness, node)', 'true'),
+  'a starting node believes its clock': inFile('clock-comparison.js')(
+    'this.#fallBack(topology, readings, nowMs)',
+    'clock.trust()',
+  ),
+}
