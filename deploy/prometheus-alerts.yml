@@ -112,12 +112,19 @@ groups:
           summary: Node {{ $labels.instance }} has found that acknowledged writes may be lost.
           description: The warnings "writes-may-be-lost" in its log name the partitions and the cause.
 
+      - alert: CaskadeNodeUnfit
+        expr: max without (instance, pod) (max_over_time(caskade_cluster_unfit[2m])) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.member }} is unfit ({{ $labels.reason }}).
+          description: Stop no other node. The runbook for an unfit node has the steps.
+
       - alert: CaskadeClockDiffers
         expr: abs(caskade_cluster_clock_offset_seconds) > 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: The clock of node {{ $labels.instance }} differs from those of the others, so records expire at wrong times.
+          summary: The clock of node {{ $labels.instance }} differs from those of the others.
           description: Stop the node, set the clock of its machine, and start it again.
 
       - alert: CaskadeNoBackup

@@ -9,11 +9,11 @@ const patience = { timeout: 60_000 }
 const hourMs = 3_600_000
 const keys = Array.from({ length: 50 }, (_, i) => `order:${i + 10}`)
 
-test('after one clock of three was ahead, later moments are not offered, and status says why', async () => {
+test('after two clocks of three were ahead, later moments are not offered, and status says why', async () => {
   const inside = scratch()
   let aheadMs = 0
   const { cluster, db } = await clusterOf(3, (node) => ({
-    clock: () => Date.now() + (node === 3 ? aheadMs : 0),
+    clock: () => Date.now() + (node >= 2 ? aheadMs : 0),
     backupDir: inside(`backups-${node}`),
   }))
   await db.put('before', 1)
@@ -42,7 +42,7 @@ test.each([1, 3])('%i nodes tell a runner of a clock that was ahead while it was
   let aheadMs = 0
   // All begin in the past, so that the runner's own clock shows nothing.
   const now = () => Date.now() - 3 * hourMs
-  const { cluster, db } = await clusterOf(nodes, (node) => ({ clock: () => now() + (node === 1 ? aheadMs : 0) }))
+  const { cluster, db } = await clusterOf(nodes, (node) => ({ clock: () => now() + (node <= 2 ? aheadMs : 0) }))
   await backup(db, target, { key: writeKey, once: true })
   aheadMs = hourMs
   await Promise.all(keys.map((key) => db.put(key, 1)))

@@ -44,6 +44,7 @@ const histories = {
   CaskadeCollectionStopped: ['caskade_cluster_collection_stopped', '0x30 1x30'],
   CaskadeDamage: ['caskade_cluster_partitions_damaged', '0x30 5x30'],
   CaskadeWritesMayBeLost: ['caskade_cluster_partitions_with_losses', '0x30 1x30'],
+  CaskadeNodeUnfit: ['caskade_cluster_unfit{member="2",reason="starved"}', '0x30 1x30'],
   CaskadeClockDiffers: ['caskade_cluster_clock_offset_seconds', '0.1x30 -3600x30'],
   CaskadeNoBackup: ['caskade_backup_time_seconds', '-91800x60'],
   CaskadeBackupBehind: ['caskade_backup_restorable_time_seconds', '1+60x30 1801x30'],

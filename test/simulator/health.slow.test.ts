@@ -1,4 +1,4 @@
-import { CoordinatedNode, healthBugs, heldBy, withMultiMasterBug } from '@caskade/cluster/testing'
+import { CoordinatedNode, healthBugs, heldBy, withHealthBug } from '@caskade/cluster/testing'
 import { wallMsOf } from '@caskade/engine'
 import { cells } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
@@ -182,6 +182,6 @@ const finders: Record<keyof typeof healthBugs, (Node: typeof CoordinatedNode) =>
 }
 
 test.for(Object.entries(finders))('the simulator finds that %s', async ([bug, find]) => {
-  const { CoordinatedNode: WithBug } = await withMultiMasterBug(healthBugs[bug as keyof typeof healthBugs])
+  const { CoordinatedNode: WithBug } = await withHealthBug(healthBugs[bug as keyof typeof healthBugs])
   await expect(find(WithBug)).rejects.toMatchObject({ name: 'AssertionError' })
 })

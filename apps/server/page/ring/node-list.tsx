@@ -24,6 +24,7 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
                   <NodeName node={node} />
                 </button>
                 <span class={state === 'dead' ? 'badge bad' : 'badge good'}>{state}</span>
+                {facts.unfitReasons && <span class="badge bad">unfit: {facts.unfitReasons.join(', ')}</span>}
                 {zone && <span class="badge">zone {zone}</span>}
               </span>
               {node === self && <span class="hint">serves this page</span>}

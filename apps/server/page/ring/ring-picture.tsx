@@ -14,9 +14,9 @@ interface RingProps {
   partition?: number
 }
 
-function captionOf({ node, state, leads }: LiveNode, ownersOfKey: number[] | undefined): string {
+function captionOf({ node, state, leads, unfitReasons }: LiveNode, ownersOfKey: number[] | undefined): string {
   if (state === 'dead') return 'is dead'
-  if (ownersOfKey === undefined) return `leads ${countText(leads)}`
+  if (ownersOfKey === undefined) return unfitReasons ? 'is unfit' : `leads ${countText(leads)}`
   return ownersOfKey[0] === node ? 'leads the key' : ownersOfKey.includes(node) ? 'has a copy' : 'has no copy'
 }
 

@@ -101,7 +101,7 @@ function clusterText({ node, nodes, summary }: ClusterReport): string {
   const rows = nodes.map((each) => [
     String(each.node),
     each.deadSince === undefined
-      ? (each.change ?? each.state)
+      ? (each.change ?? (each.unfitReasons ? 'unfit' : each.state))
       : `dead since ${new Date(each.deadSince).toLocaleTimeString('en-GB')}`,
     each.resp ?? '-',
     each.http ?? '-',

@@ -1,5 +1,5 @@
 import { RespClient } from '@caskade/loadgen/testing'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from '../test-cluster/index.js'
 
 // The table of docs/runbooks/wrong-clock.md.
@@ -12,14 +12,15 @@ let client: RespClient
 let leader: number
 let follower: number
 
-beforeEach(async () => {
+async function start(nodes = 3) {
   offsetsMs.clear()
   const config = (node: number) => ({ requestTimeoutMs: 60_000, clock: () => Date.now() + (offsetsMs.get(node) ?? 0) })
-  cluster = await createTestCluster({ nodes: 3, partitions: 1, config })
+  cluster = await createTestCluster({ nodes, partitions: 1, config })
   leader = cluster.leaderOf('').number
-  follower = (leader % 3) + 1
+  follower = (leader % nodes) + 1
   client = await RespClient.connect(cluster.node(follower).port)
-})
+}
+
 afterEach(async () => {
   client.close()
   await cluster.close()
@@ -33,15 +34,17 @@ async function write(key: string, ttlMs?: number) {
   return (await response.json()) as { version: number; timestamp: number }
 }
 
-test('a leader that is ahead expires records early, and afterwards nothing expires for an hour', async () => {
+test('a majority that is ahead expires records early, and afterwards nothing expires for an hour', async () => {
+  await start()
   await write('lasting')
   await write('session', 30 * minuteMs)
-  offsetsMs.set(leader, hourMs)
+  offsetsMs.set(leader, hourMs).set(follower, hourMs)
   expect(await exists('session')).toBe(false)
   const during = await write('key')
   expect(during.timestamp).toBeGreaterThan(cluster.now() + 50 * minuteMs)
 
   await cluster.stop(leader)
+  offsetsMs.clear()
   expect((await write('key')).version).toBeGreaterThan(during.version)
   expect([await exists('session'), await exists('lasting')]).toEqual([false, true])
   await write('lock', minuteMs)
@@ -51,18 +54,38 @@ test('a leader that is ahead expires records early, and afterwards nothing expir
   expect(await exists('lock')).toBe(false)
 })
 
-test('a follower that is ahead changes no answer, but its compactions drop records early', async () => {
-  const { store } = cluster.node(follower).server
+test.for([
+  [3, 'jumps'],
+  [3, 'starts'],
+  [2, 'starts'],
+] as const)('of %i nodes, a follower that %s ahead drops no record', async ([nodes, how]) => {
+  await start(nodes)
+  const session = () => cluster.node(follower).server.store.getEntry(Buffer.from('session'))
   await write('session', 30 * minuteMs)
-  await vi.waitFor(() => expect(store.getEntry(Buffer.from('session'))).toBeDefined(), 30_000)
+  await vi.waitFor(() => expect(session()).toBeDefined(), 30_000)
+  if (how === 'starts') await cluster.stop(follower)
   offsetsMs.set(follower, hourMs)
-  await store.compactRange()
-  expect(await exists('session')).toBe(true)
-  offsetsMs.clear()
-  expect(store.getEntry(Buffer.from('session'))).toBeUndefined()
+  if (how === 'starts') await cluster.restart(follower)
+  await cluster.node(follower).server.store.compactRange()
+  expect(session()).toBeDefined()
 })
 
-test('at a leader that is behind nothing expires, and new records expire early once the clock is right', async () => {
+test('a leader whose clock jumps stamps and expires nothing by it, is named, and gives way', async () => {
+  await start()
+  await write('session', 30 * minuteMs)
+  offsetsMs.set(leader, hourMs)
+  expect(await exists('session')).toBe(true)
+  expect((await write('key')).timestamp).toBeLessThan(cluster.now() + minuteMs)
+  await vi.waitFor(() => expect(cluster.leaderOf('').number).not.toBe(leader), 30_000)
+  const text = async (path: string) => (await fetch(`${cluster.node(follower).url}/${path}`)).text()
+  const { member, unfitReasons } = cluster.node(leader).server.partitions!.node
+  expect(unfitReasons).toEqual(['wrong-clock'])
+  expect(await text('api/v1/cluster')).toMatch(RegExp(`Node ${member} is unfit: its clock.*"spareNodes":0`))
+  expect(await text('metrics')).toContain(`caskade_cluster_unfit{member="${member}",reason="wrong-clock"} 1`)
+})
+
+test('if the first of two nodes is behind, nothing expires, and new records expire early once its clock is right', async () => {
+  await start(2)
   const before = await write('lock', minuteMs)
   offsetsMs.set(leader, -hourMs)
   cluster.advance(30 * minuteMs)

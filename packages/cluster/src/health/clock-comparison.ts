@@ -4,11 +4,12 @@ import { isPlaced, presentMembers, type Topology } from '../port/topology.js'
 import {
   clockOffsetMaxMs,
   clockOffsetMs,
+  correctionTo,
   fallbackCorrectionMs,
   majorityCorrectionMs,
   type PeerClock,
 } from './clock-policy.js'
-import { type ClusterClock, outvotesClocks } from './cluster-clock.js'
+import { type ClusterClock, canBeOutvoted } from './cluster-clock.js'
 
 const readingMs = 5000
 /** A starting node whose peers disagree waits so long for more of them. */
@@ -58,7 +59,14 @@ export class ClockComparison {
     const members = [...presentMembers(topology).values()]
       .filter((member) => isPlaced(member) || this.#isHeard(member.number))
       .map(({ number }) => number)
-    clock.isGuarded = outvotesClocks(topology)
+    clock.isGuarded = canBeOutvoted(topology, this.#self)
+    if (presentMembers(topology).size < 3 && clock.isGuarded) {
+      // The first node leads everything. A store that ran ahead of it would spread its time once a third node has joined.
+      const first = this.#readings.get(topology.voters[0]!)
+      if (first !== undefined) clock.correct(correctionTo(first))
+      this.#isOutvoted = false
+      return
+    }
     const correctionMs = clock.isGuarded ? majorityCorrectionMs(readings, members, this.isWrong) : 0
     if (correctionMs !== undefined) {
       clock.correct(correctionMs)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { clockOffsetMs } from './clock-policy.js'
+import { clockOffsetMs, fallbackCorrectionMs, majorityCorrectionMs } from './clock-policy.js'
 
 const offsetOf = (others: number[], tookMs = 0) =>
   clockOffsetMs(others.map((otherMs) => ({ ownMs: 10_000, otherMs, tookMs })))
@@ -18,4 +18,23 @@ test('of two nodes that differ, both have an offset', () => {
 
 test('a slow answer is no offset', () => {
   expect(offsetOf([13_000, 14_000], 4000)).toBe(0)
+})
+
+const peer = (otherMs: number, correctionMs?: number) => ({ ownMs: 0, otherMs, tookMs: 0, correctionMs })
+
+test('a clock is corrected only by a majority of all members', () => {
+  const correctionOf = (others: number[], members: number, isCorrected = false) =>
+    majorityCorrectionMs(
+      others.map((ms) => peer(ms)),
+      new Array(members),
+      isCorrected,
+    )
+  expect([correctionOf([5000, 5010], 3), correctionOf([5000, 10], 3)]).toEqual([5000, 0])
+  expect([correctionOf([5000, 9000], 3), correctionOf([5000, 5000, 0], 4)]).toEqual([undefined, undefined])
+  expect([correctionOf([800, 800], 3), correctionOf([800, 800], 3, true)]).toEqual([0, 800])
+})
+
+test('without a majority, a starting node takes a confirmed time, or else the earliest plausible one', () => {
+  expect(fallbackCorrectionMs([peer(9000, -2000)], -60_000)).toBe(7000)
+  expect([9000, -9000, -1e12].map((ms) => fallbackCorrectionMs([peer(ms)], -60_000))).toEqual([0, -9000, 0])
 })

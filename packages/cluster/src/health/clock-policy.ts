@@ -26,6 +26,10 @@ const provenLeadMs = ({ ownMs, otherMs, tookMs }: ClockReading): number =>
 /** The best estimate of what must be added to the local clock to get the other one. */
 const gapMs = ({ ownMs, otherMs, tookMs }: ClockReading): number => Math.round(otherMs - ownMs - tookMs / 2)
 
+/** The correction that follows one other clock: 0 if the two agree. */
+export const correctionTo = (reading: ClockReading): number =>
+  Math.abs(provenLeadMs(reading)) <= clockOffsetMaxMs ? 0 : gapMs(reading)
+
 const lowerMedian = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[(values.length - 1) >> 1]!
 
 /** How far the local clock is at least ahead of the median clock; negative: behind. Two nodes that differ both report it. */
@@ -60,8 +64,6 @@ export function majorityCorrectionMs(
  * time before the node's last run.
  */
 export function fallbackCorrectionMs(peers: readonly PeerClock[], leastMs: number): number {
-  const correctionTo = (reading: ClockReading) =>
-    Math.abs(provenLeadMs(reading)) <= clockOffsetMaxMs ? 0 : gapMs(reading)
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
     correctionMs === undefined ? [] : correctionTo({ ...reading, otherMs: reading.otherMs + correctionMs }),
   )

@@ -1,3 +1,4 @@
+import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { clockOffsetMaxMs } from './clock-policy.js'
@@ -12,9 +13,10 @@ export interface MachineClocks {
 /** The two clocks of a machine may differ in speed by this share without a jump. */
 const driftShare = 0.125
 
-/** Whether the members of a topology can outvote a clock. */
-export const outvotesClocks = (topology: Topology): boolean =>
-  protocolOf(topology) >= gates.health.protocol && presentMembers(topology).size >= 3
+/** Whether others can overrule the clock of this member: a majority, or the first of two nodes. */
+export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean =>
+  protocolOf(topology) >= gates.health.protocol &&
+  (presentMembers(topology).size >= 3 || !topology.voters.includes(member))
 
 /**
  * The wall clock for everything that a node stamps or expires: the machine's clock plus a correction, which is 0 while

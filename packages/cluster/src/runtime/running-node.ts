@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
 import { groundOf, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
-import { ClusterClock, outvotesClocks } from '../health/cluster-clock.js'
+import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
 import { dropIdentity, hasForgottenLife, storedIdentity, storedPromise, storePromise } from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import { partitionsRefusal } from '../node/node-card.js'
@@ -246,7 +246,8 @@ export class RunningNode extends NodeRequests {
       identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#stores.state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
-    if (this.#isEntering || (this.#stored !== undefined && outvotesClocks(this.#stored))) this.clusterClock.distrust()
+    if (this.#isEntering || (this.#stored !== undefined && canBeOutvoted(this.#stored, identity!.member)))
+      this.clusterClock.distrust()
     const lowest = this.#options.needsHighestProtocol === true ? gates.catalog.protocol : undefined
     await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
     if (identity === undefined && isFounder === true) {

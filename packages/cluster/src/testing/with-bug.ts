@@ -45,6 +45,9 @@ export const withMultiMasterBug = (bug: StrongBug): Promise<{ CoordinatedNode: t
 export const withStrongNodeBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
   withBug(bug, ['node', 'strong/journal', 'strong/commands'], ['node/coordinated-node'])
 
+export const withHealthBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
+  withBug(bug, ['node', 'health', 'rebalance', 'strong/commands'], ['node/coordinated-node'])
+
 export const withRecopyBug = (
   bug: StrongBug,
 ): Promise<{ planRecopy: typeof planRecopy; changeTopology: typeof changeTopology }> =>

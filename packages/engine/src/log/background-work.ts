@@ -13,8 +13,8 @@ export const wakeLater: WakeLater = (run, delayMs) => {
 
 /** A store wakes once a second at most. */
 const wakeMsMin = 1000
-/** With a longer delay, Node's timers fire at once. */
-const wakeMsMax = 2 ** 31 - 1
+/** The clock may jump forwards meanwhile, as that of a cluster member does once its time is confirmed. */
+const wakeMsMax = 60_000
 
 export interface BackgroundWorkOptions {
   clock: () => number

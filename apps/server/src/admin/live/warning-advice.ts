@@ -137,8 +137,13 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',
   ],
   [
+    /^node-unfit$/,
+    'This node is unfit, and hands its leadership to the others.',
+    '"caskade status" names the reason. Stop no other node meanwhile.',
+  ],
+  [
     /^clock-differs$/,
-    'The clock of this node differs from those of the others, so records expire at wrong times.',
+    'The clock of this node differs from those of the others. Unless they outvote it, records expire at wrong times.',
     'Stop the node, set the clock of its machine, and start it again.',
   ],
   [

@@ -2,6 +2,7 @@ import { clockOffsetMaxMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { stallSentences } from '../../admin/cluster-summary.js'
+import { unfitSentences } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
 import { damageSentences, lossSentences } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
@@ -85,6 +86,8 @@ function* ofCluster({
       'If this lasts for more than some seconds, most of their nodes are dead or cut off: bring them back.',
     )
   for (const text of stallSentences(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
+  for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitSentences))
+    yield problem(text, 'The runbook for an unfit node has the steps.')
   if (withFewerCopies > 0 && dead.length === 0)
     yield warning(
       `Copies of ${countOf(withFewerCopies, 'partition')} are missing.`,

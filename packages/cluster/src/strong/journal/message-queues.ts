@@ -3,6 +3,9 @@ import type { JournalStorage } from './journal-storage.js'
 import type { StrongMessage } from './strong-message.js'
 import type { StrongSink } from './strong-parts.js'
 
+/** Further messages that wait for a sync are dropped, as if the network had lost them. A stalled disk must not fill the memory. */
+const waitingMax = 1 << 16
+
 /** Messages to another node. */
 interface Queue {
   /** They leave at the end of the turn. */
@@ -16,6 +19,8 @@ export class MessageQueues {
   readonly #storage: JournalStorage
   readonly #sink: StrongSink
   readonly #queues = new Map<MemberNumber, Queue>()
+  /** At the last `flush`. */
+  #syncedTicket = 0
 
   constructor(storage: JournalStorage, sink: StrongSink) {
     this.#storage = storage
@@ -29,20 +34,22 @@ export class MessageQueues {
       this.#queues.set(to, queue)
     }
     if (ticket <= this.#storage.syncedTicket) queue.ready.push(message)
-    else queue.waiting.push({ ticket, message })
+    else if (queue.waiting.length < waitingMax) queue.waiting.push({ ticket, message })
   }
 
   /** Returns whether messages still wait for a sync. */
   flush(): boolean {
     const { syncedTicket } = this.#storage
+    const hasSynced = syncedTicket !== this.#syncedTicket
+    this.#syncedTicket = syncedTicket
     let isWaiting = false
     for (const [to, queue] of this.#queues) {
       const { ready, waiting } = queue
-      if (waiting.length > 0) {
+      if (hasSynced && waiting.length > 0) {
         for (const { ticket, message } of waiting) if (ticket <= syncedTicket) ready.push(message)
         queue.waiting = waiting.filter(({ ticket }) => ticket > syncedTicket)
-        isWaiting ||= queue.waiting.length > 0
       }
+      isWaiting ||= queue.waiting.length > 0
       if (ready.length === 0) continue
       queue.ready = []
       this.#sink.send(to, ready)

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { MalformedFrameError } from '../wire/malformed-frame-error.js'
+import { decodeCrashes, decodeHealth, encodeCrashes, encodeHealth, type HealthMessage } from './health-format.js'
+
+const message: HealthMessage = {
+  reasons: ['disk-stalled', 'crash-loop'],
+  starvedShare: 0.5,
+  crashes: 3,
+  jumps: 2,
+  syncMs: 5000,
+  token: 7,
+  machineMs: 2 ** 40,
+  confirmedMs: 0,
+}
+const version1 = Buffer.from('01093203020000008813000000000000070000000000000000000000000100000000000000000000', 'hex')
+
+test('version 1 keeps its bytes', () => {
+  expect(Buffer.from(encodeHealth(message))).toEqual(version1)
+  expect(decodeHealth(version1)).toEqual(message)
+  expect([...encodeCrashes(300)]).toEqual([1, 255])
+  expect([Uint8Array.of(1, 3), Uint8Array.of(2, 3), undefined].map(decodeCrashes)).toEqual([3, 0, 0])
+})
+
+test('other lengths and versions are refused', () => {
+  for (const bytes of [version1.subarray(0, 39), Uint8Array.of(...version1, 0), version1.with(0, 2)])
+    expect(() => decodeHealth(bytes)).toThrow(MalformedFrameError)
+})
