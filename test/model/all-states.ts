@@ -19,6 +19,8 @@ const bounded = [
   'loseDisk',
   'delay',
   'damage',
+  'damageRange',
+  'range',
 ]
 
 type Counts = Partial<Record<Step[0], number>>
@@ -42,6 +44,7 @@ export const smallSettings: readonly Bounds[] = [
   { nodes: 2, owners: 2, changes: true, row: 1, write: 1, powerCut: 2 },
   { nodes: 3, owners: 3, row: 1, write: 1, powerCut: 1 },
   { nodes: 3, owners: 3, row: 1, write: 1, damage: 1 },
+  { nodes: 2, owners: 2, row: 1, write: 1, damageRange: 2, range: 2, restart: 1 },
 ]
 
 interface State {
@@ -101,9 +104,11 @@ function movesOf({ world, left }: State, changes: boolean): Step[][] {
     for (const leader of owners) local.push(['row', leader, ...owners])
   }
   for (const { id, journal, office } of world.nodes) {
-    for (const name of ['write', 'read', 'endTurn', 'restart', 'loseDisk', 'damage'] as const) local.push([name, id])
+    for (const name of ['write', 'read', 'endTurn', 'restart', 'loseDisk', 'damage', 'damageRange'] as const)
+      local.push([name, id])
     for (const [i, { leader }] of world.rows.entries()) local.push([leader === id ? 'takeUp' : 'drop', id, i + 1])
     for (let kept = 1; kept <= Math.max(journal.length, 1); kept++) local.push(['powerCut', id, kept])
+    for (const to of ids) if (to !== id) sending.push(['range', id, to])
     if (!world.rows.some(({ leader }) => leader === id)) continue
     for (const to of ids.filter((other) => other !== id)) {
       for (const name of ['ask', 'append', 'block', 'notice', 'snapshot', 'beat', 'release'] as const)

@@ -2,8 +2,8 @@ import { type Command, isMajority, keeps, type Node, ownersIn, termOf, Violation
 
 /* When commands are answered, and whether the answers are true: rules 15, 22, 24 and 28. */
 
-export function serves(world: World, { office, commit, damaged }: Node): boolean {
-  if (!office?.first || damaged) return false
+export function serves(world: World, { office, commit, damaged, needsRepair }: Node): boolean {
+  if (!office?.first || damaged || (needsRepair && keeps(world, 'damaged-range-does-not-serve'))) return false
   return office.since < office.term || commit >= office.first || !keeps(world, 'serve-after-first-entry')
 }
 
@@ -15,6 +15,8 @@ function holdsLeases(world: World, { id, office, held }: Node): boolean {
 /** As if each leader got a read now that depends on no pending entry. */
 export function checkReads(world: World): void {
   for (const node of world.nodes) {
+    if (node.hasWrongRange && (!node.needsRepair || serves(world, node)))
+      throw new Violation(`node ${node.id} trusts wrong records`)
     if (!serves(world, node) || !(node.office!.sawLease || holdsLeases(world, node))) continue
     if (node.commit < world.committed.length) answer(node, 'stale read')
     node.office!.sawLease = !keeps(world, 'check-lease-after-read')

@@ -31,7 +31,7 @@ export function randomHistories(
     const rates = Array.from({ length: random.pick([2, 3, 3, 4, 5]) }, () => random.pick([2, 3]))
     const setting = { rates, owners: random.pick([rates.length, 1 + random.below(rates.length)]) }
     const world = newWorld(setting, without)
-    const moves = randomMoves(world, random, seed % 3 === 0)
+    const moves = randomMoves(world, random, seed % 3 === 0, seed % 4 === 1)
     const history: Step[] = []
     for (let left = 200; left >= 0; left--) {
       const steps: Step[] = left > 0 ? random.pick(moves)() : [['heal', random.pick([-1, random.below(rates.length)])]]
@@ -44,7 +44,7 @@ export function randomHistories(
 }
 
 /** Each move is listed several times, and differently often in each history. */
-function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean): (() => Step[])[] {
+function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean, hasRanges: boolean): (() => Step[])[] {
   const ids = world.nodes.map(({ id }) => id)
   const any = () => random.pick(ids)
   const leader = () => random.pick(world.nodes.filter(({ office }) => office))?.id ?? any()
@@ -97,6 +97,7 @@ function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean): ((
     [4, (id = leader()) => send(['notice', id, any(), random.below(world.nodes[id]!.sentBlocks.length + 1)])],
   ]
   const chosen = [...work, ...optional.filter(() => random.chance(0.5)), ...(hasBlocks ? blocks : [])]
+  if (hasRanges) chosen.push([1, () => [['damageRange', any()]]], [4, () => toSome('range', any())])
   return chosen.flatMap(([weight, move]) => Array(weight * random.pick([1, 2, 4])).fill(move))
 }
 

@@ -50,9 +50,10 @@ export function onAppend(world: World, node: Node, message: MessageOf<'append'>)
   acknowledge(world, node, message, has)
 }
 
-export function snapshot(world: World, { id, office, journal, commit, damaged }: Node, to: number): void {
-  if (office?.first && !damaged)
-    world.sent = { kind: 'snapshot', from: id, to, term: office.term, journal: journal.slice(0, commit) }
+export function snapshot(world: World, node: Node, to: number): void {
+  const { id, office, journal, commit, damaged, needsRepair, hasWrongRange: isWrong } = node
+  if (!office?.first || damaged || (needsRepair && keeps(world, 'damaged-range-is-in-no-snapshot'))) return
+  world.sent = { kind: 'snapshot', from: id, to, term: office.term, journal: journal.slice(0, commit), isWrong }
 }
 
 /** It takes two messages: at the first one the node gives up what it has. Anything may happen before the second one. */
@@ -61,6 +62,7 @@ export function onSnapshot(world: World, node: Node, message: MessageOf<'snapsho
   if (!follow(world, node, message, journal.length)) return
   if (node.journal.length === 0) {
     node.journal = node.synced = journal
+    node.hasWrongRange ||= message.isWrong
     apply(world, node, journal.length)
   } else if (differs(node, journal, journal.length) || !keeps(world, 'ignore-known-snapshot')) {
     giveUp(node)
@@ -99,7 +101,7 @@ function follow(world: World, node: Node, message: MessageOf<'append' | 'snapsho
 export function giveUp(node: Node): void {
   node.journal = node.synced = node.waits = []
   node.commit = 0
-  node.damaged = false
+  node.damaged = node.needsRepair = node.hasWrongRange = false
 }
 
 /** Syncs as little as rule 19 allows. */

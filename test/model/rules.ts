@@ -55,6 +55,12 @@ export const rules = {
   'notice-names-exceptions': 37,
   'notice-names-boot': 37,
   'notice-only-for-its-blocks': 37,
+  'damaged-range-does-not-serve': 39,
+  'damaged-range-is-in-no-snapshot': 39,
+  'damaged-range-survives-restart': 39,
+  'repair-only-from-intact-range': 40,
+  'repair-needs-entry-of-source': 40,
+  'repair-replays-later-entries': 40,
 } as const
 
 export type Rule = keyof typeof rules

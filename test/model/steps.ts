@@ -1,6 +1,7 @@
 import { block, notice, onBlock, onNotice, onTook } from './blocks.js'
 import { checkReads, endTurn, leaveOffice, read } from './commands.js'
 import { beat, onBeat, onBeaten, onRelease, promise, release, tick } from './promises.js'
+import { damageRange, onRange, range } from './range-repair.js'
 import { append, giveUp, hello, onAppend, onAppended, onHello, onSnapshot, snapshot, write } from './replicating.js'
 import { ask, onAsk, onFetch, onFetched, onPromised, takeUp } from './taking-office.js'
 import { emptyMemory, isMajority, keeps, type Node, rowsSinceSettled, termOf, Violation, type World } from './world.js'
@@ -19,6 +20,7 @@ const receivers = {
   took: onTook,
   notice: onNotice,
   snapshot: onSnapshot,
+  range: onRange,
   hello: onHello,
   beat: onBeat,
   beaten: onBeaten,
@@ -71,6 +73,8 @@ const nodeSteps = {
   block,
   notice,
   snapshot,
+  range,
+  damageRange,
   hello,
   beat,
   release,
@@ -112,6 +116,7 @@ const nodeSteps = {
 function restart(world: World, node: Node): void {
   Object.assign(node, emptyMemory)
   node.boot++
+  node.needsRepair &&= keeps(world, 'damaged-range-survives-restart')
   if (!keeps(world, 'promise-survives-restart')) node.promised = termOf(node.journal.at(-1))
 }
 
@@ -154,6 +159,10 @@ function heal(world: World, deaf: number): void {
     if (deaf >= 0) for (const { id } of working) run(world, ['beat', deaf, id], ['pass'])
     run(world, ['tick'], ['takeUp', leader, term])
     for (const { id } of working) run(world, ['ask', leader, id], ['pass'])
+  }
+  if (world.nodes[leader]!.needsRepair) {
+    if (working.every(({ needsRepair, damaged }) => needsRepair || damaged)) return
+    for (const { id } of working) run(world, ['append', leader, id], ['pass'], ['range', id, leader], ['pass'])
   }
   for (let round = 0; round < 2; round++) {
     run(world, ['write', leader])

@@ -31,7 +31,8 @@ export type Message = { readonly from: number; readonly to: number; readonly ter
   | { kind: 'fetched'; journal: Journal }
   // The receiver sees only the entries after `before`, and the term of that one.
   | { kind: 'append'; journal: Journal; before: number; commit: number; last: number; toBoot: number }
-  | { kind: 'snapshot'; journal: Journal }
+  | { kind: 'snapshot'; journal: Journal; isWrong: boolean }
+  | { kind: 'range'; journal: Journal; isWrong: boolean }
   | { kind: 'appended'; has: number }
   | { kind: 'block'; boot: number; block: number; number: number; entry: Entry }
   | { kind: 'took'; boot: number; block: number; isRefused: boolean }
@@ -96,6 +97,10 @@ export type Node = typeof emptyMemory & {
   whole: boolean
   /** Its records lack something of the entries that it has applied. */
   damaged: boolean
+  /** It knows that a range of its keys is damaged. */
+  needsRepair: boolean
+  /** For the checks: the records in that range differ from what its entries have written. */
+  hasWrongRange: boolean
   boot: number
   /** It has lost its disk, and does nothing any more. */
   isGone: boolean
@@ -138,6 +143,8 @@ export function newWorld({ rates, owners }: Setting, without: Rule | undefined):
       rate,
       isGone: false,
       damaged: false,
+      needsRepair: false,
+      hasWrongRange: false,
       ...stored,
       ...emptyMemory,
       leader: id < owners ? 0 : -1,
