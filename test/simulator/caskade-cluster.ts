@@ -126,6 +126,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
               strong: {
                 config: { ...defaultStrongConfig, ...plan.strong.config },
                 storage: strongDisk.storage,
+                backlog: strongDisk.storage.backlog,
                 store: Object.assign(strongDisk.store, { partitions }),
                 ...server?.strong,
                 runInPlace: (view, command, partition) => {

@@ -77,6 +77,8 @@ export interface NodeConfig {
   /** How often all checksums are verified, and the copies of strong partitions compared. 0: never. */
   scrubIntervalSeconds: number
   moveBytesPerSecond: number
+  /** Maximum disk space for the writes that absent nodes have missed. */
+  backlogBytesMax?: number | undefined
   awayMaxSeconds: number
   recopyAfterSeconds: number
   recopyDiskPercent: number
@@ -152,6 +154,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     recopyAfterSeconds: number('recopy-after-seconds'),
     recopyDiskPercent: number('recopy-disk-percent'),
     awayMaxSeconds: number('away-max-seconds'),
+    backlogBytesMax: number('backlog-bytes-max'),
     moveBytesPerSecond: number('move-bytes-per-second'),
     scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
@@ -211,6 +214,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     recopyAfterSeconds: config.number('recopy-after-seconds'),
     recopyDiskPercent: config.number('recopy-disk-percent'),
     awayMaxSeconds: config.number('away-max-seconds'),
+    backlogBytesMax: config.number('backlog-bytes-max'),
     moveBytesPerSecond: config.number('move-bytes-per-second'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),

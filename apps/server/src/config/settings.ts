@@ -333,6 +333,14 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'backlog-bytes-max',
+    type: 'bytes',
+    min: 0,
+    default: 17_179_869_184,
+    help: 'disk space of a node for the writes that an absent node has missed; one that misses more gets new copies of its partitions',
+    commands: server,
+  },
+  {
     name: 'move-bytes-per-second',
     type: 'bytes',
     min: 1024,

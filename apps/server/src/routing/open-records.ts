@@ -206,6 +206,7 @@ async function openPartitions(
     host: config.machine,
     zone: config.zone,
     isDurable: config.durability === 'sync',
+    backlogBytesMax: config.backlogBytesMax,
     passBytesPerSecond: config.moveBytesPerSecond,
     nodeConfig: {
       awayMaxMs: 1000 * config.awayMaxSeconds || Number.POSITIVE_INFINITY,

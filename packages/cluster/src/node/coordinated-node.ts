@@ -583,6 +583,7 @@ export class CoordinatedNode {
       send: node.send,
       sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,
+      recopyAfterMs: this.#options.config.node.recopyAfterMs,
       isRecopying: () => this.#recopy!.isCopying,
       event: sink.event,
       now,

@@ -82,6 +82,9 @@ export const gates = {
   manifestV4: { protocol: 8 },
   /** Members exchange health reports and clock readings, and store their number of crashes. */
   health: { protocol: 8, text: 'An unfit node gives up leadership, and a wrong clock is outvoted.' },
+  /** Journal version 3, and the messages for ranges of keys. */
+  rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
+  backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -23,6 +23,8 @@ export interface RowView extends Alive {
   readonly isSettled: (partition: number, term: number) => boolean
   /** It cannot take office in this term, because it lacks records that the returned owner has. */
   readonly better: (partition: number, term: number) => MemberNumber | undefined
+  /** The member has damaged records in the partition, and could not serve it yet. Not known of all members. */
+  readonly isRepairing?: (partition: number, member: MemberNumber) => boolean
   /** It has promised this term before a restart, and so cannot lead in it any more. */
   readonly hasRestarted: (partition: number, term: number) => boolean
   /** The other member has all entries, or nearly all. */
@@ -172,15 +174,16 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
     const { term, leader, owners } = row
     const better = leader === self ? view.better(partition, term) : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
+    const canServe = (owner: MemberNumber) => mayLead(owner) && view.isRepairing?.(partition, owner) !== true
     const givesWay =
       leader === self &&
       !mayLead(self) &&
-      owners.some((owner) => mayLead(owner) && canStore(view, owner)) &&
+      owners.some((owner) => canServe(owner) && canStore(view, owner)) &&
       handOvers++ < handOversMax
     if (better === undefined && !hasRestarted && !givesWay && (areAllAlive || works(view, row))) continue
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue
-    const willing = next.filter(mayLead)
+    const willing = next.filter(canServe)
     const choice = fittest(view, willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner)))
     const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
     counts.set(successor, (counts.get(successor) ?? 0) + 1)

@@ -1,7 +1,7 @@
 import { isPassing, type RecordLog } from '@caskade/engine'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
 import {
-  journalVersion,
+  journalVersions,
   readEntry,
   replayRecord,
   writeDown,
@@ -114,10 +114,10 @@ export class LogJournal implements JournalStorage {
     this.#writeSequence(store.sequence)
   }
 
-  raiseVersion(): void {
-    writeVersion(this.#records.begin())
+  raiseVersion(version: number = journalVersions.blocks): void {
+    writeVersion(this.#records.begin(), version)
     this.#records.end()
-    this.version = journalVersion
+    this.version = version
     this.#records.writesBlocks = true
   }
 
@@ -226,7 +226,7 @@ export class LogJournal implements JournalStorage {
     this.#writeSequence(this.#sequence)
     this.reserve(this.reservedTime)
     if (this.notedMs > 0) this.note(this.notedMs)
-    if (this.version > 1) this.raiseVersion()
+    if (this.version > 1) this.raiseVersion(this.version)
   }
 
   #noteSequence(): void {

@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
@@ -7,6 +8,7 @@ import { storedIdentity } from '../node/identity-store.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import type { FormatGate } from './format-gate.js'
+import { defaultBacklogBytesMax, LogBacklog } from './log-backlog.js'
 import { damageEvents, memberDiskParts } from './member-disk.js'
 import { MemberFiles } from './member-files.js'
 import { type Note, NoteWriter } from './member-note.js'
@@ -38,6 +40,7 @@ export class NodeStores {
   /** Below `state`. */
   stateStore: Store | undefined
   disk: StrongDisk | undefined
+  backlog: LogBacklog | undefined
   /** What is open, in the order of opening. */
   readonly opened: { close(): Promise<void> }[] = []
   readonly #options: RunningNodeOptions
@@ -141,7 +144,23 @@ export class NodeStores {
     this.disk = this.add(disk)
     this.records = disk.store.records
     this.#node.formats.records = this.records
+    this.backlog = this.add(await this.#openBacklog(hasRestarted))
     return disk
+  }
+
+  async #openBacklog(hasRestarted: boolean): Promise<LogBacklog> {
+    const { stateOptions, sink, backlogBytesMax: bytesMax = defaultBacklogBytesMax } = this.#options
+    const directory = join(this.#options.directory, 'backlog')
+    // Entries of an earlier membership could have the same numbers and terms as new ones.
+    if (!hasRestarted) await rm(directory, { recursive: true, force: true })
+    const onUnreadable = (error: unknown): void => sink.event('backlog-dropped', { reason: String(error) })
+    return new LogBacklog({
+      directory,
+      bytesMax,
+      encryption: stateOptions?.encryption,
+      wake: this.#node.wake,
+      onUnreadable,
+    })
   }
 
   async #memberDiskParts(): Promise<Partial<StrongDiskParts>> {

@@ -66,6 +66,8 @@ export interface RunningNodeOptions {
   readonly valueBytesMax?: number
   /** See `StrongConfig`. */
   readonly passBytesPerSecond?: number
+  /** Maximum disk space for the entries that absent replicas lack. */
+  readonly backlogBytesMax?: number | undefined
   /** Settings of multi-master buckets. */
   readonly nodeConfig?: Partial<NodeConfig>
   readonly run: RunCommand

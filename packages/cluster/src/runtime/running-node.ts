@@ -469,6 +469,7 @@ export class RunningNode extends NodeRequests {
         config: { ...defaultStrongConfig, passBytesPerSecond, durability: isDurable ? 'machine' : 'process' },
         storage,
         store,
+        backlog: this.#stores.backlog,
         run,
         runInPlace: this.#options.runInPlace,
         prefetch: this.#options.prefetch,

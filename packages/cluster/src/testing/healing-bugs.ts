@@ -31,6 +31,7 @@ export class HealingHistory extends StrongHistory {
     this.work(ms, members, (message) => {
       if (message.kind === 'piece') this.sentBytes += message.writes.length
       if (message.kind === 'append') for (const { writes } of message.entries) this.sentBytes += writes.length
+      if (message.kind === 'rangeAnswer') for (const { writes } of message.copies) this.sentBytes += writes.length
       return false
     })
   }

@@ -15,7 +15,7 @@ import { partitionOfSlot } from '../placement/partition.js'
 import { StoreError } from '../store/store-error.js'
 import { BlockCursor, partHeaderBytes, readEntryHeader } from '../strong/journal/block-format.js'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
-import { journalVersion } from '../strong/journal/journal-format.js'
+import { journalVersions } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type {
   JournalStorage,
@@ -27,6 +27,7 @@ import type {
 import { noteStoreLoss, type StoreLoss } from '../strong/journal/store-loss.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
+import { ModelBacklog } from './model-backlog.js'
 
 /** A change that cannot be read any more. */
 const damaged = { isDamaged: true } as const
@@ -57,6 +58,8 @@ export class ModelJournalStorage implements JournalStorage {
   isFull = false
   wasDamaged = false
   version = 1
+  /** The backlog on the same disk. */
+  readonly backlog: ModelBacklog = new ModelBacklog()
   #syncing = 0
   #changes: Change[] = []
   #begin = 0
@@ -69,9 +72,9 @@ export class ModelJournalStorage implements JournalStorage {
     return this.#downTicket > this.#recoveredTicket
   }
 
-  raiseVersion(): void {
+  raiseVersion(version: number = journalVersions.blocks): void {
     this.checkSpace()
-    this.version = journalVersion
+    this.version = version
   }
 
   /** Between two processes: as `LogJournal.compare`. It also works on a full disk, as a start waits for space. */
@@ -200,6 +203,7 @@ export class ModelJournalStorage implements JournalStorage {
   /** The end of the machine: `kept` says how much of what is not synced remains, from 0 to 1. */
   crash(kept: number): void {
     this.endProcess()
+    this.backlog.crash()
     const end = this.syncedTicket + Math.round((this.ticket - this.syncedTicket) * kept)
     this.#changes.length = end - this.#begin
     this.committedTicket = end
@@ -364,7 +368,8 @@ export class ModelStrongStore implements StrongStore {
     this.#endDiscarding = () => {
       const keys = [...this.#rotten].sort().map((key) => Buffer.from(key, 'latin1'))
       this.#discard()
-      done(checksAll || keys.length === 0 ? undefined : { gte: keys[0]!, lte: keys.at(-1)! })
+      const ranges = keys.map((key) => ({ gte: key, lte: key }))
+      done(checksAll || keys.length === 0 ? undefined : { gte: keys[0]!, lte: keys.at(-1)!, ranges })
     }
     if (this.#storage.isQuick) this.#endDiscarding()
   }

@@ -119,7 +119,7 @@ export const strongBugs: Record<string, StrongBug> = {
   ),
   'a new entry gets the time of a lost one': restore('wentDown || isDamaged ? reserved : 0', '0'),
   'a store removes damage, and its partitions go on': healing('this.distrust(owner);', ';'),
-  'a leader with damaged records serves': takingOffice('office.leads && !damaged', 'office.leads'),
+  'a leader with damaged records serves': takingOffice('office.leads && !office.isResigning', 'office.leads'),
   'an owner that has given up its damaged journal stays whole': data('this.markWhole(owner, false);', ''),
   'an owner is whole again without the entries that it has given up': following('has < acknowledged', 'false'),
   'the journal of an owner with damaged records does not count': takingOffice(

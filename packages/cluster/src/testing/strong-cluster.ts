@@ -2,6 +2,7 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { mayOwnNext, type Row, type Rows } from '../port/row.js'
 import { storeErrorCode, storeErrorOf } from '../store/store-error.js'
+import { journalVersions } from '../strong/journal/journal-format.js'
 import { readStrong, writeStrong } from '../strong/journal/strong-format.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
@@ -58,6 +59,10 @@ export abstract class StrongCluster {
   readonly #modules: StrongModules
   readonly #clockSkewMs: number
   #hasBlocks = false
+  #hasRepairs = false
+  /** Members that the others consider dead. An operator has removed those that are given up. */
+  readonly dead: Set<MemberNumber> = new Set()
+  readonly givenUp: Set<MemberNumber> = new Set()
 
   constructor({ modules = realModules, config, rates, owners, clockSkewMs = 0 }: StrongClusterOptions) {
     this.#modules = modules
@@ -116,6 +121,15 @@ export abstract class StrongCluster {
       store,
       now: this.clock(member),
       isGone: () => false,
+      backlog: storage.backlog,
+      replicas: {
+        isDead: (other) => this.dead.has(other),
+        isGivenUp: (other) => this.givenUp.has(other),
+        awaitedIn: (partition) =>
+          this.#of(partition)
+            .rows.at(-1)!
+            .owners.filter((other) => other !== number && !this.givenUp.has(other)),
+      },
       terms: new Map(this.partitions.map(({ number: partition, rows }) => [partition, rows.at(-1)!.term])),
       sink: {
         send: (to, messages) => this.send(number, to, messages.map(throughWire)),
@@ -135,6 +149,7 @@ export abstract class StrongCluster {
       },
     })
     if (this.#hasBlocks) member.node.beginBlocks()
+    if (this.#hasRepairs) this.beginRepairs()
     for (const partition of this.partitions) partition.forget((id) => (id >> 2) % 8 === number)
     for (const [partition, { rows, learners }] of member.known)
       member.node.adopt(partition, rows, learners, this.clock(member))
@@ -144,6 +159,15 @@ export abstract class StrongCluster {
   beginBlocks(): void {
     this.#hasBlocks = true
     for (const { node } of this.members) node.beginBlocks()
+  }
+
+  /** From now on the members repair ranges in place and keep a backlog, as with protocol 8. */
+  beginRepairs(): void {
+    this.#hasRepairs = true
+    for (const { node } of this.members) {
+      node.raiseVersion(journalVersions.ranges)
+      node.backlog.isOn = true
+    }
   }
 
   /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */

@@ -9,6 +9,8 @@ export interface StrongWorldOptions {
   readonly seed: number
   readonly modules?: StrongModules
   readonly hasBlocks?: boolean
+  /** See `beginRepairs`. Such histories have more damage. */
+  readonly hasRepairs?: boolean
 }
 
 interface InFlight {
@@ -61,7 +63,7 @@ export class StrongWorld extends StrongCluster {
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
 
-  constructor({ seed, modules, hasBlocks }: StrongWorldOptions) {
+  constructor({ seed, modules, hasBlocks, hasRepairs }: StrongWorldOptions) {
     const random = new SeededRandom(seed)
     const rates = Array.from({ length: 1 + random.below(5) }, () => random.pick([0.9, 1, 1.1]))
     const members = rates.map((_, i) => i + 1)
@@ -98,9 +100,13 @@ export class StrongWorld extends StrongCluster {
     this.#lossPercent = random.chance(0.5) ? 0 : random.below(30)
     this.#delayMaxMs = random.pick([2, 20, 200])
     this.#storeRandom = new SeededRandom(seed ^ 0x5ca1ab1e)
-    this.#storeFaultChance = this.#storeRandom.pick([0, 0, 0.01, 0.05])
+    this.#storeFaultChance = this.#storeRandom.pick(hasRepairs ? [0, 0.02, 0.05, 0.2] : [0, 0, 0.01, 0.05])
     if (this.#storeRandom.chance(0.7)) for (const { node } of this.members) node.raiseVersion()
     if (hasBlocks) this.beginBlocks()
+    if (hasRepairs) {
+      this.beginRepairs()
+      for (const { storage } of this.members) storage.backlog.bytesMax = this.#storeRandom.pick([0, 10, 1000, 1000])
+    }
     for (const member of this.members) this.#tell(member)
   }
 
@@ -320,6 +326,8 @@ export class StrongWorld extends StrongCluster {
     this.#expectProgress('everything works again')
     const last = this.rows.at(-1)!
     this.#expectReads(last.leader)
+    // These restarts may have found damage in a journal.
+    for (let ms = 0; ms < 500 && this.members.some(({ node }) => node.damagedPartitions > 0); ms++) this.run()
     const level = last.owners.filter((owner) => this.partition.isLevel(this.member(owner)))
     if (level.length < majorityOf(last.owners))
       throw new Violation('a majority of the owners did not apply all entries')
@@ -369,6 +377,10 @@ export class StrongWorld extends StrongCluster {
     for (let i = 0; i < 60 || (i < 600 && this.answered - answered < 10); i++) {
       for (const member of this.members) this.#tell(member)
       this.run(this.config.leaseMs / 10)
+      // A leader that meets damage only now proposes a new row.
+      const { leader, term, owners } = this.rows.at(-1)!
+      const { storage, node } = this.member(leader)
+      if (storage.wasDamaged && node.hasLeft(this.partition.number, term)) this.partition.addRow(leader, owners)
       this.#operate(this.member(this.rows.at(-1)!.leader), true)
     }
     this.run(this.config.leaseMs / 2)

@@ -14,6 +14,7 @@ import { type ClusterOverview, clusterOverview } from '../../rebalance/cluster-o
 import type { Copying } from '../../rebalance/move-progress.js'
 import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
+import { awaitedReplicas, isGivenUp } from '../../rebalance/replica-policy.js'
 import {
   canWait,
   isHandingOver,
@@ -28,7 +29,9 @@ import {
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
+import type { BacklogStorage } from '../journal/backlog-storage.js'
 import type { PartitionStore, RecordView } from '../journal/command-view.js'
+import { journalVersions } from '../journal/journal-format.js'
 import type { JournalStorage, StrongStore } from '../journal/journal-storage.js'
 import { readStrong, writeStrong } from '../journal/strong-format.js'
 import type { StrongMessage } from '../journal/strong-message.js'
@@ -68,6 +71,8 @@ export interface StrongOptions {
   readonly config: StrongConfig
   readonly storage: JournalStorage
   readonly store: StrongStore
+  /** See `StrongNodeOptions`. */
+  readonly backlog?: BacklogStorage | undefined
   readonly run: RunCommand
   readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
@@ -95,6 +100,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
   readonly propose: Propose
   /** Whether the cluster makes new copies in place of a member that is out. */
   readonly isRecopying?: () => boolean
+  /** Entries are kept for so long for a dead member. */
+  readonly recopyAfterMs?: number
   readonly event: NodeSink['event']
   readonly now: Now
 }
@@ -208,6 +215,7 @@ export class StrongPartitions implements ColdReceiver {
         const unfit = this.#unfit.get(partition)
         return unfit?.term === term ? unfit.better : undefined
       },
+      isRepairing: (partition, member) => this.#node.repair.isRepairing(partition, member),
       hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
       isLevel: (partition, member) =>
         this.#node.isLevel(partition, member) && !this.#hasJustReturned(member) && !options.fitness?.isStalled(member),
@@ -222,6 +230,15 @@ export class StrongPartitions implements ColdReceiver {
       now,
       terms: new Map(options.topology.rows.map((rows, partition) => [partition, rows.at(-1)!.term])),
       isGone: (member) => !this.#ids.has(member),
+      backlog: options.backlog,
+      replicas: {
+        isDead: (member) => this.#deadSinceMs.has(member),
+        isGivenUp: (member) => isGivenUp(this.#topology, this.#view, member),
+        awaitedIn: (partition) =>
+          awaitedReplicas(this.#topology, this.#view, partition, options.recopyAfterMs ?? 0, this.#now.wallMs).filter(
+            (member) => member !== self && this.#ids.has(member),
+          ),
+      },
       sink: {
         send: (to, messages) => this.#send(to, messages),
         answer: (id, answer) => this.#router.answered(id, answer),
@@ -241,6 +258,7 @@ export class StrongPartitions implements ColdReceiver {
           this.#changed(this.#now)
         },
         healed: () => event('damage-healed', {}),
+        backlogDropped: (reason) => event('backlog-dropped', { reason }),
       },
     })
     const pass = (to: MemberNumber, type: number, body: Uint8Array) => {
@@ -315,6 +333,8 @@ export class StrongPartitions implements ColdReceiver {
     this.#topology = topology
     this.#adoptedAtMs = now.monotonicMs
     if (protocolOf(topology) >= gates.blocks.protocol) this.#node.beginBlocks()
+    if (protocolOf(topology) >= gates.rangeRepair.protocol) this.#node.raiseVersion(journalVersions.ranges)
+    this.#node.backlog.isOn = protocolOf(topology) >= gates.backlog.protocol
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
     this.#router.hasLargeCommands = protocolOf(topology) >= gates.largeCommands.protocol
@@ -720,7 +740,7 @@ export class StrongPartitions implements ColdReceiver {
     const { damage, willHeal } = this.#options.store
     return {
       partitions: this.#node.damagedPartitions,
-      ofOnlyCopy: willHeal ? undefined : damage,
+      ofOnlyCopy: (willHeal ? undefined : damage) ?? this.#node.repair.obstacle,
       withLosses: this.#losses.size,
     }
   }

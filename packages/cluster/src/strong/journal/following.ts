@@ -1,9 +1,11 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Entry, EntryId } from './entry.js'
+import { noRanges } from './key-ranges.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
 import { type KeptKeys, type ResumePoint, samePoint } from './resume-point.js'
-import { Eraser, type StorePass } from './store-pass.js'
+import { Eraser } from './store-pass.js'
+import type { StorePasses } from './store-passes.js'
 import type { Append, Piece } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
@@ -27,7 +29,7 @@ export class Following {
   isForked = false
   readonly #parts: StrongParts
   readonly #data: OwnerData
-  readonly #pass: StorePass
+  readonly #pass: StorePasses
   /** Ends the leadership of this node, if it has any. */
   readonly #leave: (owner: Owner) => void
   /** The partition is looked at when the turn ends. */
@@ -36,7 +38,7 @@ export class Following {
   constructor(
     parts: StrongParts,
     data: OwnerData,
-    pass: StorePass,
+    pass: StorePasses,
     leave: (owner: Owner) => void,
     touch: (owner: Owner) => void,
   ) {
@@ -160,7 +162,11 @@ export class Following {
     // Without entries, it has only records that the damage has brought back.
     const kept = owner.journal.last === 0 ? owner.soundKeys : undefined
     this.#data.giveUp(owner)
-    if (!isEmpty) this.erase(owner, kept)
+    if (isEmpty) return
+    this.erase(owner, kept)
+    if (kept !== undefined || !owner.needsRepair) return
+    this.#data.save(owner, { damagedRanges: noRanges })
+    owner.unrepaired = noRanges
   }
 
   /** Rules 31 and 38: once the other keys are erased, sound records are the same as a part of a snapshot. */
@@ -191,6 +197,8 @@ export class Following {
       this.#data.setResume(owner, resume)
     }
     owner.eraser = new Eraser(owner.partition, store, ended, kept)
+    // Only the leader knows whether a quorum waits for this owner.
+    owner.eraser.isUrgent = () => owner.isOwner
     this.#pass.join(owner.eraser)
   }
 

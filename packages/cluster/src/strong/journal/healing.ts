@@ -1,11 +1,12 @@
 import type { LostKeys } from '@caskade/engine'
 import type { Following } from './following.js'
 import type { StrongStore } from './journal-storage.js'
+import { allKeys, rangesOf, unionOf } from './key-ranges.js'
 import type { Leading } from './leading.js'
 import type { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
 import { keysBesides } from './resume-point.js'
-import { staysWhole } from './store-loss.js'
+import { repairsInPlace, staysWhole } from './store-loss.js'
 import type { StrongParts } from './strong-parts.js'
 
 /** If the store could not remove its damage, for example because the disk is full, it is asked again after so long. */
@@ -20,14 +21,18 @@ export interface HealingNode {
   readonly leave: (owner: Owner) => void
   /** The partition is looked at when the turn ends. */
   readonly touch: (owner: Owner) => void
+  /** See `RangeRepair.begin`. */
+  readonly repair: (owner: Owner) => void
 }
 
 /**
- * What a node does about damage in its store (rules 29 and 38).
+ * What a node does about damage in its store (rules 29, 38 and 39).
  *
- * A block of the store has keys of all partitions. So the node first notes in its journal that all of its partitions are
- * damaged. When that is synced, the store removes the damage. Then each partition is learned again from its leader: only
- * the keys that were lost, if the store can tell them. They are not noted on disk, so a crash makes the node learn all.
+ * A block of the store has keys of all partitions. So the node first notes in its journal that all keys of all its
+ * partitions are damaged. When that is synced, the store removes the damage, and tells which keys it has lost. A crash in
+ * between makes the node repair too much, but never too little.
+ *
+ * `RangeRepair` then fetches these keys. Before protocol 8, each partition gives up its journal and gets a snapshot of them.
  */
 export class Healing {
   readonly #parts: StrongParts
@@ -44,6 +49,8 @@ export class Healing {
   /** The partitions are noted as damaged once the journal has synced up to it. `undefined`: they are not noted yet. */
   #ticket: number | undefined
   #discardsAtMs = 0
+  /** The store verifies all its files before it removes the damage. */
+  #checksAll = false
   /** The sink has heard of the present damage. */
   #isReported = false
 
@@ -58,8 +65,10 @@ export class Healing {
   /** Call it when the partitions have been restored from the journal. */
   begin(): void {
     this.#parts.store.willHeal = true
-    for (const owner of this.#node.owners())
-      if (owner.damaged || (owner.partial && !owner.whole)) this.#learning.add(owner)
+    for (const owner of this.#node.owners()) {
+      if (owner.damaged || owner.needsRepair || (owner.partial && !owner.whole)) this.#learning.add(owner)
+      if (owner.needsRepair) this.#node.repair(owner)
+    }
   }
 
   /** How many partitions are damaged, or are being learned again. */
@@ -77,16 +86,34 @@ export class Healing {
 
   /** The records of the partition cannot be trusted. `isJournalSound`: its entries can. */
   distrust(owner: Owner, isJournalSound = true): void {
-    const { office, partial, whole } = owner
+    const { partial, whole } = owner
+    if (isJournalSound && repairsInPlace(this.#parts.storage)) {
+      this.#markAllKeys(owner)
+      owner.unrepaired = allKeys
+      return
+    }
     owner.soundKeys = undefined
     this.#otherwiseSound.delete(owner)
     if (partial) this.#following.erase(owner)
     else this.#data.save(owner, { damaged: true, whole: whole && isJournalSound && staysWhole(this.#parts.storage) })
     owner.storeTicket = 0
+    this.#stopServing(owner, isJournalSound)
+  }
+
+  #markAllKeys(owner: Owner): void {
+    this.#data.save(owner, { damagedRanges: allKeys })
+    this.#node.repair(owner)
+    this.#stopServing(owner, true)
+  }
+
+  #stopServing(owner: Owner, isJournalSound: boolean): void {
+    const { office } = owner
     this.#learning.add(owner)
     // A leader serves no more, but still commits the writes that wait. It must send no snapshot.
-    if (office?.leads === true && isJournalSound) this.#leading.forgetOthers(office, [])
-    else this.#node.leave(owner)
+    if (office?.leads === true && isJournalSound) {
+      office.isResigning = true
+      this.#leading.forgetOthers(office, [])
+    } else this.#node.leave(owner)
     this.#node.touch(owner)
   }
 
@@ -134,20 +161,33 @@ export class Healing {
     this.#isReported = true
     if (!store.willHeal) return
     if (this.#ticket === undefined) {
-      // Earlier damage has other keys. And a disk that fails twice should have all its files checked.
-      const sound = this.#learning.size > 0 ? [] : [...this.#node.owners()].filter(({ partial }) => !partial)
-      for (const owner of this.#node.owners()) this.distrust(owner)
-      this.#otherwiseSound = new Set(sound)
+      this.#markPartitions()
       storage.sync()
       this.#ticket = storage.ticket
       this.#discardsAtMs = 0
     }
     if (storage.syncedTicket < this.#ticket || now.monotonicMs < this.#discardsAtMs) return
     this.#discardsAtMs = now.monotonicMs + discardAgainMs
-    store.discardDamaged(this.#otherwiseSound.size === 0, (lost) => this.#discarded(lost))
+    store.discardDamaged(this.#checksAll, (lost) => this.#discarded(lost))
+  }
+
+  #markPartitions(): void {
+    if (repairsInPlace(this.#parts.storage)) {
+      for (const owner of this.#node.owners()) this.#markAllKeys(owner)
+      this.#otherwiseSound.clear()
+      this.#checksAll = false
+      return
+    }
+    // Earlier damage has other keys. And a disk that fails twice should have all its files checked.
+    const sound = this.#learning.size > 0 ? [] : [...this.#node.owners()].filter(({ partial }) => !partial)
+    for (const owner of this.#node.owners()) this.distrust(owner)
+    this.#otherwiseSound = new Set(sound)
+    this.#checksAll = sound.length === 0
   }
 
   #discarded(lost: LostKeys | undefined): void {
+    const ranges = rangesOf(lost)
+    for (const owner of this.#node.owners()) if (owner.needsRepair) owner.unrepaired = unionOf(owner.unrepaired, ranges)
     const soundKeys = lost && keysBesides(lost)
     for (const owner of this.#otherwiseSound) owner.soundKeys = soundKeys
     this.#ticket = undefined
@@ -158,9 +198,12 @@ export class Healing {
 
   /** Call it now and then. */
   noteProgress(): void {
-    if (this.#learning.size === 0) return
-    for (const owner of this.#learning)
-      if (owner.whole && !owner.damaged && !owner.partial) this.#learning.delete(owner)
+    if (this.#learning.size === 0 || isHealing(this.#parts.store)) return
+    for (const owner of this.#learning) {
+      const { whole, damaged, needsRepair, partial, isOwner } = owner
+      // A learner repairs its ranges when its snapshot is complete. Its copy does not count before that anyway.
+      if (whole && !damaged && (needsRepair ? partial && !isOwner : !partial)) this.#learning.delete(owner)
+    }
     if (this.#learning.size === 0) this.#parts.sink.healed()
   }
 }

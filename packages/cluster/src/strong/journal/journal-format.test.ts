@@ -68,10 +68,23 @@ test('a journal says its version, and a newer one is refused', () => {
     replayRecord(reader, 0, replay)
     return replay
   }
-  expect(written(writeVersion)).toBe('0502')
+  expect(written((writer) => writeVersion(writer, 2))).toBe('0502')
   expect(replayed('0502').version).toBe(2)
   expect(replayed(records.store)).toMatchObject({ version: 1, storeSequence: 1000, syncedSequence: undefined })
-  expect(() => replayed('0503')).toThrow('format version 3')
+  expect(() => replayed('0504')).toThrow('format version 4')
+})
+
+test('a state with damaged ranges has the bytes of format version 3', () => {
+  const damagedRanges = [
+    { gte: '', lt: 'a\0' },
+    { gte: '\xff', lt: '\u0100' },
+  ]
+  const fixture = '00070409ab0202ac02808080b4f5f3ce01ac02020002610001ff00'
+  expect(written((writer) => writeState(writer, 7, { ...state, damagedRanges }))).toBe(fixture)
+  const [reader, replay] = [new ByteReader(), new JournalReplay({ read: entry })]
+  reader.reset(Buffer.from(fixture, 'hex'))
+  replayRecord(reader, 0, replay)
+  expect([...replay.result()][0]!.state).toEqual({ ...state, damagedRanges })
 })
 
 test('records of format version 1 are read', () => {

@@ -6,21 +6,26 @@ import { blockEntryType, paddedBytes, partHeaderBytes, readEntryHeader } from '.
 import type { Entry, EntryId } from './entry.js'
 import type { JournalReplay } from './journal-replay.js'
 import type { PartitionState } from './journal-storage.js'
+import { noRanges, readRange, writeRange } from './key-ranges.js'
 import { readPoint, writePoint } from './resume-point.js'
 import { writeWrites } from './write-list.js'
 
 /* docs/cluster/strong-formats.md#journal-format */
 
-/**
- * Since version 2 records are in blocks, and a state may be both whole and damaged. A log without a record of its version has
- * version 1.
- */
-export const journalVersion = 2
+/** The first version of the journal with each feature. A log without a record of its version has version 1. */
+export const journalVersions = {
+  /** Records are in blocks, and a state may be both whole and damaged. */
+  blocks: 2,
+  /** A state may list damaged ranges of keys. */
+  ranges: 3,
+} as const
+const journalVersion = journalVersions.ranges
 
 const recordType = { state: 0, entry: 1, store: 2, reserved: 3, down: 4, version: 5, block: 6, noted: 7 } as const
 const flagWhole = 1
 const flagPartial = 2
 const flagDamaged = 4
+const flagRanges = 8
 
 /** A block is a header, and then parts. A part is a header with a length, a record, and zeros up to a multiple of 8 bytes. */
 export const blockHeaderBytes = 4
@@ -47,12 +52,16 @@ export function writeState(writer: ByteWriter, partition: number, state: Partiti
   writer.u8(recordType.state)
   writer.varint(partition)
   writer.varint(state.promised)
-  writer.u8((state.whole ? flagWhole : 0) | (state.partial ? flagPartial : 0) | (state.damaged ? flagDamaged : 0))
+  const { whole, partial, damaged, damagedRanges = noRanges } = state
+  const flags = (whole ? flagWhole : 0) | (partial ? flagPartial : 0) | (damaged ? flagDamaged : 0)
+  writer.u8(flags | (damagedRanges.length > 0 ? flagRanges : 0))
   writer.varint(state.applied.number)
   writer.varint(state.applied.term)
   writer.varint(state.commit)
   writer.varint(state.time)
   writer.varint(state.last)
+  if (damagedRanges.length > 0) writer.varint(damagedRanges.length)
+  for (const range of damagedRanges) writeRange(writer, range)
   if (state.resume !== undefined) writePoint(writer, state.resume)
 }
 
@@ -74,9 +83,9 @@ export function writeStoreSequence(writer: ByteWriter, sequence: number, syncedS
   writer.varint(syncedSequence)
 }
 
-export function writeVersion(writer: ByteWriter): void {
+export function writeVersion(writer: ByteWriter, version: number): void {
   writer.u8(recordType.version)
-  writer.varint(journalVersion)
+  writer.varint(version)
 }
 
 /** Hybrid times up to this one are reserved. Entries after this record have no later ones until the next reservation. */
@@ -131,8 +140,10 @@ function readState(reader: ByteReader): PartitionState {
   const whole = (flags & flagWhole) !== 0
   const partial = (flags & flagPartial) !== 0
   const damaged = (flags & flagDamaged) !== 0
+  const damagedRanges =
+    flags & flagRanges ? Array.from({ length: reader.varint() }, () => readRange(reader)) : undefined
   const resume = reader.remaining > 0 ? readPoint(reader) : undefined
-  return { promised, whole, applied, commit, time, last, partial, resume, damaged }
+  return { promised, whole, applied, commit, time, last, partial, resume, damaged, damagedRanges }
 }
 
 /** The entry of a record, with its own copy of the writes. */

@@ -1,5 +1,6 @@
 import type { BorrowedEntry, LostKeys, Scan, Store } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
+import type { KeyRanges } from './key-ranges.js'
 import type { PartitionJournal } from './partition-journal.js'
 import type { ResumePoint } from './resume-point.js'
 
@@ -25,7 +26,7 @@ export interface JournalStorage {
   /** Of the format. */
   readonly version: number
   /** Call it when no member needs the earlier versions any more. */
-  raiseVersion(): void
+  raiseVersion(version?: number): void
   /** All partitions have been saved with what follows from `wentDown` and `isDamaged`. */
   noteRecovered(): void
   /** Earlier processes have reserved hybrid times up to this one: no lost entry has a later one. */
@@ -86,6 +87,8 @@ export interface PartitionState {
   readonly resume?: ResumePoint | undefined
   /** Nobody knows what the records include. Unless it is whole, parts of the journal may be lost too. */
   readonly damaged: boolean
+  /** Records with these keys may be missing or old, and deleted ones may be back. Since version 3. */
+  readonly damagedRanges?: KeyRanges | undefined
 }
 
 export interface StoredPartition {

@@ -1,6 +1,7 @@
 import { type Catalog, hybridTimeOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
-import { reachedByMajority } from '../../port/row.js'
+import { majorityOf, reachedByMajority } from '../../port/row.js'
+import type { Backlog } from './backlog.js'
 import { CommandView } from './command-view.js'
 import { entryBytes, type SealedEntry, writesLength } from './entry.js'
 import { type Locks, locksOf } from './locks.js'
@@ -11,7 +12,7 @@ import { column, lineLength } from './partition-table.js'
 import { PendingKeys } from './pending-keys.js'
 import { Flow, Progress } from './progress.js'
 import { SnapshotSender } from './snapshot-sender.js'
-import type { StorePass } from './store-pass.js'
+import type { StorePasses } from './store-passes.js'
 import type { Lacks, Taken } from './strong-message.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
 import { serves } from './taking-office.js'
@@ -42,7 +43,8 @@ const learnedEntriesMax = 16
 export class Leading {
   readonly #parts: StrongParts
   readonly #data: OwnerData
-  readonly #pass: StorePass
+  readonly #pass: StorePasses
+  readonly #backlog: Backlog
   /** The partition is looked at when the turn ends. */
   readonly #touch: (owner: Owner) => void
   readonly #view: CommandView
@@ -59,7 +61,8 @@ export class Leading {
   /** So much may always be under way to a node for one partition. A piece of a snapshot has an eighth of it. */
   readonly #shareBytes: number
 
-  constructor(parts: StrongParts, data: OwnerData, pass: StorePass, touch: (owner: Owner) => void) {
+  constructor(parts: StrongParts, data: OwnerData, pass: StorePasses, backlog: Backlog, touch: (owner: Owner) => void) {
+    this.#backlog = backlog
     this.#touch = touch
     this.#parts = parts
     this.#data = data
@@ -189,14 +192,21 @@ export class Leading {
   }
 
   /** Rule 15. */
-  lead(owner: Owner, office: Office): void {
+  lead(owner: Owner, office: Office, hasLost = office.lostAfter !== undefined || office.hasKeptDamage): void {
     const time = Math.max(owner.time + 1, hybridTimeOf(this.#parts.now.wallMs))
-    const writes = office.lostAfter === undefined && !office.hasKeptDamage ? noWrites : this.#view.resetOf(owner, time)
+    const writes = hasLost ? this.#view.resetOf(owner, time) : noWrites
     this.#data.append(owner, { term: office.term, time, writes })
     // Since it has last led, its entries may have been replaced, and its records learned again.
     this.#view.batches.forgetAll()
     office.leads = true
     office.first = owner.journal.last
+  }
+
+  /** Rule 41: before it serves, the leader tells readers of the history that records may be lost. */
+  noteLoss(owner: Owner, office: Office): void {
+    if (owner.commit >= office.first) office.lostAfter = undefined
+    this.lead(owner, office, true)
+    office.hasKeptDamage = true
   }
 
   // Followers
@@ -260,6 +270,9 @@ export class Leading {
       this.#sendPiece(owner, office, member, progress, progress.snapshot)
       return false
     }
+    // An append would make it erase its records (rule 31), which the repair of this node may need.
+    progress.needsSnapshot = owner.needsRepair && office.promises.get(member)?.damaged === true
+    if (progress.needsSnapshot) return false
     // Nobody becomes whole through this leader before it has reported what may be lost.
     const boot = commit < office.first ? 0 : (this.#boots.get(member) ?? 0)
     const isLevel = progress.has === journal.last && progress.applied === commit && progress.boot >= boot
@@ -279,7 +292,8 @@ export class Leading {
     const isNewLearner = progress.next === 1 && commit > learnedEntriesMax && !office.row.owners.includes(member)
     // It would have to erase its records before it takes the first entry.
     const resumes = progress.next === 1 && commit > 0 && progress.resume !== undefined
-    if (progress.next <= journal.base || isNewLearner || resumes) {
+    if (progress.next <= journal.base && this.#backlog.isLoading) return false
+    if ((progress.next <= journal.base && !this.#goesOnWithEntries(owner, progress)) || isNewLearner || resumes) {
       this.#beginSnapshot(owner, office, progress)
       return false
     }
@@ -291,13 +305,16 @@ export class Leading {
     if (!isLost && !isAwaited && (progress.next > journal.last || room <= 0)) return isLevel
     progress.sentAtMs = now.monotonicMs
     const before = progress.next - 1
-    const entries = room > 0 && !asksFirst ? journal.after(before, room) : []
+    const bytesMax = asksFirst ? 0 : room
+    const old = before < journal.base ? this.#backlog.after(owner, before, bytesMax) : undefined
+    if (before < journal.base && old === undefined) return false
+    const entries = old?.entries ?? journal.after(before, bytesMax)
     this.#parts.send(owner, member, {
       kind: 'append',
       partition,
       term,
       before,
-      beforeTerm: journal.termAt(before)!,
+      beforeTerm: old?.beforeTerm ?? journal.termAt(before)!,
       entries,
       commit,
       last: journal.last,
@@ -312,10 +329,33 @@ export class Leading {
     return false
   }
 
+  /** Rule 42: whether a follower that lacks entries from before the journal can do without a snapshot. */
+  #goesOnWithEntries(owner: Owner, progress: Progress): boolean {
+    if (!this.#backlog.isOn || progress.resume !== undefined) return false
+    const base = this.#backlog.baseOf(owner)
+    // After a power cut, its journal has many more entries than it has applied. It may have the oldest one that is kept.
+    if (base < progress.lacked) progress.next = Math.max(progress.next, base + 1)
+    return progress.next > base
+  }
+
+  /** Whether the partition can commit nothing until the member has its snapshot. */
+  #quorumWaitsFor({ office }: Owner, member: MemberNumber): boolean {
+    const { self, now, config } = this.#parts
+    if (office === undefined || !office.row.owners.includes(member)) return false
+    const acknowledges = (owner: MemberNumber): boolean => {
+      const progress = office.progressOf(owner)
+      if (progress === undefined) return owner === self
+      const isHeard = now.monotonicMs - progress.flow.heardAtMs < 2 * config.leaseMs
+      return isHeard && progress.snapshot === undefined && progress.losses <= lossesMax
+    }
+    return office.row.owners.filter(acknowledges).length < majorityOf(office.row.owners)
+  }
+
   #beginSnapshot(owner: Owner, office: Office, progress: Progress): void {
     const { member, resume } = progress
     const { now, config } = this.#parts
-    if (owner.damaged) return
+    progress.needsSnapshot = owner.needsRepair
+    if (owner.damaged || owner.needsRepair) return
     // Resume points need the first entry to be committed. An owner may be needed for that, so it waits only a moment.
     const mayWait =
       !office.row.owners.includes(member) ||
@@ -323,6 +363,7 @@ export class Leading {
     if (owner.commit < office.first && mayWait) return
     const wake = () => this.#touch(owner)
     progress.snapshot = new SnapshotSender(owner, ++this.#snapshots, this.#shareBytes / 8, this.#pass, resume, wake)
+    progress.snapshot.isUrgent = () => this.#quorumWaitsFor(owner, member)
     progress.resume = undefined
     wake()
   }
@@ -416,6 +457,7 @@ export class Leading {
       progress.losses = 0
     }
     progress.resume = resume
+    progress.lacked = before
     progress.next = Math.min(progress.has, owner.journal.last) + 1
     progress.unanswered = 0
   }
@@ -557,8 +599,8 @@ function makeRoom({ sending, queued }: Flow, snapshot: SnapshotSender): void {
   next.wake()
 }
 
-function hasMuchUnderWay({ journal }: Owner, { has, next }: Progress): boolean {
-  if (has < journal.base) return false
+function hasMuchUnderWay({ journal }: Owner, { has, next, unanswered }: Progress): boolean {
+  if (has < journal.base) return has >= 0 && unanswered > repeatedBytesMax
   let bytes = 0
   for (let number = has + 1; number < next && bytes <= repeatedBytesMax; number++)
     bytes += entryBytes(journal.entry(number)!)

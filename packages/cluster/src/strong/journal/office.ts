@@ -18,6 +18,8 @@ export class Office {
   lostAfter: number | undefined
   /** No owner had sound records, and this one goes on with its own. */
   hasKeptDamage = false
+  /** Its records were damaged during this term. It commits the writes that wait, and then leaves. */
+  isResigning = false
   /** The leader's own entries up to this one are synced. */
   synced = 0
   /** Those up to `end` are, once the storage has synced up to `ticket`. */

@@ -1,5 +1,6 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
+import type { Backlog } from './backlog.js'
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
@@ -10,7 +11,10 @@ import type { ResumePoint } from './resume-point.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
-type SavedFields = Pick<Owner, 'promised' | 'whole' | 'saved' | 'commit' | 'time' | 'partial' | 'resume' | 'damaged'>
+type SavedFields = Pick<
+  Owner,
+  'promised' | 'whole' | 'saved' | 'commit' | 'time' | 'partial' | 'resume' | 'damaged' | 'damagedRanges'
+>
 
 /** Changes what an owner keeps: promises, journals and records. */
 export class OwnerData {
@@ -20,6 +24,9 @@ export class OwnerData {
   #saving: { readonly ticket: number; readonly applied: Map<Owner, EntryId> } | undefined
   /** Once this is synced, the log before the newest mark may be given back. */
   #savedTicket = 0
+  readonly #backlog: Backlog
+  /** The log before this place is given back when the backlog has what replicas need of it. */
+  #forgetsBefore: number | undefined
   /** See `dropLog`. It begins when nothing is being saved. */
   #isDropDue = false
   #isDropping = false
@@ -27,7 +34,8 @@ export class OwnerData {
   /** Places in the log, and how much was written before them: the newest that is old enough, and later ones. */
   #marks: { readonly place: number; readonly written: number }[]
 
-  constructor(parts: StrongParts, owners: readonly (Owner | undefined)[]) {
+  constructor(parts: StrongParts, owners: readonly (Owner | undefined)[], backlog: Backlog) {
+    this.#backlog = backlog
     this.#parts = parts
     this.#owners = owners
     this.#times = new ReservedTimes(parts.storage)
@@ -45,9 +53,10 @@ export class OwnerData {
       time = owner.time,
       partial = owner.partial,
       damaged = owner.damaged,
+      damagedRanges = owner.damagedRanges,
     } = changes
     const { resume } = 'resume' in changes ? changes : owner
-    const state = { promised, whole, applied, commit, time, last, partial, resume, damaged }
+    const state = { promised, whole, applied, commit, time, last, partial, resume, damaged, damagedRanges }
     this.#parts.storage.save(owner.partition, state)
     owner.unpack()
     Object.assign(owner, changes)
@@ -382,7 +391,8 @@ export class OwnerData {
     const { self, storage, store, config } = this.#parts
     // The owners of a partition get the same writes, and should not all pause for this at the same time.
     const bytesMax = config.checkpointBytes * (1 - (self % 4) / 16)
-    if (this.#savedTicket > 0) this.#forget()
+    if (this.#forgetsBefore !== undefined) this.#forget(this.#forgetsBefore)
+    else if (this.#savedTicket > 0) this.#beginToForget()
     else if (this.#saving !== undefined) this.#noteSaved(this.#saving)
     else if (this.#isDropDue || storage.written - this.#marks.at(-1)!.written > bytesMax) {
       if (this.#isDropDue) this.#beginDrop()
@@ -391,6 +401,7 @@ export class OwnerData {
         if (owner !== undefined && !owner.partial)
           applied.set(owner, { number: owner.commit, term: owner.journal.termAt(owner.commit)! })
       this.#saving = { ticket: store.ticket, applied }
+      this.#backlog.prepare()
       store.sync()
     }
   }
@@ -426,19 +437,26 @@ export class OwnerData {
     }
   }
 
-  #forget(): void {
+  #beginToForget(): void {
     const { storage, config } = this.#parts
     if (storage.syncedTicket < this.#savedTicket) return
     this.#savedTicket = 0
-    // The store may not have synced an entry that was dropped as unreadable. Until it has, a start must find the damage.
-    if (this.#isDropDue) return
     const kept = this.#marks.findLastIndex(({ written }) => storage.written - written >= config.keptBytes)
     if (kept < 0) return
     this.#marks.splice(0, kept)
     let { place } = this.#marks[0]!
     for (const owner of this.#owners)
       if (owner !== undefined) place = Math.min(place, owner.journal.placeAfter(owner.saved.number) ?? place)
-    const begin = storage.forget(place)
+    this.#forgetsBefore = place
+    this.#forget(place)
+  }
+
+  #forget(place: number): void {
+    if (!this.#isDropDue && !this.#backlog.keep(place)) return
+    this.#forgetsBefore = undefined
+    // The store may not have synced an entry that was dropped as unreadable. Until it has, a start must find the damage.
+    if (this.#isDropDue) return
+    const begin = this.#parts.storage.forget(place)
     for (const owner of this.#owners) owner?.journal.trimBefore(begin)
     this.#isDropping = false
   }

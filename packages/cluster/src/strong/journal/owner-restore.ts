@@ -1,4 +1,5 @@
 import type { StoredPartition } from './journal-storage.js'
+import { noRanges } from './key-ranges.js'
 import { Owner } from './owner.js'
 import type { OwnerData } from './owner-data.js'
 import { reservedAhead } from './reserved-times.js'
@@ -24,6 +25,7 @@ export function restoredOwner(
   // After the end of the machine, the store may lack pieces that the log has noted.
   owner.resume = owner.partial && !wentDown ? state.resume : undefined
   owner.damaged = state.damaged
+  owner.damagedRanges = owner.unrepaired = state.damagedRanges ?? noRanges
   // After the end of the machine, the store may lack what was applied since. It is applied again.
   owner.commit = wentDown ? owner.saved.number : Math.max(owner.saved.number, commit)
   owner.appliedTime = journal.entry(owner.commit)?.time ?? 0

@@ -140,7 +140,7 @@ export class OwnerTurns {
     this.#dropOthers(owner)
     if (owner.partial) this.#following.finish(owner)
     // The topology then names another leader.
-    if (owner.damaged && owner.office?.leads === true && owner.waits.length === 0) this.leave(owner)
+    if (owner.office?.isResigning === true && owner.waits.length === 0) this.leave(owner)
     this.#takingOffice.takeUp(owner)
     owner.quietUntilMs = 0
     const { office } = owner
@@ -167,7 +167,8 @@ export class OwnerTurns {
       if (!this.#leading.replicate(owner, office, member, this.#refusals.refuses(member))) isLevel = false
     // If the row is later than the office, this node has yet to take it up.
     const isUnsettled = row !== undefined && !row.settled
-    if (isUnsettled && row.term === office.term && owner.commit >= office.first)
+    // Owners of earlier rows keep their records while the leader may need them for a repair.
+    if (isUnsettled && row.term === office.term && owner.commit >= office.first && !owner.needsRepair)
       this.#parts.sink.settled(owner.partition, office.term)
     const isPending = owner.commit < owner.journal.last || owner.waits.length > 0 || office.reads.length > 0
     if (isPending || (isUnsettled && row.term > office.term)) return true

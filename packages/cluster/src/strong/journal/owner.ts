@@ -3,6 +3,7 @@ import type { PartitionCopy } from '../../port/partition-copy.js'
 import type { Row, Rows } from '../../port/row.js'
 import { type EntryId, noEntry } from './entry.js'
 import type { Receipt } from './following.js'
+import { type KeyRanges, noRanges } from './key-ranges.js'
 import type { Granted } from './leases.js'
 import type { Locks } from './locks.js'
 import type { Office } from './office.js'
@@ -46,6 +47,10 @@ export class Owner {
   resume: ResumePoint | undefined
   /** The records cannot be trusted, and unless it is whole, nor can the journal. Both go as soon as another node leads. */
   damaged = false
+  /** Keys whose records cannot be trusted, as the journal has them (rule 39). */
+  damagedRanges: KeyRanges = noRanges
+  /** The part of them that is still to be fetched. The rest waits for a sync of the store. */
+  unrepaired: KeyRanges = noRanges
   /** While it is damaged: the keys whose records are as its entries have left them, if this process knows any. */
   soundKeys: KeptKeys | undefined
   /** While it is damaged: owners that are too far behind to take over its entries. */
@@ -92,6 +97,10 @@ export class Owner {
     this.#table = table
     this.#line = journal.moveTo(table, partition)
     this.forgetFindings()
+  }
+
+  get needsRepair(): boolean {
+    return this.damagedRanges.length > 0
   }
 
   /** The last entry that is known to be committed. It has been applied. */
@@ -185,7 +194,8 @@ export interface Wait {
 }
 
 export function copyOf(member: MemberNumber, owner: Owner): PartitionCopy {
-  const { partition, promised, asked, journal, appliedTime, office, whole, damaged } = owner
+  const { partition, promised, asked, journal, appliedTime, office, whole } = owner
+  const damaged = owner.damaged || owner.needsRepair
   const term = Math.max(promised, asked)
   const last = { number: journal.last, term: journal.lastTerm }
   // After the end of the machine, the journal has committed entries that are still to be applied again.

@@ -105,12 +105,12 @@ export class PartitionJournal {
     this.#places[number - this.#base - 1] = place
   }
 
-  /** Entries that follow `number`: at least one, if there is any, and about `bytesMax`. */
-  after(number: number, bytesMax: number): Entry[] {
+  /** Entries that follow `number`, up to `end`: at least one, if there is any, and about `bytesMax`. */
+  after(number: number, bytesMax: number, end = this.last): Entry[] {
     // An empty array would get room for 17 with its first entry.
     if (number + 1 === this.last && bytesMax > 0) return [this.entry(number + 1)!]
     const entries: Entry[] = []
-    for (let next = number + 1, bytes = 0; next <= this.last && bytes < bytesMax; next++) {
+    for (let next = number + 1, bytes = 0; next <= end && bytes < bytesMax; next++) {
       const entry = this.entry(next)!
       entries.push(entry)
       bytes += entryBytes(entry)
@@ -169,10 +169,15 @@ export class PartitionJournal {
 
   /** Forgets entries whose places in the log are before `place`. */
   trimBefore(place: number): void {
+    this.trimUpTo(this.lastBefore(place))
+  }
+
+  /** The last entry that `trimBefore` would forget, or the base. */
+  lastBefore(place: number): number {
     const places = this.#places
     let count = 0
     while (count < places.length && places[count]! < place) count++
-    this.trimUpTo(this.#base + count)
+    return this.#base + count
   }
 
   trimUpTo(number: number): void {

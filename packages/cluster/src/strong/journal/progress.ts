@@ -97,6 +97,10 @@ export class Progress {
   boot = 0
   /** What it has of an earlier snapshot, for the next one. */
   resume: ResumePoint | undefined
+  /** The entry that it has last reported as missing. */
+  lacked = 0
+  /** It can only catch up by a snapshot, which the leader cannot send before its own repair. */
+  needsSnapshot = false
   #snapshot: SnapshotSender | undefined
   readonly #line: number
 

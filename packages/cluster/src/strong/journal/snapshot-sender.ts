@@ -2,7 +2,8 @@ import { type BorrowedEntry, compareBytes } from '@caskade/engine'
 import type { Entry, EntryId } from './entry.js'
 import type { Owner } from './owner.js'
 import { isWithin, type KeptKeys, type ResumePoint } from './resume-point.js'
-import type { PassReader, StorePass } from './store-pass.js'
+import type { PassReader } from './store-pass.js'
+import type { StorePasses } from './store-passes.js'
 import { WriteListBuilder } from './write-list.js'
 
 /** So many pieces wait until the receiver has taken the one before them. */
@@ -37,7 +38,8 @@ export class SnapshotSender implements PassReader {
   waitsSinceMs = Number.POSITIVE_INFINITY
   /** Has the leader look at the partition in this turn. */
   readonly wake: () => void
-  readonly #pass: StorePass
+  isUrgent?: () => boolean
+  readonly #pass: StorePasses
   /** `StorePass.visited` when the reading began. */
   #visitedBefore = Number.POSITIVE_INFINITY
   #sentAtMs = Number.NEGATIVE_INFINITY
@@ -65,7 +67,7 @@ export class SnapshotSender implements PassReader {
     owner: Owner,
     id: number,
     pieceBytes: number,
-    pass: StorePass,
+    pass: StorePasses,
     resume: ResumePoint | undefined,
     wake: () => void,
   ) {
@@ -148,7 +150,7 @@ export class SnapshotSender implements PassReader {
         const { writes, time } = journal.entry(this.#added + 1)!
         this.#added++
         this.#builder.addEntry(writes, time)
-        this.#pass.noteWritten(writes.length)
+        this.#pass.bulk.noteWritten(writes.length)
       }
       if (this.#isRead && this.#added === commit) {
         const entries = isMixed(this.#owner) ? journal.after(commit, Number.POSITIVE_INFINITY) : []

@@ -1,4 +1,6 @@
+import { journalVersions } from './journal-format.js'
 import type { JournalStorage, StoredPartition } from './journal-storage.js'
+import { allKeys } from './key-ranges.js'
 
 /**
  * What the store lacks at a start, compared with what the journal has noted of it.
@@ -25,6 +27,10 @@ export function storeLossOf(noted: NotedStore, sequence: number, wasRepaired: bo
 /** Rule 30: earlier releases take a damaged owner that says it is whole for one without the entries. */
 export const staysWhole = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
 
+/** Whether rule 39 applies to damaged records, in place of rules 30, 31 and 38. */
+export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): boolean =>
+  version >= journalVersions.ranges
+
 /** Saves each partition with what follows from the loss, and returns them so. Sync the journal before the store changes. */
 export function noteStoreLoss(
   storage: Pick<JournalStorage, 'save' | 'version'>,
@@ -33,7 +39,8 @@ export function noteStoreLoss(
 ): StoredPartition[] {
   return Array.from(stored, ({ partition, state: before, journal }) => {
     // Incomplete records are removed anyway.
-    const isDamaged = loss === 'records' && !before.partial
+    const hasLostRecords = loss === 'records' && !before.partial
+    const isDamaged = hasLostRecords && !repairsInPlace(storage)
     const commit = before.applied.number
     const state = {
       ...before,
@@ -41,6 +48,7 @@ export function noteStoreLoss(
       last: journal.last,
       resume: undefined,
       damaged: before.damaged || isDamaged,
+      damagedRanges: hasLostRecords && !isDamaged ? allKeys : before.damagedRanges,
       whole: before.whole && (!isDamaged || staysWhole(storage)),
     }
     storage.save(partition, state)

@@ -11,6 +11,8 @@ export interface PassReader {
   visit(record: BorrowedEntry): void
   /** It needs no records with these keys. They may still be visited. */
   readonly kept?: KeptKeys | undefined
+  /** Whether a quorum may be waiting for it. */
+  isUrgent?(): boolean
   /** The pass stops for this turn. */
   rest?(): void
   /** All records have been visited. */
@@ -25,14 +27,14 @@ interface Place {
 
 const beginning = new Uint8Array()
 /** A record counts as so many bytes more than it has, for the work that does not depend on its length. */
-const recordOverheadBytes = 32
+export const recordOverheadBytes = 32
 /** A turn does no more than what the limit allows for so long. So the turns of a slow pass are short. */
 const stepMs = 4
 /** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
 const sentPerWritten = 15
 
 /** The records of a scan. Whenever it has passed many deleted keys: the last of those. */
-function* withPauses(scan: BorrowingScan): Generator<BorrowedEntry | Uint8Array> {
+export function* withPauses(scan: BorrowingScan): Generator<BorrowedEntry | Uint8Array> {
   try {
     for (;;) {
       while (scan.prepareStep?.() === false) {
@@ -86,10 +88,27 @@ export class StorePass {
       this.#owedBytes = 0
       this.#beganAtMs = undefined
     }
-    if (reader instanceof Eraser) this.#erasers++
-    this.#readers.set(reader, { ...this.#place, round: this.#place.round + 1 })
-    this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
+    this.#add(reader, { ...this.#place, round: this.#place.round + 1 })
     return this.#place.after
+  }
+
+  #add(reader: PassReader, end: Place): void {
+    if (reader instanceof Eraser) this.#erasers++
+    this.#readers.set(reader, end)
+    this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
+  }
+
+  /** Moves these readers, if there are any, to a new pass that goes on from the same place without a rate limit. */
+  split(test: (reader: PassReader) => boolean): StorePass | undefined {
+    let pass: StorePass | undefined
+    for (const [reader, end] of this.#readers) {
+      if (!test(reader)) continue
+      pass ??= new StorePass(this.#store, Number.POSITIVE_INFINITY)
+      pass.#place = this.#place
+      pass.#add(reader, end)
+      this.leave(reader)
+    }
+    return pass
   }
 
   /** The reader needs no more records. */
@@ -184,6 +203,7 @@ export class StorePass {
 export class Eraser implements PassReader {
   readonly partition: number
   readonly isReady = true
+  isUrgent?: () => boolean
   readonly kept: KeptKeys | undefined
   readonly #store: StrongStore
   readonly #ended: () => void

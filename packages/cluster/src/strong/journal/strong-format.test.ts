@@ -65,6 +65,17 @@ const messages: StrongMessage[] = [
     entries: writes,
   },
   { kind: 'took', boot: 3, number: 10, refused: [5], applied: 200 },
+  { kind: 'rangeRequest', id: 2 ** 33, range: { gte: '', lt: '\u0100' }, partitions: [0, 1023] },
+  {
+    kind: 'rangeAnswer',
+    id: 4,
+    range: { gte: 'a', lt: '\xff\0' },
+    readBytes: 900,
+    copies: [{ partition: 7, promised: 3, isIntact: true, applied: 4, newest: resume.newest, writes }],
+  },
+  { kind: 'repairing', partitions: [3] },
+  { kind: 'positionsRequest' },
+  { kind: 'positions', applied: [0, 2 ** 40] },
 ]
 
 function written(message: StrongMessage): Buffer {

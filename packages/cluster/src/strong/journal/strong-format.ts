@@ -2,8 +2,20 @@ import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { type Entry, type EntryId, writesLength } from './entry.js'
+import { readRange, writeRange } from './key-ranges.js'
 import { type ResumePoint, readPoint, writePoint } from './resume-point.js'
-import type { Append, Appended, Beaten, Block, PartitionMessage, Piece, StrongMessage, Took } from './strong-message.js'
+import type {
+  Append,
+  Appended,
+  Beaten,
+  Block,
+  PartitionMessage,
+  Piece,
+  RangeAnswer,
+  RepairMessage,
+  StrongMessage,
+  Took,
+} from './strong-message.js'
 import { writeWrites } from './write-list.js'
 
 /* docs/cluster/strong-formats.md#strong-format */
@@ -26,6 +38,11 @@ const kinds = [
   'took',
   'note',
   'noted',
+  'rangeRequest',
+  'rangeAnswer',
+  'repairing',
+  'positionsRequest',
+  'positions',
 ] as const satisfies readonly StrongMessage['kind'][]
 
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
@@ -48,10 +65,31 @@ export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
     writer.varint(message.round)
     writer.varint(message.timeMs)
     if (kind === 'noted') writer.varint(message.version)
-  } else {
+  } else if ('partition' in message) {
     writer.varint(message.partition)
     writer.varint(message.term)
     writeOfPartition(writer, message)
+  } else writeRepair(writer, message)
+}
+
+function writeRepair(writer: ByteWriter, message: RepairMessage): void {
+  if ('range' in message) {
+    writer.varint(message.id)
+    writeRange(writer, message.range)
+  }
+  if ('partitions' in message) writeNumbers(writer, message.partitions)
+  if (message.kind === 'positions') writeNumbers(writer, message.applied)
+  if (message.kind !== 'rangeAnswer') return
+  writer.varint(message.readBytes)
+  writer.varint(message.copies.length)
+  for (const { partition, promised, isIntact, applied, newest, writes } of message.copies) {
+    writer.varint(partition)
+    writer.varint(promised)
+    writer.u8(isIntact ? 1 : 0)
+    writer.varint(applied)
+    writeId(writer, newest)
+    writer.varint(writes.length)
+    writer.bytes(writes)
   }
 }
 
@@ -141,7 +179,7 @@ function writeOfPartition(writer: ByteWriter, message: PartitionMessage): void {
   }
 }
 
-function writeId(writer: ByteWriter, { number, term }: EntryId): void {
+export function writeId(writer: ByteWriter, { number, term }: EntryId): void {
   writer.varint(number)
   writer.varint(term)
 }
@@ -168,7 +206,7 @@ function writePiece(writer: ByteWriter, piece: Piece): void {
   writer.bytes(writes)
 }
 
-function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
+export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.varint(entries.length)
   let before = 0
   for (const entry of entries) {
@@ -205,6 +243,12 @@ export function readStrong(reader: ByteReader): StrongMessage {
     const note = { boot: reader.varint(), round: reader.varint(), timeMs: reader.varint() }
     return kind === 'note' ? { kind, ...note } : { kind, ...note, version: reader.varint() }
   }
+  if (kind === 'rangeRequest')
+    return { kind, id: reader.varint(), range: readRange(reader), partitions: readNumbers(reader) }
+  if (kind === 'rangeAnswer') return readRangeAnswer(reader)
+  if (kind === 'repairing') return { kind, partitions: readNumbers(reader) }
+  if (kind === 'positionsRequest') return { kind }
+  if (kind === 'positions') return { kind, applied: readNumbers(reader) }
   const partition = reader.varint()
   const term = reader.varint()
   switch (kind) {
@@ -235,6 +279,19 @@ export function readStrong(reader: ByteReader): StrongMessage {
     case 'release':
       return { kind, partition, term }
   }
+}
+
+function readRangeAnswer(reader: ByteReader): RangeAnswer {
+  const header = { id: reader.varint(), range: readRange(reader), readBytes: reader.varint() }
+  const copies = Array.from({ length: readCount(reader) }, () => ({
+    partition: reader.varint(),
+    promised: reader.varint(),
+    isIntact: reader.u8() === 1,
+    applied: reader.varint(),
+    newest: readId(reader),
+    writes: reader.bytes(reader.varint()),
+  }))
+  return { kind: 'rangeAnswer', ...header, copies }
 }
 
 function readBlock(reader: ByteReader): Block {
@@ -285,9 +342,9 @@ function readPiece(reader: ByteReader, partition: number, term: number): Piece {
 
 const readResume = (reader: ByteReader) => (reader.u8() === 0 ? undefined : readPoint(reader))
 
-const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
+export const readId = (reader: ByteReader): EntryId => ({ number: reader.varint(), term: reader.varint() })
 
-function readEntries(reader: ByteReader): Entry[] {
+export function readEntries(reader: ByteReader): Entry[] {
   const count = readCount(reader)
   const entries = new Array<Entry>(count)
   let time = 0

@@ -1,4 +1,5 @@
 import type { Entry, EntryId } from './entry.js'
+import type { KeyRange } from './key-ranges.js'
 import type { ResumePoint } from './resume-point.js'
 
 /** A message about one partition, in a term that names the leader. */
@@ -168,5 +169,52 @@ export interface Noted extends Omit<Note, 'kind'> {
   readonly version: number
 }
 
+/** Asks for the records of these partitions in a range of keys. This and the following messages need protocol 8. */
+export interface RangeRequest {
+  readonly kind: 'rangeRequest'
+  readonly id: number
+  readonly range: KeyRange
+  readonly partitions: readonly number[]
+}
+
+export interface RangeAnswer {
+  readonly kind: 'rangeAnswer'
+  readonly id: number
+  /** The first part of the requested range. */
+  readonly range: KeyRange
+  /** Bytes that the source has read for it, in all partitions. */
+  readonly readBytes: number
+  readonly copies: readonly RangeCopy[]
+}
+
+/** The records of one partition in the range of a `RangeAnswer`. */
+export interface RangeCopy {
+  readonly partition: number
+  readonly promised: number
+  /** False: these are only the readable records. Some may be missing or old. */
+  readonly isIntact: boolean
+  /** The records include all entries up to `applied`, and none after `newest`. */
+  readonly applied: number
+  readonly newest: EntryId
+  readonly writes: Uint8Array
+}
+
+/** The sender has damaged ranges in these partitions, and should not lead them. */
+export interface Repairing {
+  readonly kind: 'repairing'
+  readonly partitions: readonly number[]
+}
+
+export interface PositionsRequest {
+  readonly kind: 'positionsRequest'
+}
+
+/** By partition: the last entry that the sender has applied, and synced in its journal. */
+export interface Positions {
+  readonly kind: 'positions'
+  readonly applied: readonly number[]
+}
+
+export type RepairMessage = RangeRequest | RangeAnswer | Repairing | PositionsRequest | Positions
 export type PartitionMessage = Ask | Promised | Fetch | Fetched | Append | Appended | Lacks | Piece | Taken | Release
-export type StrongMessage = PartitionMessage | Beat | Beaten | Hello | Block | Took | Note | Noted
+export type StrongMessage = PartitionMessage | Beat | Beaten | Hello | Block | Took | Note | Noted | RepairMessage

@@ -19,6 +19,11 @@ test('random histories keep every promise', () => {
   expect(answered).toBeGreaterThan(2000)
 })
 
+test('random histories with repairs in place and backlogs keep every promise', () => {
+  for (let seed = 1; seed <= rounds(600, 60); seed++)
+    expect(() => runStrongHistory({ seed, hasRepairs: true, hasBlocks: seed % 2 === 0 }), `seed ${seed}`).not.toThrow()
+})
+
 test('an owner that is only sent entries that it has forgotten gets later ones', () => {
   expect(() => runStrongHistory({ seed: 483 })).not.toThrow()
 })

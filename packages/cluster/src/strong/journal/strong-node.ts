@@ -4,6 +4,8 @@ import type { Now } from '../../port/now.js'
 import type { PartitionCopy } from '../../port/partition-copy.js'
 import { type Rows, sameRows } from '../../port/row.js'
 import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
+import { Backlog } from './backlog.js'
+import type { BacklogStorage } from './backlog-storage.js'
 import { Closing, entriesFrom } from './closing.js'
 import { CommandView, type RecordView } from './command-view.js'
 import type { Entry } from './entry.js'
@@ -11,7 +13,7 @@ import { Following } from './following.js'
 import { FollowingBlocks } from './following-blocks.js'
 import { Healing, isHealing } from './healing.js'
 import { Heartbeats } from './heartbeats.js'
-import { journalVersion } from './journal-format.js'
+import { journalVersions } from './journal-format.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { Leading } from './leading.js'
 import { LeadingBlocks } from './leading-blocks.js'
@@ -25,10 +27,13 @@ import { OwnerTurns } from './owner-turns.js'
 import { PartitionJournal } from './partition-journal.js'
 import { PartitionTable } from './partition-table.js'
 import type { Progress } from './progress.js'
+import { RangeRepair } from './range-repair.js'
 import { Refusals } from './refusals.js'
-import { type PassReader, StorePass } from './store-pass.js'
+import { repairsInPlace } from './store-loss.js'
+import type { PassReader } from './store-pass.js'
+import { StorePasses } from './store-passes.js'
 import type { Append, Appended, Block, PartitionMessage, StrongMessage } from './strong-message.js'
-import { judgingMs, type StrongConfig, type StrongParts, type StrongSink } from './strong-parts.js'
+import { judgingMs, type Replicas, type StrongConfig, type StrongParts, type StrongSink } from './strong-parts.js'
 import { serves, TakingOffice } from './taking-office.js'
 import type { AttemptId } from './transaction-format.js'
 
@@ -47,6 +52,9 @@ export interface StrongNodeOptions {
   readonly terms: ReadonlyMap<number, number>
   /** The member has lost its data for good, and never answers again. */
   readonly isGone: (member: MemberNumber) => boolean
+  readonly replicas?: Replicas
+  /** Without it, a replica that lacks entries from before the journal gets a snapshot. */
+  readonly backlog?: BacklogStorage | undefined
   readonly now: Now
 }
 
@@ -72,6 +80,7 @@ export interface OpenTransaction {
   readonly value: Uint8Array
 }
 
+const noReplicas: Replicas = { isDead: () => false, isGivenUp: () => false, awaitedIn: () => [] }
 const noTransactions: readonly OpenTransaction[] = []
 
 /**
@@ -87,12 +96,14 @@ export class StrongNode {
   readonly closing: Closing
   readonly refusals: Refusals
   readonly heartbeats: Heartbeats
+  readonly backlog: Backlog
+  readonly repair: RangeRepair
   readonly #turns: OwnerTurns
   readonly #queues: MessageQueues
   readonly #foundTimes: readonly number[]
   readonly #parts: StrongParts
   readonly #data: OwnerData
-  readonly #pass: StorePass
+  readonly #pass: StorePasses
   readonly #leading: Leading
   readonly #following: Following
   readonly #leadingBlocks: LeadingBlocks
@@ -102,9 +113,11 @@ export class StrongNode {
   readonly #here: CommandView
   /** By partition. */
   readonly #owners: (Owner | undefined)[] = []
+  /** The version of the journal that all members understand. */
+  #version = 1
   #beatenAtMs = Number.NEGATIVE_INFINITY
 
-  constructor({ self, boot, config, storage, store, sink, isGone, now, terms }: StrongNodeOptions) {
+  constructor({ self, boot, config, storage, store, sink, isGone, now, terms, replicas, backlog }: StrongNodeOptions) {
     const leases = new Leases(self, boot, now.monotonicMs, config)
     const parts: StrongParts = {
       self,
@@ -116,6 +129,7 @@ export class StrongNode {
       leases,
       table: new PartitionTable(),
       isGone,
+      replicas: replicas ?? noReplicas,
       now,
       judgedMs: storage.notedMs,
       catalog: undefined,
@@ -124,13 +138,15 @@ export class StrongNode {
     }
     this.#parts = parts
     this.#queues = new MessageQueues(storage, sink)
-    this.#pass = new StorePass(store, config.passBytesPerSecond)
+    this.#pass = new StorePasses(store, config.passBytesPerSecond)
     this.#here = new CommandView(store.records)
-    this.#data = new OwnerData(parts, this.#owners)
+    this.backlog = new Backlog(parts, this.#owners, backlog)
+    this.#data = new OwnerData(parts, this.#owners, this.backlog)
     this.closing = new Closing(parts, this.#data)
     const leave = (owner: Owner) => this.#turns.leave(owner)
     const touch = (owner: Owner) => this.#turns.touch(owner)
-    this.#leading = new Leading(parts, this.#data, this.#pass, touch)
+    this.#leading = new Leading(parts, this.#data, this.#pass, this.backlog, touch)
+    this.repair = new RangeRepair(parts, this.#data, this.#leading, this.#owners, touch)
     this.#following = new Following(parts, this.#data, this.#pass, leave, touch)
     this.#leadingBlocks = new LeadingBlocks(parts, this.#data, this.#leading, this.#owners, {
       touch,
@@ -145,6 +161,7 @@ export class StrongNode {
       owners: () => this.#present(),
       leave,
       touch,
+      repair: (owner) => this.repair.begin(owner),
     })
     this.refusals = new Refusals(parts, this.#healing)
     this.#turns = new OwnerTurns(parts, this.#data, this.#leading, this.#following, this.#takingOffice, this.refusals)
@@ -222,13 +239,14 @@ export class StrongNode {
     return this.#leading.view
   }
 
-  /** No member needs the first version of the journal any more. */
-  raiseVersion(): void {
+  /** No member needs an earlier version of the journal any more. */
+  raiseVersion(version: number = journalVersions.blocks): void {
     const { storage } = this.#parts
-    if (storage.version < journalVersion) this.refusals.attempt(() => storage.raiseVersion())
+    this.#version = Math.max(this.#version, version)
+    if (storage.version < version) this.refusals.attempt(() => storage.raiseVersion(version))
   }
 
-  /** All members understand blocks. They need the newest version of the journal too. */
+  /** All members understand blocks. They need version 2 of the journal too. */
   beginBlocks(): void {
     this.raiseVersion()
     this.#leadingBlocks.isOn = true
@@ -300,7 +318,7 @@ export class StrongNode {
     const { now, config } = this.#parts
     owner.isReturning &&= !this.wasLevel(partition)
     const lags = owner.commit < owner.leaderCommit && now.monotonicMs - owner.lagsSinceMs > 2 * config.leaseMs
-    return !owner.whole || owner.partial || owner.isReturning || lags
+    return !owner.whole || owner.partial || owner.needsRepair || owner.isReturning || lags
   }
 
   /** The records of these partitions differ from those of the other owners. This node learns them again. */
@@ -311,9 +329,10 @@ export class StrongNode {
     })
   }
 
-  /** See `Healing.distrustJournal`. */
+  /** A check has found damage in the log. Its state is still in memory, so rule 34 is enough. */
   distrustJournal(): boolean {
-    return this.refusals.attempt(() => this.#healing.distrustJournal())
+    const isEnough = repairsInPlace(this.#parts.storage)
+    return this.refusals.attempt(() => (isEnough ? this.#data.dropLog() : this.#healing.distrustJournal()))
   }
 
   /** Finding the locks of a partition reads the store. */
@@ -390,8 +409,8 @@ export class StrongNode {
   }
 
   /** Whether the store has exactly the records after the last entry that was applied. */
-  #hasRecords({ commit, partial, damaged, appliedBefore, isOwner, learners }: Owner): boolean {
-    if (partial || damaged || commit === 0 || commit < appliedBefore || this.isHealing) return false
+  #hasRecords({ commit, partial, damaged, needsRepair, appliedBefore, isOwner, learners }: Owner): boolean {
+    if (partial || damaged || needsRepair || commit === 0 || commit < appliedBefore || this.isHealing) return false
     return isOwner || learners.includes(this.#parts.self)
   }
 
@@ -429,7 +448,7 @@ export class StrongNode {
 
   /** Whether the pass works for an owner that lacks its records: for this node, or for a follower. */
   get isRepairing(): boolean {
-    const reader = this.#pass.findReader(({ partition }) => {
+    const reader = this.#pass.bulk.findReader(({ partition }) => {
       const { isOwner, partial, office } = this.#owners[partition]!
       const getsSnapshot = ({ member, snapshot }: Progress) =>
         snapshot !== undefined && office!.row.owners.includes(member)
@@ -445,13 +464,13 @@ export class StrongNode {
 
   /** See `StorePass.share`. */
   set passShare(share: number) {
-    this.#pass.share = share
+    this.#pass.bulk.share = share
   }
 
   /** See `StorePass.gathersErasers`. Not while a snapshot for this node has to wait for one of them. */
   gatherErasers(isWanted: boolean): void {
     const isLearned = ({ partition }: PassReader) => this.#owners[partition]!.learners.includes(this.#parts.self)
-    this.#pass.gathersErasers = isWanted && this.#pass.findReader(isLearned) === undefined
+    this.#pass.bulk.gathersErasers = isWanted && this.#pass.bulk.findReader(isLearned) === undefined
   }
 
   get ownCopies(): PartitionCopy[] {
@@ -553,7 +572,7 @@ export class StrongNode {
   isLevel(partition: number, member: MemberNumber): boolean {
     const owner = this.#owners[partition]
     const progress = owner?.office?.progressOf(member)
-    if (this.refusals.refuses(member)) return false
+    if (this.refusals.refuses(member) || this.repair.isRepairing(partition, member)) return false
     return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.commit
   }
 
@@ -567,8 +586,11 @@ export class StrongNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     const { leaseMs } = this.#parts.config
-    if (this.#turns.hasInput) return 0
-    const passAtMs = this.refusals.isPausing || this.isHealing ? Number.POSITIVE_INFINITY : this.#pass.wakeAtMs
+    if (this.#turns.hasInput || this.backlog.isBusy) return 0
+    const passAtMs =
+      this.refusals.isPausing || this.isHealing
+        ? Number.POSITIVE_INFINITY
+        : Math.min(this.#pass.wakeAtMs, this.repair.wakeAtMs)
     const { looksAtMs } = this.#turns
     if (this.#owners.length === 0) return looksAtMs
     return Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4, this.#leadingBlocks.wakeAtMs)
@@ -587,22 +609,29 @@ export class StrongNode {
         else if (kind === 'note') this.closing.onNote(from, message)
         else if (kind === 'noted') this.closing.onNoted(from, message)
         else if (kind === 'beat' || kind === 'beaten' || kind === 'hello') this.heartbeats.receive(from, message)
-        else this.#receiveOfPartition(from, message)
+        else if (kind === 'positions' || kind === 'positionsRequest') this.backlog.positions.receive(from, message)
+        else if ('partition' in message) this.#receiveOfPartition(from, message)
+        else this.repair.receive(from, message)
       } catch (error) {
         this.refusals.refused(error)
       }
     }
   }
 
+  /** Applying an entry reads no record, so damage that is repaired in place need not hold up a quorum. */
+  get #takesEntries(): boolean {
+    return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#parts.storage))
+  }
+
   #onBlock(from: MemberNumber, block: Block): void {
-    if (this.refusals.isPausing || this.isHealing) return
+    if (!this.#takesEntries) return
     const { taken } = this.#followingBlocks
     this.#followingBlocks.onBlock(from, block)
     this.commands += this.#followingBlocks.taken - taken
   }
 
   #onAppend(from: MemberNumber, message: Append): void {
-    if (this.refusals.isPausing || this.isHealing) return
+    if (!this.#takesEntries) return
     const owner = this.#ownerOf(message.partition)
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#following.onAppend(owner, from, message)
@@ -635,8 +664,7 @@ export class StrongNode {
   tick(now: Now): void {
     this.#parts.now = now
     const { config, storage } = this.#parts
-    if (!this.refusals.isPausing && !this.isHealing)
-      this.refusals.attempt(() => this.#pass.work(config.scannedPerTurn, config.messageBytes, now.monotonicMs))
+    if (!this.refusals.isPausing && !this.isHealing) this.refusals.attempt(() => this.#scan())
     if (this.#healing.hasWork) this.refusals.attempt(() => this.#healing.work())
     const { syncedTicket } = storage
     this.#turns.look(syncedTicket)
@@ -651,6 +679,13 @@ export class StrongNode {
     const isUnsynced =
       this.#data.isReserving || (storage.ticket > storage.syncedTicket && config.durability === 'machine')
     if (this.#queues.flush() || isUnsynced || needsSync) storage.sync()
+  }
+
+  /** A turn has one step of a scan. Repairs go before copying. */
+  #scan(): void {
+    const { config, now } = this.#parts
+    if (this.repair.wakeAtMs <= now.monotonicMs && this.repair.work()) return
+    this.#pass.work(config.scannedPerTurn, config.messageBytes, now.monotonicMs)
   }
 
   #ownerOf(partition: number): Owner {
@@ -673,7 +708,10 @@ export class StrongNode {
     this.refusals.fullError()
     if (this.#owners.length > 0) this.refusals.attempt(() => this.#data.reserveTimes())
     // The disk may have refused it so far.
-    if (this.#leadingBlocks.isOn) this.raiseVersion()
+    this.raiseVersion(this.#version)
+    this.#pass.promote()
+    this.backlog.release()
+    this.repair.announce()
     this.#healing.noteProgress()
     this.heartbeats.send()
   }

@@ -18,7 +18,7 @@ export interface StrongConfig extends LeaseConfig {
   readonly pieceRetryMs: number
   /** Entries in one message: about so many bytes. Not much more is under way to a node that is behind. */
   readonly messageBytes: number
-  /** So much of the log is kept for owners that are behind. */
+  /** So much of the log is kept for owners that are behind. Older entries go to the `Backlog`. */
   readonly keptBytes: number
   /** After so much new log, the oldest part is given back. */
   readonly checkpointBytes: number
@@ -58,6 +58,17 @@ export interface StrongSink {
   damaged(where: string, willHeal: boolean): void
   /** All partitions that were damaged are whole again. */
   healed(): void
+  /** Entries that a replica lacks are no longer kept, so it will need snapshots. */
+  backlogDropped?(reason: string): void
+}
+
+/** What topology and membership say of the other replicas. */
+export interface Replicas {
+  readonly isDead: (member: MemberNumber) => boolean
+  /** See `isGivenUp`. */
+  readonly isGivenUp: (member: MemberNumber) => boolean
+  /** See `awaitedReplicas`. This node is left out. */
+  readonly awaitedIn: (partition: number) => readonly MemberNumber[]
 }
 
 export const defaultStrongConfig: StrongConfig = {
@@ -87,6 +98,7 @@ export interface StrongParts {
   readonly table: PartitionTable
   /** The member has lost its data for good, and never answers again. */
   readonly isGone: (member: MemberNumber) => boolean
+  readonly replicas: Replicas
   /** The time of the present input. */
   now: Now
   /** Of the topology. */

@@ -3,13 +3,14 @@ import { expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { Violation } from '../../testing/checked-partition.js'
 import { healingBugs, healingHistories } from '../../testing/healing-bugs.js'
+import { repairBugs, repairHistories } from '../../testing/repair-bugs.js'
 import { strongBugs } from '../../testing/strong-bugs.js'
 import { strongHistories } from '../../testing/strong-histories.js'
 import { runStrongHistory } from '../../testing/strong-world.js'
 import { withStrongBug } from '../../testing/with-bug.js'
 
-const bugs = { ...strongBugs, ...blockBugs, ...healingBugs }
-const histories = { ...strongHistories, ...blockHistories, ...healingHistories }
+const bugs = { ...strongBugs, ...blockBugs, ...healingBugs, ...repairBugs }
+const histories = { ...strongHistories, ...blockHistories, ...healingHistories, ...repairHistories }
 
 test.each(Object.entries(histories))('an exact history finds that %s, and only that', async (name, run) => {
   run()

@@ -233,8 +233,8 @@ export class TakingOffice {
 }
 
 /** A new leader serves once its first entry is committed. One that goes on from the row before has no pause. */
-export function serves({ commit, damaged }: Owner, office: Office): boolean {
-  return office.leads && !damaged && (office.goesOn || commit >= office.first)
+export function serves({ commit, needsRepair }: Owner, office: Office): boolean {
+  return office.leads && !office.isResigning && !needsRepair && (office.goesOn || commit >= office.first)
 }
 
 /**

@@ -1,0 +1,33 @@
+import type { MemberNumber } from '../port/identity.js'
+import type { Member, Topology } from '../port/topology.js'
+import type { Alive } from './row-policy.js'
+
+const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefined =>
+  members.find((member) => member.number === number)
+
+/** Whether the member is dead, and an operator has removed it. No repair waits for its copy. */
+export function isGivenUp(topology: Topology, { deadForMs }: Alive, number: MemberNumber): boolean {
+  const state = memberOf(topology, number)?.state ?? 'removed'
+  return deadForMs(number) !== undefined && (state === 'leaving' || state === 'removed')
+}
+
+/**
+ * The owners and learners of a partition for which entries are kept. A dead one counts until `recopyAfterMs` have passed
+ * and its maintenance has ended.
+ */
+export function awaitedReplicas(
+  topology: Topology,
+  alive: Alive,
+  partition: number,
+  recopyAfterMs: number,
+  wallMs: number,
+): MemberNumber[] {
+  const replicas = new Set([...topology.rows[partition]!.at(-1)!.owners, ...topology.target[partition]!])
+  return [...replicas].filter((number) => {
+    const deadMs = alive.deadForMs(number)
+    if (deadMs === undefined) return true
+    const member = memberOf(topology, number)
+    if (isGivenUp(topology, alive, number) || member?.state === 'out') return false
+    return deadMs < recopyAfterMs || wallMs < (member?.outages?.maintenanceUntilMs ?? 0)
+  })
+}

@@ -1,0 +1,161 @@
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { openRecordLog, type RecordLog, type RecordLogOptions } from '@caskade/engine'
+import { StoreError } from '../store/store-error.js'
+import { type Chunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
+import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
+import { ByteReader } from '../wire/byte-reader.js'
+import { ByteWriter } from '../wire/byte-writer.js'
+import { diskUseOf } from './disk-use.js'
+
+export const defaultBacklogBytesMax: number = 16 * 2 ** 30
+
+/** The segment that is being written or loaded is in memory. Each segment has a file descriptor. */
+const segmentBytes = 16 << 20
+/** Free space that the backlog never counts on, or a quarter of a smaller disk. */
+const reserveBytes = 2 ** 30
+/** Number of chunks that a start reads in one turn. */
+const chunksPerTurn = 32
+
+export interface LogBacklogOptions {
+  readonly directory: string
+  readonly bytesMax: number
+  readonly encryption: RecordLogOptions['encryption']
+  /** Called when an open, a sync or the loading has ended. */
+  readonly wake: () => void
+  /** What an earlier process has kept cannot be read, and is removed. */
+  readonly onUnreadable: (error: unknown) => void
+}
+
+/** The backlog in a record log of the engine. Its directory exists only while a replica needs it. */
+export class LogBacklog implements BacklogStorage {
+  readonly #options: LogBacklogOptions
+  readonly #writer = new ByteWriter()
+  readonly #reader = new ByteReader()
+  #log: RecordLog | undefined
+  #stored: StoredChunk[] | undefined = []
+  /** Opening, loading, syncing and removing run one after the other. */
+  #tasks: Promise<void> = Promise.resolve()
+  #openTasks = 0
+  /** Number of calls of `clear` that have not taken effect yet. */
+  #clears = 0
+  #failure: StoreError | undefined
+  #isClosed = false
+
+  constructor(options: LogBacklogOptions) {
+    this.#options = options
+    if (!existsSync(options.directory)) return
+    this.#stored = undefined
+    this.#run(async () => {
+      this.#stored = await this.#load().catch((error: unknown) => {
+        options.onUnreadable(error)
+        this.clear()
+        return []
+      })
+    })
+  }
+
+  #run(task: () => Promise<void>): void {
+    if (this.#isClosed) return
+    this.#openTasks++
+    this.#tasks = this.#tasks
+      .then(task)
+      .catch((error: unknown) => {
+        this.#failure = new StoreError('CASKADE_IO', String(error))
+      })
+      .then(() => {
+        this.#openTasks--
+        if (!this.#isClosed) this.#options.wake()
+      })
+  }
+
+  async #open(): Promise<void> {
+    const { directory, encryption } = this.#options
+    // Mapped segments would count as memory of the process. A damaged chunk is left out, which ends its chain.
+    const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
+    this.#log = await openRecordLog(directory, options)
+  }
+
+  async #load(): Promise<StoredChunk[]> {
+    await this.#open()
+    const chunks: StoredChunk[] = []
+    for (const { place, bytes, start, end } of this.#log!.records()) {
+      this.#reader.reset(bytes, start, end)
+      if (chunks.push({ ...readChunkHeader(this.#reader), place }) % chunksPerTurn === 0) await nextTurn()
+      if (this.#isClosed || this.#clears > 0) return []
+    }
+    if (chunks.length === 0) this.clear()
+    return chunks
+  }
+
+  stored(): readonly StoredChunk[] | undefined {
+    return this.#stored?.splice(0)
+  }
+
+  open(): boolean {
+    if (this.#openTasks > 0) return false
+    if (this.#failure !== undefined) throw this.#failure
+    if (this.#log === undefined) this.#run(() => this.#open())
+    return this.#log !== undefined
+  }
+
+  append(chunk: Chunk): number {
+    const writer = this.#writer
+    writer.clear()
+    writeChunk(writer, chunk)
+    const place = this.#log!.append(writer.buffer, 0, writer.length)
+    this.#log!.commit()
+    return place
+  }
+
+  read(place: number): Chunk {
+    const { bytes, start, end } = this.#log!.read(place)
+    this.#reader.reset(Uint8Array.prototype.slice.call(bytes, start, end))
+    return readChunk(this.#reader)
+  }
+
+  sync(): boolean {
+    const log = this.#log
+    if (log === undefined || this.#clears > 0 || log.syncedEnd >= log.end) return true
+    if (this.open()) this.#run(() => log.sync())
+    return false
+  }
+
+  dropBefore(place: number): void {
+    this.#log!.dropBefore(place)
+  }
+
+  clear(): void {
+    this.#clears++
+    this.#run(async () => {
+      const log = this.#log
+      this.#log = this.#failure = undefined
+      this.#clears--
+      try {
+        await log?.close()
+      } finally {
+        await rm(this.#options.directory, { recursive: true, force: true })
+      }
+    })
+  }
+
+  get bytes(): number {
+    return this.#clears > 0 ? 0 : (this.#log?.bytes ?? 0)
+  }
+
+  /** Besides the reserve, it leaves at least as much free as it uses. */
+  hasRoom(): boolean {
+    const { directory, bytesMax } = this.#options
+    const { totalBytes, usedBytes } = diskUseOf(dirname(directory), [])
+    const freeBytes = totalBytes - usedBytes - Math.min(reserveBytes, totalBytes / 4)
+    return this.bytes < Math.min(bytesMax, totalBytes === 0 ? bytesMax : freeBytes)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#tasks
+    await this.#log?.close()
+  }
+}

@@ -1,0 +1,155 @@
+import { type BorrowedEntry, compareBytes } from '@caskade/engine'
+import { noEntry } from './entry.js'
+import { bytesOf, endOfKeys, type KeyRange, keyAfter, keyOf, lowerKey, rangesFrom } from './key-ranges.js'
+import type { Owner } from './owner.js'
+import { recordOverheadBytes, withPauses } from './store-pass.js'
+import type { RangeAnswer, RangeCopy, RangeRequest } from './strong-message.js'
+import type { StrongParts } from './strong-parts.js'
+import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
+
+/* One bounded step of a repair (rules 40 and 41): reading a range of keys at the source, and storing it at the receiver. */
+
+/** Visits the first records of the range, with `share` of the work that a turn may do. Returns how far it has come. */
+function scanRange(
+  { store, config }: StrongParts,
+  { gte, lt }: KeyRange,
+  share: number,
+  visit: (partition: number, record: BorrowedEntry) => void,
+): { readonly lt: string; readonly bytes: number } {
+  const limit = Math.ceil(config.scannedPerTurn * share)
+  const bounds = { ...(gte !== '' && { gte: bytesOf(gte) }), ...(lt !== endOfKeys && { lt: bytesOf(lt) }) }
+  let [count, bytes] = [0, 0]
+  for (const record of withPauses(store.records.borrowRange({ limit, ...bounds })[Symbol.iterator]())) {
+    if (record instanceof Uint8Array) return { lt: lowerKey(lt, keyAfter(keyOf(record))), bytes }
+    const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
+    visit(store.partitionOf(keyBytes, keyStart, keyEnd), record)
+    bytes += recordOverheadBytes + keyEnd - keyStart + valueEnd - valueStart
+    if (++count === limit || bytes >= config.messageBytes * share)
+      return { lt: keyAfter(keyOf(keyBytes, keyStart, keyEnd)), bytes }
+  }
+  return { lt, bytes }
+}
+
+/** The copy of a node that has nothing of the partition. */
+export const emptyCopy = (partition: number): RangeCopy => ({
+  partition,
+  promised: 0,
+  isIntact: true,
+  applied: 0,
+  newest: noEntry,
+  writes: noWrites,
+})
+
+/** The answer ends where a damaged range of this node begins or ends, so that each copy is intact or not as a whole. */
+export function answerRange(
+  parts: StrongParts,
+  owners: readonly (Owner | undefined)[],
+  { id, range: { gte, lt }, partitions }: RangeRequest,
+): RangeAnswer {
+  const copies = partitions.map((partition): RangeCopy => {
+    const owner = owners[partition]
+    if (owner === undefined) return emptyCopy(partition)
+    const { unrepaired, promised, commit, appliedBefore, journal, partial, damaged } = owner
+    const [next] = rangesFrom(unrepaired, gte)
+    if (next !== undefined) lt = lowerKey(lt, next.gte === gte ? next.lt : next.gte)
+    const number = Math.max(commit, appliedBefore)
+    const newest = { number, term: journal.termAt(number) ?? 0 }
+    const isIntact = !partial && !damaged && next?.gte !== gte
+    return { partition, promised, isIntact, applied: commit, newest, writes: noWrites }
+  })
+  const asked = new Set(partitions)
+  const lists = new Map<number, WriteListBuilder>()
+  // Half a turn, so that the receiver can compare the answer in one turn even if its store has more keys.
+  const read = scanRange(parts, { gte, lt }, 0.5, (partition, record) => {
+    if (!asked.has(partition)) return
+    if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
+    const { keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp } = record
+    lists.get(partition)!.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
+  })
+  return {
+    kind: 'rangeAnswer',
+    id,
+    range: { gte, lt: read.lt },
+    readBytes: read.bytes,
+    copies: copies.map((copy) => ({ ...copy, writes: lists.get(copy.partition)?.take() ?? noWrites })),
+  }
+}
+
+/** Whether the journal has the newest entry that the copy may include, and all entries that the copy lacks. */
+export const canRollForward = ({ journal }: Owner, { applied, newest }: RangeCopy): boolean =>
+  applied >= journal.base && journal.termAt(newest.number) === newest.term
+
+export interface RangePatch {
+  readonly owner: Owner
+  readonly copy: RangeCopy
+  /** True: the copy replaces the range. False: it only adds keys and newer versions. */
+  readonly replaces: boolean
+}
+
+interface CopiedRecord {
+  readonly value: Uint8Array
+  readonly expiresAt: number
+  readonly tag: number
+  readonly stamp: number
+}
+
+/** Writes what differs, in one atomic write. Returns the key up to which the range is done, and the bytes that were read. */
+export function patchRange(
+  parts: StrongParts,
+  range: KeyRange,
+  patches: readonly RangePatch[],
+): ReturnType<typeof scanRange> {
+  /** `undefined`: the key is deleted. */
+  const changes = new Map<string, CopiedRecord | undefined>()
+  const cursor = new WriteCursor()
+  const collect = (time: number): void => {
+    while (cursor.next()) {
+      const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp, isDelete } = cursor
+      const key = keyOf(bytes, keyStart, keyEnd)
+      if (key < range.gte || key >= range.lt) continue
+      const value = bytes.subarray(valueStart, valueEnd)
+      changes.set(key, isDelete ? undefined : { value, expiresAt, tag, stamp: stamp || time })
+    }
+  }
+  for (const { owner, copy } of patches) {
+    cursor.begin(copy.writes)
+    collect(0)
+    if (!canRollForward(owner, copy)) continue
+    for (let number = copy.applied + 1; number <= owner.commit; number++) {
+      const entry = owner.journal.entry(number)!
+      cursor.beginEntry(entry)
+      collect(entry.time)
+    }
+    // The range may be ahead of the other keys until this node has applied that entry too.
+    owner.appliedBefore = Math.max(owner.appliedBefore, copy.newest.number)
+  }
+  const replaced = new Map(patches.map(({ owner, replaces }) => [owner.partition, replaces]))
+  const read = scanRange(parts, range, 1, (partition, own) => {
+    const replaces = replaced.get(partition)
+    if (replaces === undefined) return
+    const key = keyOf(own.keyBytes, own.keyStart, own.keyEnd)
+    const other = changes.get(key)
+    if (other === undefined) {
+      if (replaces) changes.set(key, undefined)
+    } else if (replaces ? isSame(own, other) : own.stamp >= other.stamp) changes.delete(key)
+  })
+  const list = new WriteListBuilder()
+  for (const [key, record] of changes) {
+    if (key >= read.lt) continue
+    if (record === undefined) list.delete(bytesOf(key), 0, key.length)
+    else {
+      const { value, expiresAt, tag, stamp } = record
+      list.put(bytesOf(key), 0, key.length, value, 0, value.length, expiresAt, tag, stamp)
+    }
+  }
+  // If the process ends now, the store must have nothing of an entry that the journal lacks.
+  parts.storage.commit()
+  parts.store.restore(list.take())
+  return read
+}
+
+const isSame = (own: BorrowedEntry, { value, expiresAt, tag, stamp }: CopiedRecord): boolean =>
+  own.stamp === stamp &&
+  own.expiresAt === expiresAt &&
+  own.tag === tag &&
+  compareBytes(own.bytes.subarray(own.valueStart, own.valueEnd), value) === 0

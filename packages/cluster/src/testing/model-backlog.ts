@@ -1,0 +1,59 @@
+import { StoreError } from '../store/store-error.js'
+import type { Chunk } from '../strong/journal/backlog-format.js'
+import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
+
+/** A backlog in memory. Each entry counts as one byte, and a sync takes two calls. */
+export class ModelBacklog implements BacklogStorage {
+  bytesMax: number = Number.POSITIVE_INFINITY
+  /** Reads and writes throw. */
+  isFailing = false
+  readonly #chunks = new Map<number, Chunk>()
+  #end = 0
+  #syncedEnd = 0
+
+  stored(): StoredChunk[] {
+    return [...this.#chunks].map(([place, chunk]) => ({ ...chunk, place }))
+  }
+
+  open(): boolean {
+    if (this.isFailing) throw new StoreError('CASKADE_IO', 'the backlog fails')
+    return true
+  }
+
+  append(chunk: Chunk): number {
+    this.#chunks.set(this.#end, chunk)
+    return this.#end++
+  }
+
+  read(place: number): Chunk {
+    this.open()
+    return this.#chunks.get(place)!
+  }
+
+  sync(): boolean {
+    const isSynced = this.#syncedEnd === this.#end
+    this.#syncedEnd = this.#end
+    return isSynced
+  }
+
+  /** A power cut. */
+  crash(): void {
+    while (this.#end > this.#syncedEnd) this.#chunks.delete(--this.#end)
+  }
+
+  dropBefore(end: number): void {
+    for (const place of this.#chunks.keys()) if (place < end) this.#chunks.delete(place)
+  }
+
+  clear(): void {
+    this.#chunks.clear()
+  }
+
+  get bytes(): number {
+    return [...this.#chunks.values()].reduce((sum, { entries }) => sum + entries.length, 0)
+  }
+
+  hasRoom(): boolean {
+    return this.bytes < this.bytesMax
+  }
+}

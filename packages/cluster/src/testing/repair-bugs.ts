@@ -1,0 +1,127 @@
+import type { MemberNumber } from '../port/identity.js'
+import { Violation } from './checked-partition.js'
+import { HealingHistory } from './healing-bugs.js'
+import { inFile, type StrongBug } from './strong-bugs.js'
+import type { StrongModules } from './strong-cluster.js'
+import type { StrongHistoryOptions } from './strong-history.js'
+
+/** A `HealingHistory` with protocol 8, whose journals no longer have the entries of the 100 records. */
+export class RepairHistory extends HealingHistory {
+  constructor(options: StrongHistoryOptions = {}) {
+    super({ keptBytes: 20, checkpointBytes: 20, ...options })
+    this.beginRepairs()
+    for (const member of this.members) this.tell(member)
+    this.writeMany(80)
+    this.run(200)
+    this.sentBytes = 0
+  }
+
+  get leader(): MemberNumber {
+    return this.rows.at(-1)!.leader
+  }
+
+  /** Dead members do not work. The others follow the topology, and a leader that has left its office takes a new term. */
+  override run(ms: number, members = this.members.map(({ number }) => number).filter((n) => !this.dead.has(n))): void {
+    for (let i = 0; i < ms; i++) {
+      if (this.member(this.leader).node.hasLeft(1, this.rows.at(-1)!.term)) this.appoint(this.leader)
+      for (const number of members) this.tell(this.member(number))
+      super.run(1, members)
+    }
+  }
+
+  writeMany(count: number): void {
+    for (let i = 0; i < count; i++) {
+      this.write(this.leader, `other${i % 3}`)
+      this.run(3)
+    }
+  }
+
+  override finish(): void {
+    super.finish()
+    if (this.partition.hasLosses) throw new Violation('a loss is reported')
+    if (Object.keys(this.member(1).store.contents(1)).some((key) => key.endsWith('deleted')))
+      throw new Violation('a deleted key is back')
+  }
+}
+
+const records = inFile('range-records.js')
+const repair = inFile('range-repair.js')
+
+/** Each bug breaks one of the rules 39 to 41 of docs/cluster/strong.md, and its steps show that. */
+const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => void]> = {
+  'a repair keeps a deleted key that damage has brought back': [
+    records('changes.set(key, undefined);', ';'),
+    (history) => history.damage(3, 'key150-deleted'),
+  ],
+  'a damaged range is copied to another owner': [
+    records(' && next?.gte !== gte', ''),
+    (history) => {
+      for (const member of [1, 2]) history.damage(member, 'key150')
+    },
+  ],
+  'a restart forgets the damaged ranges': [
+    inFile('owner-restore.js')('state.damagedRanges ?? noRanges', 'noRanges'),
+    (history) => {
+      history.damage(3, 'key150')
+      history.start(history.member(3))
+    },
+  ],
+  'a second damaged range replaces the first': [
+    inFile('healing.js')('unionOf(owner.unrepaired, ranges)', 'ranges'),
+    (history) => {
+      for (const key of ['key120', 'key180']) history.damage(3, key)
+    },
+  ],
+  'a repair undoes writes that its source has not applied': [
+    records('number <= owner.commit;', 'false;'),
+    (history) => {
+      history.write(1, 'key150')
+      history.run(5)
+      history.damage(1, 'key150')
+    },
+  ],
+  'a repair counts before the store has synced it': [
+    repair('store.durableTicket < this.#saving.ticket', 'false'),
+    (history) => {
+      const { storage } = history.member(3)
+      history.damage(3, 'key150')
+      storage.isQuick = false
+      history.run(50)
+      history.restartMachine(3, 1, 0)
+      storage.isQuick = true
+    },
+  ],
+  'a leader accepts a loss without asking a dead owner': [
+    repair('!replicas.isGivenUp(member)', '!replicas.isDead(member)'),
+    (history) => {
+      history.dead.add(3)
+      for (const member of [1, 2]) history.damage(member, 'key150')
+      history.run(500)
+      history.dead.clear()
+    },
+  ],
+  'a leader sends a snapshot with a damaged range': [
+    inFile('leading.js')('owner.damaged || owner.needsRepair', 'owner.damaged'),
+    (history) => {
+      for (const { storage } of history.members) storage.backlog.bytesMax = 0
+      history.dead.add(2)
+      history.writeMany(100)
+      history.dead.clear()
+      history.dead.add(3)
+      history.damage(1, 'key150-deleted')
+      history.run(1000)
+      history.dead.clear()
+    },
+  ],
+}
+
+export const repairBugs: Record<string, StrongBug> = {}
+export const repairHistories: Record<string, (modules?: StrongModules) => void> = {}
+for (const [name, [bug, steps]] of Object.entries(cases)) {
+  repairBugs[name] = bug
+  repairHistories[name] = (modules) => {
+    const history = new RepairHistory({ modules })
+    steps(history)
+    history.finish()
+  }
+}
