@@ -30,6 +30,7 @@ const scanning: Record<string, readonly string[]> = {
   ],
   'another node gets its answer in one turn: a limited number of records, after sorting in steps': [
     'cluster/scrub/record-marks',
+    'server/admin/scrub/replaced-records',
     'cluster/store/engine-replica-store',
     'server/admin/members/members',
   ],

@@ -103,3 +103,21 @@ test('a record log verifies each record of a large frame at every read', async (
   }
   await log.close()
 })
+
+test.for([8 << 10, 2 << 20])(
+  'a record log verifies the part that is read of a record with %i bytes',
+  async (length) => {
+    const disk = new PowerCutStorage({ mapped: true })
+    const log = await openInlineRecordLog(disk)
+    const record = Buffer.alloc(length)
+    record.write('the part', 5000)
+    const place = log.append(record, 0, length)
+    log.commit()
+    for (let times = 0; times < 3; times++) log.read(place, 5000, 5008)
+    await null
+    flip(disk, 'the part', '/records')
+    expect(() => log.read(place, 5000, 5008)).toThrow('is damaged')
+    expect(() => log.verifyPart(place, 100, 6000)).toThrow('is damaged')
+    await log.close()
+  },
+)

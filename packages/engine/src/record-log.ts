@@ -57,10 +57,13 @@ export interface RecordLog extends AsyncDisposable {
    */
   commit(): void
   /**
-   * The record at a place, committed or not. Returns the same object each time. The first read of a committed record
-   * verifies its checksum; if that is wrong, it calls `onDamage` and throws.
+   * The record at a place, committed or not. Returns the same object each time. It verifies the checksum of a
+   * committed record; if that is wrong, it calls `onDamage` and throws. With `from` and `to`, only these bytes of the record
+   * are sure to be verified, which is cheaper for a long one.
    */
-  read(place: number): BorrowedBytes
+  read(place: number, from?: number, to?: number): BorrowedBytes
+  /** Verifies more bytes of the record that was just read. What `read` has returned stays valid. */
+  verifyPart(place: number, from: number, to: number): void
   /**
    * The committed records from `from` on, or all of them, in order. Verifies their checksums. Yields the same object
    * each time.

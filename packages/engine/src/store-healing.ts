@@ -19,6 +19,8 @@ export interface LostKeys {
   readonly ranges?: readonly { readonly gte: Uint8Array; readonly lte: Uint8Array }[]
 }
 
+export type LostRange = Pick<LostKeys, 'gte' | 'lte'>
+
 /**
  * For a program that has other copies of its records: it hears of damage, has it removed while the store stays open, and
  * then writes the records again.

@@ -6,6 +6,8 @@ import { ByteWriter } from '../wire/byte-writer.js'
 
 /** See `RecordLog`: a record leaves out one place for so many of its bytes. */
 const bytesPerPlace = 4
+/** So many bytes of a part are verified before its length is known. Most parts are shorter. */
+const firstVerifiedBytes = 256
 
 /** The place of the part that begins so many bytes after the one at `place`. */
 export const placeAfter = (place: number, bytes: number): number => place + bytes / bytesPerPlace
@@ -95,10 +97,16 @@ export class JournalRecords {
   read(place: number): ByteReader {
     const reader = this.#reader
     const block = this.#blocks[this.#firstEndingAfter(place)]
-    const isPart = block !== undefined && block < place
-    const { bytes, start, end } = this.#log.read(isPart ? block : place)
-    reader.reset(bytes, isPart ? start + (place - block) * bytesPerPlace : start, end)
-    if (isPart) partEnd(reader)
+    if (block === undefined || block >= place) {
+      const { bytes, start, end } = this.#log.read(place)
+      reader.reset(bytes, start, end)
+      return reader
+    }
+    const at = (place - block) * bytesPerPlace
+    const { bytes, start } = this.#log.read(block, at, at + firstVerifiedBytes)
+    reader.reset(bytes, start + at, bytes.length)
+    const end = partEnd(reader) - start
+    if (end > at + firstVerifiedBytes) this.#log.verifyPart(block, at, end)
     return reader
   }
 

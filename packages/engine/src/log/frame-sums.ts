@@ -1,6 +1,6 @@
 import { crc32 } from '../bytes/checksum.js'
 import { frameEnd, frameHeaderBytes } from './segment-format.js'
-import { recordEnd, type SegmentBytes } from './segment-record.js'
+import type { SegmentBytes } from './segment-record.js'
 
 const stepBytes = 1024
 
@@ -21,12 +21,12 @@ export class FrameSums {
     return this.#sums?.byteLength ?? 0
   }
 
-  /** Whether the record at `offset` is sound. The frame that begins at `start` lies within the segment. */
-  holds(segment: SegmentBytes, start: number, offset: number): boolean {
+  /** Whether the frame at `start`, which lies within the segment, is sound from `offset` up to `limit` or its end. */
+  holds(segment: SegmentBytes, start: number, offset: number, limit: number): boolean {
     const { bytes, view } = segment
     const end = start + frameHeaderBytes + view.getUint32(start + 4, true)
-    const wantedEnd = recordEnd(view, offset)
-    if (wantedEnd <= offset || wantedEnd > end) return false
+    const wantedEnd = Math.min(limit, end)
+    if (wantedEnd <= offset) return false
     if (end - start <= wantedEnd - offset + 2 * stepBytes) return frameEnd(view, bytes, this.#salt, start) !== 0
     this.#sums ??= new Uint32Array(Math.ceil(bytes.length / stepBytes))
     const sums = this.#sums

@@ -135,12 +135,18 @@ export class SegmentReader implements SegmentBytes {
     return offset
   }
 
-  /** As `load`, but it also verifies a record that this process has written or verified before. */
-  loadVerified(offset: number): number {
+  /** As `load`, but it also verifies a record that this process has written or verified before. See `RecordLog.read` for a part. */
+  loadVerified(offset: number, from?: number, to = Infinity): number {
     // The open frame has no checksum yet.
     if (offset >= (this.#extent.wholeEnd ?? Infinity)) return offset
     if (!this.#resident || !this.#isTrusted(offset)) return this.load(offset)
-    if (!this.#sums.holds(this, this.#frameOf(offset), offset)) throw this.#damaged(offset)
+    const frame = this.#frameOf(offset)
+    const body = offset + recordHeaderBytes
+    const isSound =
+      from === undefined
+        ? this.#sums.holds(this, frame, offset, recordEnd(this.view, offset))
+        : this.#sums.holds(this, frame, body + from, body + to)
+    if (!isSound) throw this.#damaged(offset)
     return offset
   }
 

@@ -15,6 +15,8 @@ export const segmentNumberEnd = 2 ** 24
  * others of that segment.
  */
 export class RecordFile extends SegmentReader {
+  /** Offsets of the records that were verified in this turn of the event loop. */
+  readonly verifiedInTurn = new Set<number>()
   /** The place of offset 0. */
   #base = firstPlace(this.number)
 

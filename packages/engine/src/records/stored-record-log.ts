@@ -34,6 +34,9 @@ import { firstPlace, type RecordFile, segmentNumberEnd } from './record-file.js'
 import { RecordSegment } from './record-segment.js'
 import { type Recovered, recover } from './recovery.js'
 
+/** Records this close to the end of the log count as new. */
+const recentBytes = 1 << 20
+
 export interface StoredRecordLogOptions {
   segmentBytes: number
   /** A number from 0 up to 2^32, not guessable from the data. */
@@ -232,22 +235,46 @@ export class StoredRecordLog implements RecordLog {
 
   // Reading
 
-  read(place: number): BorrowedBytes {
+  #fileWith(place: number): RecordFile | undefined {
     const files = this.#files
     let i = files.length - 1
     while (i > 0 && place < files[i]!.start) i--
-    const file = files[i]
+    return files[i]
+  }
+
+  read(place: number, from?: number, to?: number): BorrowedBytes {
+    const file = this.#fileWith(place)
     const offset = file?.offsetOf(place) ?? 0
     if (file === undefined || !(offset > framesStart && offset + recordHeaderBytes <= file.end))
       throw this.#noRecord(place)
     try {
       const cached = this.#frames === undefined || file.isResident ? undefined : this.#frames.load(file, offset)
       if (cached !== undefined) return lend(cached, offset, this.#borrowed)
-      return lend(file, file.loadVerified(offset), this.#borrowed)
+      return lend(
+        file,
+        from === undefined ? file.loadVerified(offset) : this.#loadPart(file, offset, from, to),
+        this.#borrowed,
+      )
     } catch (error) {
       if (error instanceof CorruptionError) this.#options.onDamage?.(error)
       throw error
     }
+  }
+
+  verifyPart(place: number, from: number, to: number): void {
+    // Of any other file, `read` has copied and verified the whole frame.
+    if (this.#fileWith(place)?.isResident === true) this.read(place, from, to)
+  }
+
+  /** All parts of a new record are read at about the same time, so one check of the whole serves them until the turn ends. */
+  #loadPart(file: RecordFile, offset: number, from: number, to: number | undefined): number {
+    if (file !== this.#chain.active.reader || file.end - offset > recentBytes)
+      return file.loadVerified(offset, from, to)
+    const verified = file.verifiedInTurn
+    if (verified.has(offset)) return offset
+    file.loadVerified(offset)
+    if (verified.add(offset).size === 1) void Promise.resolve().then(() => verified.clear())
+    return offset
   }
 
   #noRecord(place: number): Error {

@@ -1,7 +1,5 @@
 import { compareBytes } from '../../bytes/bytes.js'
-import type { LostKeys } from '../../store-healing.js'
-
-export type LostRange = Pick<LostKeys, 'gte' | 'lte'>
+import type { LostKeys, LostRange } from '../../store-healing.js'
 
 /** Sorts the ranges, and joins those that overlap. */
 export function lostKeysOf(lost: readonly LostRange[]): LostKeys {

@@ -6,12 +6,12 @@ import type { StoreRunners } from '../../log/log-store.js'
 import { parseFileName, tablePath } from '../../manifest/file-names.js'
 import type { LiveFiles } from '../../manifest/live-files.js'
 import type { VerifyReport } from '../../store.js'
-import type { CheckedFile, LostKeys, StoreHealing } from '../../store-healing.js'
+import type { CheckedFile, LostKeys, LostRange, StoreHealing } from '../../store-healing.js'
 import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
 import type { Tree } from '../tree.js'
-import { type LostRange, lostKeysOf } from './lost-keys.js'
+import { lostKeysOf } from './lost-keys.js'
 
 export interface LsmHealingParts {
   readonly directory: string

@@ -1,10 +1,10 @@
 import { hashKey } from '../../bytes/key-hash.js'
 import type { Storage } from '../../io/storage.js'
 import { forSalvage } from '../../io/unreadable.js'
+import type { LostRange } from '../../store-healing.js'
 import { TableOutput } from '../compaction/table-output.js'
 import type { Salvaged, SalvageJob } from '../lsm-jobs.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
-import type { LostRange } from './lost-keys.js'
 import { salvageOpenTable, salvageTable } from './table-salvage.js'
 
 /** Copies what is readable of a damaged table to a new one. */

@@ -1,6 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
 import type { ReadFile } from '../../io/storage.js'
 import { FoundRecord } from '../../log/record.js'
+import type { LostRange } from '../../store-healing.js'
 import type { TableOutline } from '../lsm-jobs.js'
 import { noRanges, type RangeTombstones } from '../range/range-tombstones.js'
 import { blockHeaderBytes, checkBlock, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
@@ -22,7 +23,6 @@ import {
 import { readPart, readSection } from '../table/table-sections.js'
 import { ValueDecoder } from '../table/value-decoder.js'
 import { dictionaryBytesMax } from '../table/value-dictionary.js'
-import type { LostRange } from './lost-keys.js'
 
 /** What can still be read of a table. */
 export interface SalvagedTable {
