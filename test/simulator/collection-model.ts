@@ -51,7 +51,7 @@ export class CollectionRecords {
 
   readonly #store = {
     borrow: (source: Uint8Array, start: number, end: number) => this.#records.get(textOf(source.subarray(start, end))),
-    getSync: (key: Uint8Array) => this.#records.get(textOf(key))?.bytes,
+    getEntry: (key: Uint8Array) => ({ value: this.#records.get(textOf(key))?.bytes }),
     scan: () => this.#heads.map(([key, { tag }]) => ({ key: bytesOf(key), tag })),
   } as unknown as Store
 
