@@ -174,7 +174,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const writesRefused = () =>
     store.stats().writesRefused ??
     (partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
-  const memberFacts = watchMember()
+  const memberFacts = watchMember(partitions)
   const reasons = (scope: ReadinessScope = 'cluster') =>
     notReadyReasons(
       {
@@ -182,7 +182,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         writesRefused: writesRefused(),
         loopDelayP99Ms: loopDelay.p99Ms,
         stranger: stranger.reason,
-        member: partitions?.areShared === true ? memberFacts(partitions.node) : undefined,
+        member: memberFacts(),
       },
       scope,
     )

@@ -87,11 +87,12 @@ test.each<[string, Situation]>([
 })
 
 test('lag fails the scope of the node after a start or an absence, but not while it keeps leading', () => {
-  const factsOf = watchMember()
+  const node = {} as RunningNode
+  const factsOf = watchMember({ areShared: true, node })
   const passes = (leads: number, behind: number) => {
     const strong = { partitionsBehind: behind, partitionsCatchingUp: behind }
-    const node = { ...member({ leads }).member, strong } as unknown as RunningNode
-    return notReadyReasons({ ...alone, member: factsOf(node) }, 'node').length === 0
+    Object.assign(node, member({ leads }).member, { strong })
+    return notReadyReasons({ ...alone, member: factsOf() }, 'node').length === 0
   }
   expect([passes(4, 9), passes(4, 0), passes(4, 9)]).toEqual([false, true, true])
   expect([passes(0, 9), passes(2, 1), passes(2, 0)]).toEqual([false, false, true])

@@ -1,4 +1,5 @@
-import type { ClusterOverview, RunningNode } from '@caskade/cluster'
+import type { ClusterOverview } from '@caskade/cluster'
+import type { Partitions } from '../routing/partitions.js'
 
 /** `cluster`: can this node answer for all keys? `node`: does it serve as well as the other nodes can? */
 export type ReadinessScope = 'cluster' | 'node'
@@ -34,9 +35,13 @@ export interface MemberFacts {
 const loopDelayReadyMaxMs = 500
 
 /** Returns a function that reads the facts of a member, and remembers between calls whether it has caught up. */
-export function watchMember(): (node: RunningNode) => MemberFacts {
+export function watchMember(
+  partitions: Pick<Partitions, 'areShared' | 'node'> | undefined,
+): () => MemberFacts | undefined {
   let isReturning = true
-  return ({ overview, topology, strong, unfitReasons }) => {
+  return () => {
+    if (partitions?.areShared !== true) return undefined
+    const { overview, topology, strong, unfitReasons } = partitions.node
     const { partitionsBehind = 0, partitionsCatchingUp = 0 } = strong ?? {}
     const voters = topology === undefined || topology.etcd !== undefined ? [] : topology.voters
     isReturning = !ownEntry(overview)?.leads || (isReturning && partitionsBehind > 0)
