@@ -102,7 +102,9 @@ async function measureDemotion(cluster: LoadedCluster, node: NodeProcess, number
   const startMs = performance.now()
   const isDemoted = async () => {
     const { nodes, spareNodes } = await othersThan(cluster, node)[0]!.ask<Cluster>('cluster')
-    return spareNodes === 0 && nodes.some((each) => each.node === number && each.leads === 0 && each.unfit?.length)
+    return (
+      spareNodes === 0 && nodes.some((each) => each.node === number && each.leads === 0 && each.unfitReasons?.length)
+    )
   }
   if (!(await succeedsWithin(demotedMsMax, () => isDemoted().catch(() => false), 400)))
     return addViolation(cluster.findings, `after ${demotedMsMax} ms, ${node} still leads or counts as fit`)

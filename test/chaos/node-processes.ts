@@ -13,7 +13,7 @@ export interface Cluster {
   readonly nodes: readonly {
     readonly node: number
     readonly leads: number
-    readonly unfit?: readonly string[]
+    readonly unfitReasons?: readonly string[]
     readonly recopy?: { phase: string; brake?: string }
   }[]
 }
