@@ -26,6 +26,7 @@ const scanning: Record<string, readonly string[]> = {
   'a step machine has no promises: it reads a limited number of records in a tick, and sorts in steps before': [
     'cluster/strong/commands/history-reader',
     'cluster/strong/commands/page-reader',
+    'cluster/strong/journal/range-records',
     'cluster/strong/journal/store-pass',
   ],
   'another node gets its answer in one turn: a limited number of records, after sorting in steps': [

@@ -340,6 +340,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         cluster: () => cluster.overview,
         clockOffsetMs,
         certificateExpiresAt: () => certificate?.expiresAt ?? 0,
+        backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,
         stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
         damage: () => partitions?.node.files?.damage,
         history: () => router.history.figures(clusterClock.now()),

@@ -35,3 +35,10 @@ test('rewrites are those of the simulation at its sizes, and lie between them el
   expect(rewrites(Math.sqrt(1e8 * 2e8))).toBeCloseTo((rewrites(1e8) + rewrites(2e8)) / 2)
   expect(rewrites(1e9)).toBeGreaterThan(rewrites(5e8))
 })
+
+test('the disk has room for twice the writes that an absent machine misses, up to the limit', () => {
+  const addedBy = (seconds: number, bytesMax: number) =>
+    needsOfMachine({ ...small, backlog: { seconds, bytesMax } }, 3).diskBytes - needsOfMachine(small, 3).diskBytes
+  expect(addedBy(600, 1e9)).toBe(2 * 3 * 120 * 600)
+  expect(addedBy(Number.POSITIVE_INFINITY, 1e9)).toBe(2e9)
+})

@@ -36,6 +36,8 @@ export interface Workload {
   /** Key and value. */
   readonly recordBytes: number
   readonly pipeline: number
+  /** For how long writes are kept for an absent machine, and how many bytes of them on each node. */
+  readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
 
 export interface Needs {
@@ -43,6 +45,8 @@ export interface Needs {
   readonly cores: number
   readonly memoryBytes: number
   readonly diskBytes: number
+  /** The part of the disk for the writes that an absent machine misses. */
+  readonly backlogDiskBytes: number
   /** Sent and received together. */
   readonly networkBytesPerSecond: number
 }
@@ -74,6 +78,13 @@ const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number 
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
   cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores)
 
+/** A machine keeps the writes of the partitions that it shares with the absent one. A backlog leaves as much free as it uses. */
+function backlogDiskBytesOf({ opsPerSecond, recordBytes, backlog }: Workload, machines: number, cores: number): number {
+  if (backlog === undefined || opsPerSecond === 0) return 0
+  const sharedWrites = (opsPerSecond * writeShare * copies * (copies - 1)) / (machines * (machines - 1))
+  return 2 * Math.ceil(Math.min(sharedWrites * (recordBytes + storedBytes) * backlog.seconds, cores * backlog.bytesMax))
+}
+
 /** What each of so many machines needs, so that the others can take over for one of them. */
 export function needsOfMachine(workload: Workload, machines: number): Needs {
   const { opsPerSecond, recordBytes } = workload
@@ -86,10 +97,12 @@ export function needsOfMachine(workload: Workload, machines: number): Needs {
   const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
   const transfers = 1 + writeShare * (copies - 1) * 2
+  const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
     cores,
     memoryBytes: Math.round(cores * memoryOfNode(dataBytes / cores)),
-    diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes,
+    diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes + backlogDiskBytes,
+    backlogDiskBytes,
     networkBytesPerSecond: Math.ceil((opsPerSecond * transfers * (recordBytes + sentBytes)) / working),
   }
 }

@@ -14,7 +14,9 @@ export const size: Command = async ({ config, out }) => {
   }
   const machine = { cores: config.number('cores'), memoryBytes: config.number('memory-bytes') }
   const machines = config.optionalNumber('machine-count') ?? machinesFor(workload, machine)
-  const each = needsOfMachine(workload, machines ?? nodesMax)
+  const seconds = config.number('recopy-after-seconds') || Number.POSITIVE_INFINITY
+  const backlog = { seconds, bytesMax: config.number('backlog-bytes-max') }
+  const each = needsOfMachine({ ...workload, backlog }, machines ?? nodesMax)
   if (machines === undefined || machines * each.cores > nodesMax)
     throw new CliError(
       exitCode.failed,
@@ -26,7 +28,7 @@ export const size: Command = async ({ config, out }) => {
     '',
     `processor  ${countOf(each.cores, 'core')}, with one node on each`,
     `memory     ${bytesText(each.memoryBytes)}, so that all its records are cached`,
-    `disk       ${bytesText(each.diskBytes)}`,
+    `disk       ${bytesText(each.diskBytes)}, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,
     '',
     `This is an estimate: ${cpuUs} µs for an operation, with its compactions, follow from benchmarks with 70 % reads and 100-byte values.`,

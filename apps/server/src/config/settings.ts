@@ -313,7 +313,7 @@ export const settings = [
     min: 0,
     default: 600,
     help: 'if a node is dead for so long, its partitions get new copies on the others; 0: never',
-    commands: server,
+    commands: [...server, 'size'],
   },
   {
     name: 'recopy-disk-percent',
@@ -338,7 +338,7 @@ export const settings = [
     min: 0,
     default: 17_179_869_184,
     help: 'disk space of a node for the writes that an absent node has missed; one that misses more gets new copies of its partitions',
-    commands: server,
+    commands: [...server, 'size'],
   },
   {
     name: 'move-bytes-per-second',

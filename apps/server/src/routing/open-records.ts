@@ -168,6 +168,7 @@ const warnings = [
   'clock-differs',
   'writes-may-be-lost',
   'journal-damaged',
+  'backlog-dropped',
   'store-behind',
   'store-damaged',
   'only-copy-damaged',

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { openRecordLog, type RecordLog, type RecordLogOptions } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
 import { StoreError } from '../store/store-error.js'
 import { type Chunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
@@ -23,6 +23,7 @@ export interface LogBacklogOptions {
   readonly directory: string
   readonly bytesMax: number
   readonly encryption: RecordLogOptions['encryption']
+  readonly runtime: Runtime
   /** Called when an open, a sync or the loading has ended. */
   readonly wake: () => void
   /** What an earlier process has kept cannot be read, and is removed. */
@@ -83,7 +84,8 @@ export class LogBacklog implements BacklogStorage {
     const chunks: StoredChunk[] = []
     for (const { place, bytes, start, end } of this.#log!.records()) {
       this.#reader.reset(bytes, start, end)
-      if (chunks.push({ ...readChunkHeader(this.#reader), place }) % chunksPerTurn === 0) await nextTurn()
+      if (chunks.push({ ...readChunkHeader(this.#reader), place }) % chunksPerTurn === 0)
+        await this.#options.runtime.nextTurn()
       if (this.#isClosed || this.#clears > 0) return []
     }
     if (chunks.length === 0) this.clear()

@@ -157,6 +157,7 @@ export class NodeStores {
     return new LogBacklog({
       directory,
       bytesMax,
+      runtime: this.#node.runtime,
       encryption: stateOptions?.encryption,
       wake: this.#node.wake,
       onUnreadable,

@@ -76,6 +76,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the disk, unless the machine has lost power.',
   ],
   [
+    /^backlog-dropped$/,
+    'The writes that an absent node lacks are no longer kept. It will get new copies of its partitions.',
+    'Expect it to take longer to catch up. For the next time, raise backlog-bytes-max or free disk space.',
+  ],
+  [
     /^(only-copy-damaged|damage-not-removed)$/,
     'A file is damaged, and does not heal by itself.',
     'Check the disk and its free space. The runbook for a damaged member has the steps.',

@@ -45,6 +45,7 @@ export interface MetricSources {
   /** `undefined`: the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   stalledPartitions: () => number
+  backlogBytes: () => number
   /** `undefined`: the node is alone. */
   damage: () => MemberDamage | undefined
   /** Milliseconds since the epoch. 0: never. */
@@ -217,6 +218,11 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_partitions_stalled',
     'Partitions that commit nothing although writes wait, as this node sees them.',
     sources.stalledPartitions,
+  )
+  gauge(
+    'caskade_cluster_backlog_bytes',
+    'Disk space of the writes that are kept for absent nodes.',
+    sources.backlogBytes,
   )
   for (const [name, help, read] of damageGauges)
     gauge(`caskade_cluster_${name}`, help, () => {

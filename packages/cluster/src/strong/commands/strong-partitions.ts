@@ -833,6 +833,11 @@ export class StrongPartitions implements ColdReceiver {
     return rows.filter((each, partition) => works(this.#view, each.at(-1)!) && this.#node.isBehind(partition)).length
   }
 
+  /** Disk space of the entries that are kept for absent replicas. */
+  get backlogBytes(): number {
+    return this.#node.backlog.bytes
+  }
+
   /** Those that commit nothing although writes wait: see `StallWatch`. */
   get stalledPartitions(): number[] {
     return this.#stalls.stalled

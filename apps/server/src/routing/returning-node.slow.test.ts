@@ -1,0 +1,59 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { newEncryptionKey } from '@caskade/engine'
+import { expect, test } from 'vitest'
+import { createTestCluster } from '../test-cluster/index.js'
+import { redisClient } from '../testing/redis-client.js'
+
+const patiently = { timeout: 90_000, interval: 100 }
+const value = 'secret'.repeat(10_000)
+const hotWrites = 4000
+
+test('a node that has missed more than the journals keep gets only that, from encrypted backlogs that survive restarts', async () => {
+  const encryption = { keys: [newEncryptionKey()] }
+  await using cluster = await createTestCluster({
+    nodes: 3,
+    partitions: 8,
+    config: { requestTimeoutMs: 60_000, encryption },
+  })
+  const client = await redisClient(cluster.node(1).server)
+  const set = async (count: number, words: (i: number) => string) => {
+    const replies = await client.all(...Array.from({ length: count }, (_, i) => `SET ${words(i)}`))
+    expect(replies.filter((reply) => reply.startsWith('-'))).toEqual([])
+  }
+  const storeOf = (node: number) => cluster.node(node).server.store
+  const backlogs = [1, 2].map((node) => join(storeOf(node).directory, 'cluster/backlog'))
+  await set(10_000, (i) => `cold:${i} ${i}`)
+  await expect.poll(() => storeOf(3).stats().sequence, patiently).toBeGreaterThanOrEqual(10_000)
+  const before = storeOf(3).stats().sequence
+  await cluster.stop(3)
+  await cluster.ready()
+  for (let round = 1; round <= hotWrites / 20; round++) await set(20, (i) => `hot:${i} ${value}${round}`)
+  for (const node of [1, 2]) {
+    const backlogBytes = async () =>
+      Number(
+        /^caskade_cluster_backlog_bytes (\d+)/m.exec(
+          await (await fetch(`${cluster.node(node).url}/metrics`)).text(),
+        )![1],
+      )
+    await expect.poll(backlogBytes, patiently).toBeGreaterThan(32 << 20)
+    await cluster.stop(node)
+    const directory = backlogs[node - 1]!
+    expect(
+      readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes('secretsecret')),
+    ).toEqual([])
+    await cluster.restart(node)
+  }
+
+  await cluster.restart(3)
+  await expect.poll(async () => (await fetch(`${cluster.node(3).url}/readyz`)).status, patiently).toBe(200)
+  for (let i = 0; i < 20; i++)
+    expect(
+      Buffer.from(storeOf(3).getEntry(Buffer.from(`hot:${i}`))!.value)
+        .toString()
+        .slice(-9),
+    ).toBe('secret200')
+  // A snapshot would erase and write all cold keys. A start applies the entries since the last checkpoint at most once more.
+  expect(storeOf(3).stats().sequence - before).toBeLessThan(hotWrites + 11_000)
+  await expect.poll(() => backlogs.filter((path) => existsSync(path)), patiently).toEqual([])
+})

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import type { Topology } from '../port/topology.js'
+import { awaitedReplicas } from './replica-policy.js'
+
+test.each([
+  ['alive', undefined, {}, true],
+  ['dead for less than the time before re-replication', 599, {}, true],
+  ['dead for longer', 600, {}, false],
+  ['in maintenance', 9000, { outages: { maintenanceUntilMs: 10_001 } }, true],
+  ['dead after its maintenance', 9000, { outages: { maintenanceUntilMs: 10_000 } }, false],
+  ['dead and out', 1, { state: 'out' }, false],
+  ['dead and removed', 1, { state: 'leaving' }, false],
+])('entries for an owner or learner that is %s', (_, deadMs, member, isKept) => {
+  for (const owners of [[1, 2], [1]]) {
+    const members = [
+      { number: 1, state: 'up' },
+      { number: 2, state: 'up', ...member },
+    ]
+    const topology = { members, rows: [[{ owners }]], target: [[1, 2]] } as unknown as Topology
+    const alive = { deadForMs: (number: number) => (number === 2 ? deadMs : undefined) }
+    expect(awaitedReplicas(topology, alive, 0, 600, 10_000)).toEqual(isKept ? [1, 2] : [1])
+  }
+})
