@@ -95,12 +95,13 @@ test('a repair stops and says so if only a dead owner can have a key, until that
   expect([repair.obstacle, history.partition.hasLosses]).toEqual([undefined, true])
 })
 
-test('if no owner knows which keys it has lost, each record that one of them can read is kept', () => {
+test.each(['stores', 'stores and journals'])('if all %s are damaged in unknown keys, each readable record is kept', (files) => {
   const history = new RepairHistory({ scannedPerTurn: 20 })
   const before = history.member(1).store.contents(1)
   for (const member of history.members) {
     for (const [i, key] of healedKeys.entries())
       if (i % 3 !== member.number - 1) member.store.rotKey(history.partition.keyOf(key))
+    if (files !== 'stores') member.storage.damage(0.5, 1)
     member.store.repair()
     history.start(member)
   }

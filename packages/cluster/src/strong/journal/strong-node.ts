@@ -154,6 +154,7 @@ export class StrongNode {
     })
     this.#followingBlocks = new FollowingBlocks(parts, this.#data, this.#owners)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
+      if (office.hasKeptDamage) this.#healing.mergeCopies(owner)
       this.#leading.lead(owner, office)
       this.#beatenAtMs = Number.NEGATIVE_INFINITY
     })
