@@ -29,9 +29,9 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/strong/journal/range-records',
     'cluster/strong/journal/store-pass',
   ],
+  'the command line prints a store that no node has open': ['server/admin/scrub/replaced-records'],
   'another node gets its answer in one turn: a limited number of records, after sorting in steps': [
     'cluster/scrub/record-marks',
-    'server/admin/scrub/replaced-records',
     'cluster/store/engine-replica-store',
     'server/admin/members/members',
   ],

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { openStore, type Store } from '../index.js'
+import { borrowPlain } from '../plain-reads.js'
 import { TablePrefetch } from './table-prefetch.js'
 
 const count = 32
@@ -52,7 +53,7 @@ test.each(Object.keys(changes))('reads after a prefetch and %s give what other r
   store.prefetch(source, bounds, count)
   await changes[name]!(store, source)
   const borrowed = each((start, end) => {
-    const record = store.borrow(source, start, end)
+    const record = borrowPlain(store, source, start, end)
     return record?.bytes.subarray(record.valueStart, record.valueEnd)
   })
   expect(borrowed).toEqual(got())
