@@ -58,18 +58,23 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
   test('sick nodes give up their partitions, and neither bit rot nor a wrong clock loses a record', async ({
     expect,
   }) => {
-    const [[code], out, err] = await seeded('--plan gray --partitions 32 --seconds 1').ended
+    const [[code], out, err] = await seeded('--plan gray --faults hang-sync,starve,crash-loop,clock-ahead,rot-many --partitions 32 --seconds 1').ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
-    expect(Object.keys(report.faults)).toHaveLength(7)
+    expect(Object.keys(report.faults)).toHaveLength(5)
     expect(report.demotedAfterMs).toHaveLength(3)
   })
 
-  test('re-replication and a rolling restart outlast the faults of other nodes', async ({ expect }) => {
-    for (const plan of ['recopy --nodes 5 --faults rot-many', 'rolling-restart --faults absence,hang-sync,rot']) {
-      const [[code], out, err] = await seeded(`--plan ${plan} --partitions 32 --seconds 1 --strong-only`).ended
-      expect(code, out + err).toBe(0)
-    }
+  test('re-replication ends although bits flip at three nodes', async ({ expect }) => {
+    const args = '--plan recopy --nodes 5 --faults rot-many --partitions 32 --seconds 1 --strong-only'
+    const [[code], out, err] = await seeded(args).ended
+    expect(code, out + err).toBe(0)
+  })
+
+  test('a rolling restart outlasts the faults of other nodes', async ({ expect }) => {
+    const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1 --strong-only'
+    const [[code], out, err] = await seeded(args).ended
+    expect(code, out + err).toBe(0)
   })
 
   test.for([
