@@ -123,6 +123,11 @@ test('a node with a wrong clock starts first after an outage, and then only one 
   expect(seen[22]!.aheadMs).toBeGreaterThan(-1000)
 })
 
+test('a suspended node catches up with the time although no two clocks agree', async () => {
+  const plan = planOf(3, 15, [fault('suspend', { node: 0 }, 3000, 8000)])
+  expect((await run({ ...plan, clockErrorsMs: [0, 1500, -1500] })).seen.at(-1)!.errorMs).toBe(0)
+})
+
 test('a node in a crash loop gets no leadership back', async () => {
   await expectUnfit('crash-loop', planOf(3, 45, [fault('crash-loop', { node: 0, upMs: 4000 })]))
 })

@@ -6,6 +6,7 @@ import {
   clockOffsetMs,
   correctionTo,
   fallbackCorrectionMs,
+  isCorrectionRefuted,
   majorityCorrectionMs,
   type PeerClock,
 } from './clock-policy.js'
@@ -73,6 +74,7 @@ export class ClockComparison {
       this.isConfirmed = clock.isGuarded
       this.#isOutvoted = correctionMs !== 0
     } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
+    else if (isCorrectionRefuted(readings, members, clock.correctionMs)) clock.correct(0)
     // Without a majority nobody is wrong. While members are only silent, the last decision stands.
     else if (members.every((member) => this.#isHeard(member))) this.#isOutvoted = false
   }

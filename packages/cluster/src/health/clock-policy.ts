@@ -72,3 +72,14 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], leastMs: numbe
   const plausible = all.filter((ms) => ms >= leastMs - clockOffsetMaxMs)
   return lowerMedian(plausible.length > 0 ? plausible : all)
 }
+
+/**
+ * Whether a majority of the clocks is much nearer to the local one than its correction is long. The jump behind that correction
+ * was then real, as after a suspend, even if these clocks are too far apart to agree.
+ */
+export const isCorrectionRefuted = (
+  readings: readonly ClockReading[],
+  members: readonly number[],
+  correctionMs: number,
+): boolean =>
+  1 + readings.filter((reading) => 3 * Math.abs(gapMs(reading)) < Math.abs(correctionMs)).length >= majorityOf(members)
