@@ -1,7 +1,7 @@
 import { markedHash, OwnedMemory, ownedCopy } from '@caskade/engine'
 import type { RowStep } from '../../coordination/row-changes.js'
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
-import { type Fitness, isFit } from '../../port/fitness.js'
+import type { Fitness } from '../../port/fitness.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
@@ -16,12 +16,10 @@ import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
 import { awaitedReplicas, isGivenUp } from '../../rebalance/replica-policy.js'
 import {
-  canWait,
   isHandingOver,
   lacksCopies,
   learnersOf,
   ledBy,
-  nextRows,
   postponedBy,
   type RowView,
   works,
@@ -51,6 +49,7 @@ import { readStep, strongType, writeStep } from './command-format.js'
 import { CommandRouter } from './command-router.js'
 import { HistoryReader } from './history-reader.js'
 import type { LargeRunner } from './large-run.js'
+import { LeaderPlanner } from './leader-planner.js'
 import { type ListedPage, Listing } from './listing.js'
 import {
   type PageAnswer,
@@ -110,8 +109,6 @@ export interface StrongPartitionsOptions extends StrongOptions {
 const lookEveryMs = 50
 const lookIdleMs = 1000
 const soonMs = 3000
-/** Changes that are not urgent are gathered for so long: with more partitions, a new topology costs every node more time. */
-const planMsPerPartition = 0.25
 /** A leader with clients begins the snapshots of so many partitions at a time. Then they also end one after the other. */
 const learnersPerLook = 3
 /** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
@@ -122,15 +119,10 @@ const returnMs = 3000
 const bulkBytes = 64 << 10
 /** From so many bytes on, the next entries go into another message: with its history, an entry can take most of a frame. */
 const messageBytesMin = 4 << 20
-/** Deadline of a proposal. Afterwards it is made again. */
-const proposalMs = 2000
 /** Entries are needed until they are applied, which is soon. So many messages can share their memory. */
 const entryMemory = new OwnedMemory(120 << 10)
 /** Replies and pages are needed after their message has ended. One copy of it serves all of them. */
 const keptTypes: ReadonlySet<number> = new Set([strongType.answers, strongType.pageRequest, strongType.pageAnswer])
-
-/** If a member's wishes have had no effect for so long, it tells them to another proposer. */
-const patienceMs = 2000
 
 const lossReasons = {
   overwritten: 'the leader lacks writes that this node had applied: a node was started from an old copy of its data',
@@ -184,16 +176,10 @@ export class StrongPartitions implements ColdReceiver {
   readonly #stalls: StallWatch
   readonly #pace = new PlannedPace()
   #looksAtMs = 0
-  #plansAtMs = 0
   #changedAtMs = 0
   #adoptedAtMs = 0
-  #isProposing = false
-  #handOversMax = Number.POSITIVE_INFINITY
   #snapshotBytes = 0
-  /** By partition: changes that other members wish. */
-  readonly #wishes = new Map<number, RowStep>()
-  /** Since when this member has had wishes without an effect. */
-  #wishesSinceMs = Number.POSITIVE_INFINITY
+  readonly #planner: LeaderPlanner
   #now: Now
   readonly #view: RowView
 
@@ -221,6 +207,12 @@ export class StrongPartitions implements ColdReceiver {
         this.#node.isLevel(partition, member) && !this.#hasJustReturned(member) && !options.fitness?.isStalled(member),
       refuses: (member) => this.#node.refusals.refuses(member),
     }
+    this.#planner = new LeaderPlanner({
+      view: this.#view,
+      pace: this.#pace,
+      propose: options.propose,
+      forward: (proposer, steps) => this.#forwardSteps(proposer, steps),
+    })
     this.#node = new StrongNode({
       self,
       boot,
@@ -347,7 +339,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#node.view.buckets = this.#transactions.steps.buckets = markedHash(buckets, 0, buckets.length)
     this.#ids.clear()
     for (const [id, { number }] of presentMembers(topology)) this.#ids.set(number, id)
-    this.#wishesSinceMs = Number.POSITIVE_INFINITY
+    this.#planner.onTopology()
     this.#changed(now)
     // The constructor passes the topology that is already here.
     const isAllNew = this.#noteDead(now) || before === topology
@@ -443,31 +435,10 @@ export class StrongPartitions implements ColdReceiver {
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
     this.#setPace(now)
-    if (this.#isProposing) return
-    const plans = now.monotonicMs >= this.#plansAtMs
-    if (plans) {
-      // All leaders plan at about the same time, so that their changes share a topology.
-      const periodMs = planMsPerPartition * this.#topology.rows.length * this.#pace.stretch
-      this.#plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
-    }
+    if (this.#planner.isProposing) return
+    if (this.#planner.plan(this.#topology, now)) this.#changed(now)
     if (isSoon)
-      this.#looksAtMs = Math.min(this.#looksAtMs, Math.max(this.#plansAtMs, now.monotonicMs + lookEveryMs / 2))
-    const isUrgent = (step: RowStep) => !this.#pace.hasClients || !canWait(this.#topology, this.#view, step)
-    const next = nextRows(this.#topology, this.#view, plans ? this.#pace.steps : 0, this.#handOversMax)
-    const own = plans ? next : next.filter(isUrgent)
-    if (own.length > 0) this.#wishesSinceMs = Math.min(this.#wishesSinceMs, now.monotonicMs)
-    else if (plans) this.#wishesSinceMs = Number.POSITIVE_INFINITY
-    const isAsked = this.#wishes.size > 0
-    for (const step of own) this.#wishes.set(step.partition, step)
-    if (this.#wishes.size === 0) return
-    this.#changed(now)
-    const steps = [...this.#wishes.values()]
-    const proposer = isAsked ? this.#options.self : this.#proposer(now)
-    // The wishes of the others will be here at the next look.
-    if (!isAsked && proposer === this.#options.self && !steps.some(isUrgent)) return
-    this.#wishes.clear()
-    if (proposer === this.#options.self) this.#propose(steps, now)
-    else this.#wish(proposer, steps)
+      this.#looksAtMs = Math.min(this.#looksAtMs, Math.max(this.#planner.plansAtMs, now.monotonicMs + lookEveryMs / 2))
   }
 
   #setPace({ monotonicMs }: Now): void {
@@ -480,31 +451,11 @@ export class StrongPartitions implements ColdReceiver {
     this.#node.gatherErasers(this.#pace.share < 1 && monotonicMs - this.#adoptedAtMs < soonMs)
   }
 
-  /**
-   * The living, fit voters, one after the other, then this member. If all members proposed their own changes at the same time,
-   * they would hold each other up.
-   */
-  #proposer({ monotonicMs }: Now): MemberNumber {
-    const voters = this.#topology.voters.filter(
-      (voter) => !this.#deadSinceMs.has(voter) && isFit(this.#options.fitness, voter),
-    )
-    const turn = Math.floor((monotonicMs - this.#wishesSinceMs) / patienceMs)
-    return [...voters, this.#options.self][turn % (voters.length + 1)]!
-  }
-
-  #wish(proposer: MemberNumber, steps: readonly RowStep[]): void {
+  #forwardSteps(proposer: MemberNumber, steps: readonly RowStep[]): void {
     const body = this.#written((writer) => {
       for (const step of steps) writeStep(writer, step)
     })
     this.#options.send(this.#ids.get(proposer)!, strongType.rows, body)
-  }
-
-  #propose(steps: readonly RowStep[], now: Now): void {
-    this.#isProposing = true
-    const ended = () => {
-      this.#isProposing = false
-    }
-    this.#options.propose({ type: 'rows', steps }, now.monotonicMs + proposalMs, ended, now)
   }
 
   // Messages
@@ -554,10 +505,7 @@ export class StrongPartitions implements ColdReceiver {
     else if (type === strongType.pageAnswer) this.#listing.answered(readPageAnswer(reader))
     else if (type === strongType.working) this.#transactions.long.heard(readWorking(reader), now.monotonicMs)
     else if (type === strongType.rows) {
-      while (reader.remaining > 0) {
-        const step = readStep(reader)
-        this.#wishes.set(step.partition, step)
-      }
+      while (reader.remaining > 0) this.#planner.onForwarded(readStep(reader))
       this.#changed(now)
     } else if (type === strongType.question) {
       const id = reader.varint()
@@ -807,7 +755,7 @@ export class StrongPartitions implements ColdReceiver {
    */
   handOver(now: Now, hasTime: boolean): boolean {
     this.#node.refusals.isStopping = true
-    this.#handOversMax = hasTime && this.#pace.hasClients ? handOversAtOnce : Number.POSITIVE_INFINITY
+    this.#planner.handOversMax = hasTime && this.#pace.hasClients ? handOversAtOnce : Number.POSITIVE_INFINITY
     this.#changed(now)
     if (isHandingOver(this.#topology, this.#view)) return false
     const leadsOn = this.#topology.rows.some((rows) => rows.at(-1)!.leader === this.self)
