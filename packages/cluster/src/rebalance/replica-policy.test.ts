@@ -9,7 +9,8 @@ test.each([
   ['in maintenance', 9000, { outages: { maintenanceUntilMs: 10_001 } }, true],
   ['dead after its maintenance', 9000, { outages: { maintenanceUntilMs: 10_000 } }, false],
   ['dead and out', 1, { state: 'out' }, false],
-  ['dead and removed', 1, { state: 'leaving' }, false],
+  ['restarting during its removal', 1, { state: 'leaving' }, true],
+  ['dead and removed', 120_000, { state: 'leaving', outages: { maintenanceUntilMs: 10_001 } }, false],
 ])('entries for an owner or learner that is %s', (_, deadMs, member, isKept) => {
   for (const owners of [[1, 2], [1]]) {
     const members = [

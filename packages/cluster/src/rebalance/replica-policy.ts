@@ -2,13 +2,16 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Member, Topology } from '../port/topology.js'
 import type { Alive } from './row-policy.js'
 
+/** A living member that is being removed may restart meanwhile. */
+const restartMs = 120_000
+
 const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefined =>
   members.find((member) => member.number === number)
 
 /** Whether the member is dead, and an operator has removed it. No repair waits for its copy. */
 export function isGivenUp(topology: Topology, { deadForMs }: Alive, number: MemberNumber): boolean {
   const state = memberOf(topology, number)?.state ?? 'removed'
-  return deadForMs(number) !== undefined && (state === 'leaving' || state === 'removed')
+  return state === 'removed' || (state === 'leaving' && (deadForMs(number) ?? 0) >= restartMs)
 }
 
 /**

@@ -172,7 +172,8 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
   for (const partition of areAllAlive ? (led.get(self) ?? []) : last.keys()) {
     const row = last[partition]!
     const { term, leader, owners } = row
-    const better = leader === self ? view.better(partition, term) : undefined
+    const named = leader === self ? view.better(partition, term) : undefined
+    const better = named !== undefined && isAlive(view, named) ? named : undefined
     const hasRestarted = leader === self && view.hasRestarted(partition, term)
     const canServe = (owner: MemberNumber) => mayLead(owner) && view.isRepairing?.(partition, owner) !== true
     const givesWay =

@@ -14,8 +14,8 @@ interface CachedFile extends SegmentBytes {
 const filesMax = 4
 
 /**
- * Keeps decrypted frames while their file is being read. A frame has the records of many partitions, and a node that catches
- * up is sent one partition after the other. Without this, each frame would be decrypted once for each of its records.
+ * Keeps verified frames while their unmapped file is being read. A frame has the records of many partitions, and a node that catches
+ * up is sent one partition after the other. Without this, each frame would be read and decrypted once for each of its records.
  */
 export class FrameCache {
   readonly #storage: Storage

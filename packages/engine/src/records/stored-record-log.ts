@@ -71,8 +71,7 @@ export class StoredRecordLog implements RecordLog {
   readonly #lock: StorageLock
   readonly #allocator: JobRunner
   readonly #window: ReadWindow
-  /** Only with encryption. */
-  readonly #frames: FrameCache | undefined
+  readonly #frames: FrameCache
   readonly #live: LiveFiles
   readonly #supply: SegmentSupply
   readonly #space: DiskSpace
@@ -110,7 +109,7 @@ export class StoredRecordLog implements RecordLog {
     this.#lock = lock
     this.#allocator = allocator
     this.#window = window
-    this.#frames = storage.encryptedOn && new FrameCache(storage)
+    this.#frames = new FrameCache(storage)
     this.#files = files
     this.#openedEnd = firstPlace(manifest.state.nextFile)
     this.#live = new LiveFiles(manifest, remover, (error) => this.#fail(error))
@@ -248,7 +247,8 @@ export class StoredRecordLog implements RecordLog {
     if (file === undefined || !(offset > framesStart && offset + recordHeaderBytes <= file.end))
       throw this.#noRecord(place)
     try {
-      const cached = this.#frames === undefined || file.isResident ? undefined : this.#frames.load(file, offset)
+      const isCached = !file.isResident && (from !== undefined || this.#storage.encryptedOn !== undefined)
+      const cached = isCached ? this.#frames.load(file, offset) : undefined
       if (cached !== undefined) return lend(cached, offset, this.#borrowed)
       return lend(
         file,
@@ -538,7 +538,7 @@ export class StoredRecordLog implements RecordLog {
       if (!hasFailed) await this.#live.drain()
     } finally {
       this.#endWitness()
-      this.#frames?.clear()
+      this.#frames.clear()
       for (const file of this.#files.splice(0)) file.release()
       if (isClean) this.#cut(active)
       await this.#live.close()

@@ -45,6 +45,8 @@ export interface Health {
   /** Partitions that the node is learning again. */
   readonly healing: number
   readonly hasLastingDamage: boolean
+  /** It has reported since its start that writes may be lost. Absent in earlier releases. */
+  readonly hasLosses?: boolean
   readonly records: number
 }
 
@@ -89,6 +91,7 @@ export class ScrubAnswers implements Omit<Answers, 'ended'> {
     return {
       healing: damage?.partitions ?? 0,
       hasLastingDamage: damage?.lasting !== undefined,
+      hasLosses: (damage?.partitionsWithLosses ?? 0) > 0,
       records: this.#store.stats().keysEstimate,
     }
   }

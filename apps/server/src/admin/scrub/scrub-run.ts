@@ -37,6 +37,7 @@ export class ScrubRun {
   readonly #uncheckedNodes = new Set<number>()
   readonly #uncheckedPartitions = new Set<number>()
   #damagedNodes: number[] = []
+  #nodesWithLosses: number[] = []
   #failure: string | undefined
 
   constructor(options: ScrubRunOptions, pollMs: number) {
@@ -62,6 +63,7 @@ export class ScrubRun {
       uncheckedNodes: [...this.#uncheckedNodes].sort((a, b) => a - b),
       uncheckedPartitions: this.#uncheckedPartitions.size,
       damagedNodes: this.#damagedNodes,
+      ...(this.#nodesWithLosses.length > 0 && { nodesWithLosses: this.#nodesWithLosses }),
       ...(failure !== undefined && { failure }),
     }
     return { summary: scrubSummary(figures), ...figures }
@@ -121,6 +123,7 @@ export class ScrubRun {
       this.#damagedNodes = all
         .filter((each) => (each.healing ?? wasDamaged(each.node)) || each.hasLastingDamage || cannotHeal(each.node))
         .map(({ node }) => node)
+      this.#nodesWithLosses = all.filter(({ hasLosses }) => hasLosses).map(({ node }) => node)
       this.#options.round.total = all.reduce((sum, { records = 0 }) => sum + records, 0)
       const left = all.reduce((sum, { healing = 0 }) => sum + healing, 0)
       if (left !== fewest) [fewest, sinceMs] = [left, this.#options.runtime.nowMs()]

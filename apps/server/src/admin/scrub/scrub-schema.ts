@@ -35,6 +35,7 @@ export const ScrubAnswer = Type.Object({
   uncheckedNodes: Nodes('They did not answer, or run a release without the scrub.'),
   uncheckedPartitions: Type.Integer({ description: 'Not all of their copies could be compared.' }),
   damagedNodes: Nodes('They had not healed when the check ended.'),
+  nodesWithLosses: Type.Optional(Nodes('They have reported since their start that writes may be lost.')),
   failure: Type.Optional(Type.String({ description: 'Why the check ended early.' })),
 })
 export type ScrubReport = Static<typeof ScrubAnswer>

@@ -59,5 +59,7 @@ export function scrubSummary(report: Figures, showsKeys = true): string[] {
 function conclusion(report: Figures, mayHaveLost: boolean): string {
   if (!hasFoundDamage(report)) return isComplete(report) ? 'All is sound.' : 'What could be checked is sound.'
   if (!isComplete(report)) return 'Damage was found, and the check is incomplete: run it again.'
+  if (!mayHaveLost && report.nodesWithLosses !== undefined)
+    return `The copies agree again, but writes may be lost: see the log of ${nodeNames(report.nodesWithLosses)}.`
   return mayHaveLost ? 'The copies agree again, without the writes that only a minority had.' : 'The damage has healed.'
 }

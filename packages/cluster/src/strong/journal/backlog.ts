@@ -200,6 +200,13 @@ export class Backlog {
     let oldest: { readonly owner: Owner; readonly place: number } | undefined
     for (const [partition, { befores, places, last }] of this.#chains) {
       const owner = this.#owners[partition]
+      if (
+        owner !== undefined &&
+        owner.commit > 0 &&
+        this.#chainOf(owner) === undefined &&
+        this.positions.lowest(owner).number < last.number
+      )
+        this.#parts.sink.backlogDropped?.(`later entries of partition ${partition} are missing`)
       const has = owner && this.#chainOf(owner) ? this.positions.lowest(owner).number : last.number
       this.#dropChunks(partition, has >= last.number ? places.length : befores.findLastIndex((each) => each <= has))
       const [place] = places

@@ -90,7 +90,6 @@ export class Healing {
     if (isJournalSound && repairsInPlace(this.#parts.storage)) {
       this.#markAllKeys(owner)
       owner.unrepaired = allKeys
-      this.#stopServing(owner, true)
       return
     }
     owner.soundKeys = undefined
@@ -101,17 +100,10 @@ export class Healing {
     this.#stopServing(owner, isJournalSound)
   }
 
-  /** Rule 29: the new leader's snapshots will replace the records of the others, so it first takes what they can read. */
-  mergeCopies(owner: Owner): void {
-    if (!repairsInPlace(this.#parts.storage)) return
-    this.#markAllKeys(owner)
-    owner.unrepaired = allKeys
-  }
-
   #markAllKeys(owner: Owner): void {
     this.#data.save(owner, { damagedRanges: allKeys })
-    this.#learning.add(owner)
     this.#node.repair(owner)
+    this.#stopServing(owner, true)
   }
 
   #stopServing(owner: Owner, isJournalSound: boolean): void {
@@ -181,10 +173,7 @@ export class Healing {
 
   #markPartitions(): void {
     if (repairsInPlace(this.#parts.storage)) {
-      for (const owner of this.#node.owners()) {
-        this.#markAllKeys(owner)
-        this.#stopServing(owner, true)
-      }
+      for (const owner of this.#node.owners()) this.#markAllKeys(owner)
       this.#otherwiseSound.clear()
       this.#checksAll = false
       return

@@ -206,7 +206,9 @@ export class Leading {
   noteLoss(owner: Owner, office: Office): void {
     if (owner.commit >= office.first) office.lostAfter = undefined
     this.lead(owner, office, true)
-    office.hasKeptDamage = true
+    office.hasMerged = true
+    // No other owner may take the merged records without that entry.
+    owner.appliedBefore = office.first
   }
 
   // Followers
@@ -270,9 +272,8 @@ export class Leading {
       this.#sendPiece(owner, office, member, progress, progress.snapshot)
       return false
     }
-    // An append would make it erase its records (rule 31), which the repair of this node may need.
-    progress.needsSnapshot = owner.needsRepair && office.promises.get(member)?.damaged === true
-    if (progress.needsSnapshot) return false
+    progress.needsSnapshot = false
+    if (owner.needsRepair && this.#sparesRecords(owner, office, progress)) return false
     // Nobody becomes whole through this leader before it has reported what may be lost.
     const boot = commit < office.first ? 0 : (this.#boots.get(member) ?? 0)
     const isLevel = progress.has === journal.last && progress.applied === commit && progress.boot >= boot
@@ -327,6 +328,23 @@ export class Leading {
     progress.commit = commit
     progress.boot = boot
     return false
+  }
+
+  /**
+   * An append makes an owner with a damaged journal erase its records (rule 31), which the repair of this leader may need.
+   * Returns whether the member must get none. Its promise tells that, so it is asked for one.
+   */
+  #sparesRecords(owner: Owner, { isResigning, row, term, promises }: Office, progress: Progress): boolean {
+    const { now } = this.#parts
+    const { member } = progress
+    if (isResigning || !row.owners.includes(member)) return false
+    progress.needsSnapshot = promises.get(member)?.damaged === true
+    if (promises.has(member)) return progress.needsSnapshot
+    if (now.monotonicMs >= this.#lostAtMs(owner, progress)) {
+      progress.sentAtMs = now.monotonicMs
+      this.#parts.send(owner, member, { kind: 'ask', partition: owner.partition, term })
+    }
+    return true
   }
 
   /** Rule 42: whether a follower that lacks entries from before the journal can do without a snapshot. */

@@ -18,6 +18,8 @@ export class Office {
   lostAfter: number | undefined
   /** No owner had sound records, and this one goes on with its own. */
   hasKeptDamage = false
+  /** It has reported that it goes on with merged records (rule 41). */
+  hasMerged = false
   /** Its records were damaged during this term. It commits the writes that wait, and then leaves. */
   isResigning = false
   /** The leader's own entries up to this one are synced. */

@@ -4,10 +4,12 @@ import type { Backlog } from './backlog.js'
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
+import { allKeys } from './key-ranges.js'
 import type { Owner } from './owner.js'
 import { column, lineLength } from './partition-table.js'
 import { ReservedTimes } from './reserved-times.js'
 import type { ResumePoint } from './resume-point.js'
+import { repairsInPlace } from './store-loss.js'
 import { judgingMs, type StrongParts } from './strong-parts.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
@@ -332,6 +334,11 @@ export class OwnerData {
       store.sync()
     }
     if (store.durableTicket < owner.storeTicket) return false
+    // Its snapshots will replace the records of the others, so it first takes what they can read (rule 41).
+    if (repairsInPlace(this.#parts.storage)) {
+      this.save(owner, { damagedRanges: allKeys })
+      owner.unrepaired = allKeys
+    }
     this.complete(owner, { number: last + 1, term })
     return true
   }

@@ -95,21 +95,24 @@ test('a repair stops and says so if only a dead owner can have a key, until that
   expect([repair.obstacle, history.partition.hasLosses]).toEqual([undefined, true])
 })
 
-test.each(['stores', 'stores and journals'])('if all %s are damaged in unknown keys, each readable record is kept', (files) => {
-  const history = new RepairHistory({ scannedPerTurn: 20 })
-  const before = history.member(1).store.contents(1)
-  for (const member of history.members) {
-    for (const [i, key] of healedKeys.entries())
-      if (i % 3 !== member.number - 1) member.store.rotKey(history.partition.keyOf(key))
-    if (files !== 'stores') member.storage.damage(0.5, 1)
-    member.store.repair()
-    history.start(member)
-  }
-  history.run(1500)
-  for (const { store, node } of history.members)
-    expect([store.contents(1), node.damagedPartitions]).toEqual([before, 0])
-  expect(history.partition.hasLosses).toBe(true)
-})
+test.each(['stores', 'stores and journals'])(
+  'if all %s are damaged in unknown keys, each readable record is kept',
+  (files) => {
+    const history = new RepairHistory({ scannedPerTurn: 20 })
+    const before = history.member(1).store.contents(1)
+    for (const member of history.members) {
+      for (const [i, key] of healedKeys.entries())
+        if (i % 3 !== member.number - 1) member.store.rotKey(history.partition.keyOf(key))
+      if (files !== 'stores') member.storage.damage(0.5, 1)
+      member.store.repair()
+      history.start(member)
+    }
+    history.run(1500)
+    for (const { store, node } of history.members)
+      expect([store.contents(1), node.damagedPartitions]).toEqual([before, 0])
+    expect(history.partition.hasLosses).toBe(true)
+  },
+)
 
 test('owners with damaged journals keep their records until the leader has what it needs of them', () => {
   const history = new RepairHistory()
@@ -121,6 +124,30 @@ test('owners with damaged journals keep their records until the leader has what 
   }
   history.run(1500)
   for (const { store } of history.members) expect(store.contents(1)).toEqual(before)
+})
+
+test('so does such an owner if it returns after the leader has taken office', () => {
+  const history = new RepairHistory({ scannedPerTurn: 1000 })
+  const before = history.member(1).store.contents(1)
+  history.dead.add(3)
+  for (const member of [1, 2]) history.damage(member, 'key150')
+  history.run(500)
+  history.member(3).storage.damage(0.5, 1)
+  history.start(history.member(3))
+  history.run(1000, [1, 2, 3])
+  history.dead.clear()
+  history.run(1000)
+  for (const { store } of history.members) expect(store.contents(1)).toEqual(before)
+})
+
+test('a key that all owners have lost is fetched from a learner', () => {
+  const history = new RepairHistory({ rates: [1, 1, 1, 1] })
+  history.partition.learners = [4]
+  history.run(500)
+  for (const member of [1, 2, 3]) history.damage(member, 'key150')
+  history.run(500)
+  history.partition.learners = []
+  expect(() => history.finish()).not.toThrow()
 })
 
 test('a key that all owners have lost is rebuilt from a journal that has all entries', () => {

@@ -10,7 +10,7 @@ import { answerRange, canRollForward, emptyCopy, patchRange, type RangePatch } f
 import type { RangeAnswer, RangeCopy, RangeRequest, Repairing } from './strong-message.js'
 import type { StrongParts } from './strong-parts.js'
 
-/** A copy that lacks more entries than this is not rolled forward: its node is still catching up. */
+/** Maximum number of entries by which the copies of one answer are rolled forward, if their node can catch up instead. */
 const replayedEntriesMax = 16_384
 /** Interval at which the progress of a long repair is saved. */
 const saveEveryMs = 5000
@@ -74,7 +74,7 @@ export class RangeRepair {
     this.#requests = parts.boot * 2 ** 30
   }
 
-  /** Call it whenever the damaged ranges of a partition have grown. */
+  /** Call it whenever the damaged ranges of a partition have grown, or this node begins to lead it. */
   begin(owner: Owner): void {
     this.#repairs.set(owner, { turn: 0, failures: 0, retriesAtMs: 0, merged: new Map() })
     this.#saving = undefined
@@ -131,10 +131,10 @@ export class RangeRepair {
 
   // Asking
 
-  /** The other owners that may still answer. The leader comes first, because its copy needs no replay. */
-  #othersOf({ rows, row }: Owner): MemberNumber[] {
+  /** The other owners and learners that may still answer. The leader comes first, because its copy needs no replay. */
+  #othersOf({ rows, row, learners }: Owner): MemberNumber[] {
     const { self, isGone, replicas } = this.#parts
-    const members = new Set(row === undefined ? [] : [row.leader, ...ownersSinceSettled(rows, row.term)])
+    const members = new Set(row === undefined ? [] : [row.leader, ...ownersSinceSettled(rows, row.term), ...learners])
     return [...members].filter((member) => member !== self && !isGone(member) && !replicas.isGivenUp(member))
   }
 
@@ -214,11 +214,13 @@ export class RangeRepair {
     source.timeouts = 0
     this.#looksAtMs = 0
     const patches: RangePatch[] = []
+    let entriesLeft = replayedEntriesMax
     for (const copy of copies) {
       const owner = this.#owners[copy.partition]
       if (owner === undefined || !isRepairable(owner) || owner.unrepaired[0]!.gte !== range.gte) continue
       if (from === this.#parts.self && owner.journal.base > 0) continue
-      const use = useOf(owner, from, copy)
+      const use = useOf(owner, from, copy, entriesLeft)
+      if (use !== 'none') entriesLeft = Math.max(0, entriesLeft - Math.max(0, owner.commit - copy.applied))
       if (use !== 'replace') this.#tryNextSource(owner)
       if (use !== 'none') patches.push({ owner, copy, replaces: use === 'replace' })
     }
@@ -257,7 +259,7 @@ export class RangeRepair {
         this.obstacle ??= `only node ${awaited[0]} can have an intact copy of some keys of partition ${owner.partition}, and it is dead`
       return
     }
-    if (!office.hasKeptDamage) {
+    if (!office.hasMerged) {
       sink.hasLost(owner.partition, 'damaged')
       this.#leading.noteLoss(owner, office)
       this.#touch(owner)
@@ -294,12 +296,12 @@ export class RangeRepair {
 const isRepairable = ({ unrepaired, partial, damaged }: Owner): boolean => unrepaired.length > 0 && !partial && !damaged
 
 /** What an owner may do with the copy of a source. Only a leader merges, and only copies that will not get better. */
-function useOf(owner: Owner, source: MemberNumber, copy: RangeCopy): 'replace' | 'merge' | 'none' {
+function useOf(owner: Owner, source: MemberNumber, copy: RangeCopy, entriesMax: number): 'replace' | 'merge' | 'none' {
   const { office, commit } = owner
   const progress = office?.progressOf(source)
   const catchesUp = office?.leads !== true || (progress?.needsSnapshot === false && office.row.owners.includes(source))
   const fits = canRollForward(owner, copy)
-  if (fits && catchesUp && commit - copy.applied > replayedEntriesMax) return 'none'
+  if (fits && catchesUp && commit - copy.applied > entriesMax) return 'none'
   if (fits && copy.isIntact) return 'replace'
   if (office?.leads !== true || copy.promised > office.term) return 'none'
   return fits || !catchesUp ? 'merge' : 'none'

@@ -154,7 +154,7 @@ export class StrongNode {
     })
     this.#followingBlocks = new FollowingBlocks(parts, this.#data, this.#owners)
     this.#takingOffice = new TakingOffice(parts, this.#data, leave, (owner, office) => {
-      if (office.hasKeptDamage) this.#healing.mergeCopies(owner)
+      if (owner.needsRepair) this.repair.begin(owner)
       this.#leading.lead(owner, office)
       this.#beatenAtMs = Number.NEGATIVE_INFINITY
     })
@@ -634,6 +634,8 @@ export class StrongNode {
   #onAppend(from: MemberNumber, message: Append): void {
     if (!this.#takesEntries) return
     const owner = this.#ownerOf(message.partition)
+    // It would erase all its records, although the store may soon tell that few keys need that.
+    if (owner.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#following.onAppend(owner, from, message)
     // Entries usually change nothing here but journal and records.

@@ -137,9 +137,9 @@ export class TakingOffice {
 
   onPromised(owner: Owner, from: MemberNumber, promised: Promised): void {
     const { office } = owner
-    if (office === undefined || office.leads || office.term !== promised.term) return
+    if (office === undefined || office.term !== promised.term) return
     office.promises.set(from, promised)
-    if (office.source === undefined) this.#choose(owner, office)
+    if (!office.leads && office.source === undefined) this.#choose(owner, office)
   }
 
   /** Rules 13, 14 and 30: of the journals that count, takes the one with the highest last term, then the longest. */
