@@ -41,7 +41,7 @@ import { abortable } from '../long-operations.js'
 import { hintPath, keydirPath } from '../manifest/file-names.js'
 import type { KeydirEntry } from '../manifest/manifest-state.js'
 import { OpenSnapshots } from '../open-snapshots.js'
-import { reads, withPlainReads } from '../plain-reads.js'
+import { reads } from '../plain-reads.js'
 import { inNextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
@@ -255,10 +255,18 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   }
 
   /** Whether the key has a record that has not expired. If so, `#found` has it. */
-  #find(source: Uint8Array, start: number, end: number, snapshot?: Snapshot): boolean {
+  #find(source: Uint8Array, start: number, end: number, snapshot?: Snapshot, isPlain = reads.arePlain): boolean {
     if (this.isClosed) throw closedError()
     checkKeyLength(end - start)
-    return this.#findHashed(slotOfKey(source, start, end), hashKey(source, start, end), source, start, end, snapshot)
+    return this.#findHashed(
+      slotOfKey(source, start, end),
+      hashKey(source, start, end),
+      source,
+      start,
+      end,
+      snapshot,
+      isPlain,
+    )
   }
 
   /** The same as `#find` for a key whose slot and hash are known. */
@@ -269,20 +277,21 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     start: number,
     end: number,
     snapshot: Snapshot | undefined,
+    isPlain: boolean,
   ): boolean {
     const keydir = this.#keydir
     const view = snapshot === undefined ? 0 : this.#snapshots.readViewOf(snapshot).keydirView
     if (!keydir.find(slot, hash, view)) return false
     do {
-      if (this.#holds(keydir.file, keydir.offset, source, start, end)) return this.#isVisible()
+      if (this.#holds(keydir.file, keydir.offset, source, start, end, isPlain)) return this.#isVisible()
     } while (keydir.findNext())
     return false
   }
 
   /** Whether a record has this key. If so, `#found` has it. */
-  #holds(index: number, offset: number, source: Uint8Array, start: number, end: number): boolean {
+  #holds(index: number, offset: number, source: Uint8Array, start: number, end: number, isPlain: boolean): boolean {
     const file = this.#files.at(index)
-    const position = reads.arePlain ? file.load(offset) : file.loadVerified(offset)
+    const position = isPlain ? file.load(offset) : file.loadVerified(offset)
     if (!recordKeyEquals(file, position, source, start, end)) return false
     readRecord(file, position, this.#found)
     return true
@@ -295,13 +304,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     checkKey(key)
-    const before = reads.arePlain
-    reads.arePlain = !this.log.inAtomic
-    try {
-      return this.#find(key, 0, key.length, checkedSnapshot(options)) ? this.#found.ownedValue() : undefined
-    } finally {
-      reads.arePlain = before
-    }
+    if (!this.#find(key, 0, key.length, checkedSnapshot(options), !this.log.inAtomic)) return undefined
+    return this.#found.ownedValue()
   }
 
   async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
@@ -312,10 +316,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     if (this.isClosed) throw closedError()
     for (const key of keys) checkKey(key)
     const values = new Array<Uint8Array | undefined>(keys.length)
-    withPlainReads(!this.log.inAtomic, () => {
-      for (let from = 0; from < keys.length; from += stagedKeys)
-        this.#getStaged(keys, from, Math.min(keys.length - from, stagedKeys), values, checkedSnapshot(options))
-    })
+    for (let from = 0; from < keys.length; from += stagedKeys)
+      this.#getStaged(keys, from, Math.min(keys.length - from, stagedKeys), values, checkedSnapshot(options))
     return values
   }
 
@@ -327,6 +329,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     snapshot: Snapshot | undefined,
   ): void {
     const keydir = this.#keydir
+    const isPlain = !this.log.inAtomic
     const slots = this.#stagedSlots
     const hashes = this.#stagedHashes
     const files = this.#stagedFiles
@@ -346,9 +349,9 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     for (let i = 0; i < count; i++) {
       if (files[i]! < 0) continue
       const key = keys[from + i]!
-      const found = this.#holds(files[i]!, offsets[i]!, key, 0, key.length)
+      const found = this.#holds(files[i]!, offsets[i]!, key, 0, key.length, isPlain)
         ? this.#isVisible()
-        : this.#findHashed(slots[i]!, hashes[i]!, key, 0, key.length, snapshot)
+        : this.#findHashed(slots[i]!, hashes[i]!, key, 0, key.length, snapshot, isPlain)
       if (found) values[from + i] = this.#found.ownedValue()
     }
   }
