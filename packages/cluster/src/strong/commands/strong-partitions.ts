@@ -775,10 +775,15 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.partitionsBehind
   }
 
-  /** As `partitionsBehind`, without the partitions that cannot catch up because their leader or their majority is dead. */
+  /** As `partitionsBehind`, without the partitions that have no other leader in office to fetch from. */
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
-    return rows.filter((each, partition) => works(this.#view, each.at(-1)!) && this.#node.isBehind(partition)).length
+    // After a power cut, a leader that is not settled may be waiting for a dead owner.
+    const canFetch = (row: Row): boolean =>
+      row.leader !== this.self &&
+      works(this.#view, row) &&
+      (row.settled || row.owners.every((owner) => this.#view.deadForMs(owner) === undefined))
+    return rows.filter((each, partition) => canFetch(each.at(-1)!) && this.#node.isBehind(partition)).length
   }
 
   /** Disk space of the entries that are kept for absent replicas. */
