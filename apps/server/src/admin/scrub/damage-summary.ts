@@ -4,7 +4,10 @@ import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeFacts } from '../cluster-schema.js'
 
 type DamageFacts = Pick<NodeFacts, 'damagedPartitions' | 'lastingDamage' | 'partitionsWithLosses'>
-type Member = Pick<ClusterReport['nodes'][number], 'node' | 'state' | 'partitionsBehind' | keyof DamageFacts>
+type Member = Pick<
+  ClusterReport['nodes'][number],
+  'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageFacts
+>
 
 /** What a node tells the others. */
 export const damageFacts = (damage: MemberDamage | undefined): DamageFacts => ({
@@ -24,7 +27,8 @@ export function damageSentences({ node, state, damagedPartitions = 0, lastingDam
 export function lackSentences(member: Member): string[] {
   const { node, partitionsBehind = 0 } = member
   const damage = damageSentences(member)
-  if (damage.length > 0 || partitionsBehind === 0) return damage
+  // A disk that refuses writes has its own sentence, and catches up with nothing.
+  if (damage.length > 0 || partitionsBehind === 0 || member.refusesWrites === true) return damage
   return [`Node ${node} is catching up in ${countOf(partitionsBehind, 'partition')}.`]
 }
 
