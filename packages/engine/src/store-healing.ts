@@ -54,8 +54,6 @@ export interface StoreHealing {
    * `discardDamaged`.
    */
   discardDamagedBlocks(): Promise<LostKeys | undefined>
-  /** What `discardDamagedBlocks` would return now. It changes no file. Damage that appears between the two calls adds keys. */
-  findLostKeys(): Promise<LostKeys | undefined>
   /** A repair has changed the store, so the same may be true of its records. It stays true until `forgetRepair`. */
   readonly wasRepaired: boolean
   forgetRepair(): Promise<void>

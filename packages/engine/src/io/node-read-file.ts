@@ -67,6 +67,21 @@ class MappedReadFile implements ReadFile {
     return true
   }
 
+  async isReadableLater(offset: number, length: number): Promise<boolean> {
+    let file: Descriptor | undefined
+    try {
+      file = new Descriptor('open', this.path, fs.constants.O_RDONLY)
+      await file.readLater(Buffer.allocUnsafe(length), 0, length, offset)
+      return true
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) return true
+      this.#loaded.fill(0)
+      return false
+    } finally {
+      file?.close()
+    }
+  }
+
   /** For systems that cannot populate a mapping. */
   #isReadableByCall(offset: number, length: number): boolean {
     if (this.isResident(offset, length)) return true

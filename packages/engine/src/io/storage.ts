@@ -141,6 +141,8 @@ export interface ReadFile {
    * each page once, and then trusts it.
    */
   isReadable?(offset: number, length: number): boolean
+  /** The same by a read in another thread, also for pages that are trusted. */
+  isReadableLater?(offset: number, length: number): Promise<boolean>
   /** Of an encrypted file: whether some of these bytes had a wrong tag when they were last read. */
   isForged?(offset: number, length: number): boolean
   /** Gives the kernel a hint; does nothing where that is not possible. */

@@ -287,12 +287,12 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Returns the keys of a table's damaged blocks. If it `replaces`, a table with the other blocks takes its place. That waits
+   * Returns the keys of a table's damaged blocks. A table with the other blocks takes its place. That waits
    * for no compaction: of two jobs with the same input, the later one is discarded. The caller pins the file.
    */
-  async salvage(number: number, replaces: boolean): Promise<Salvaged['lost']> {
+  async salvage(number: number): Promise<Salvaged['lost']> {
     const { directory, tables } = this.#options
-    if (replaces) this.throwIfHalted()
+    this.throwIfHalted()
     const table = this.#tree.table(number)
     if (table === undefined) return []
     const { sections, sequenceShift } = table.reader.contents
@@ -302,14 +302,13 @@ export class LsmBackground extends BackgroundWork {
       type: 'salvage',
       input: { number, path: tablePath(directory, number), sequenceShift },
       outline: { index, dictionary, smallestKey, largestKey, baseStamp, ranges: ranges.fragments },
-      output: replaces ? this.#outputFile() : undefined,
+      output: this.#outputFile(),
       tables,
     }
     const { written, lost } = await resultOf(this.#healer, job)
     try {
       const level = this.#tree.table(number)?.meta.level
       if (level === undefined) return []
-      if (!replaces) return lost
       if (this.failure !== undefined) throw this.failure
       this.#tree.apply({ dropTables: [number], addTables: written.map((each) => ({ ...each, level })) })
       return lost

@@ -71,8 +71,7 @@ export interface SalvageJob extends Job<Salvaged> {
   input: InputTable
   /** Absent: the table is not open, and `Salvaged.lost` stays empty. */
   outline?: TableOutline
-  /** Absent: it only finds the lost keys. */
-  output: OutputFile | undefined
+  output: OutputFile
   tables: TableOptions
 }
 

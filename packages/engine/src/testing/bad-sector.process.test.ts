@@ -75,6 +75,16 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
     await expectMostlySaved(store)
   })
 
+  test('ends the load of its block, for which a command would wait', async () => {
+    await using store = await openStore(await withBadSector('.sst', 100, filled({})))
+    const heard: string[] = []
+    store.healing!.onDamage = ({ message }) => heard.push(message) > 0
+    for (const key of keys)
+      if (heard.length === 0)
+        await store.loader!.load(key, 0, key.length)?.then(() => heard.length === 0 && store.getSync(key))
+    expect(heard).toEqual([expect.stringContaining('EIO')])
+  })
+
   test.for([
     ['.sst', -1],
     ['.sst', 0],

@@ -167,11 +167,7 @@ describe('discardDamagedBlocks', () => {
       listen(store)
       disk.contentOf(path)[at]! ^= 1
       expect(await damageOf(store)).toHaveLength(1)
-      const files = disk.list('/store')
-      const found = await store.healing.findLostKeys()
-      expect(disk.list('/store')).toEqual(files)
       const lost = (await store.healing.discardDamagedBlocks())!
-      expect(lost).toEqual(found)
       outcomes.add(String(lost.ranges![0]?.gte ?? 'none'))
       const told = within(lost)
       const after = valuesOf(store)

@@ -106,13 +106,6 @@ export class LsmHealing implements StoreHealing {
     this.#forgetDamage()
   }
 
-  async findLostKeys(): Promise<LostKeys | undefined> {
-    this.#parts.checkOpen()
-    const found: LostRange[][] = []
-    for (const number of this.#tables) found.push(await this.#salvage(number, false))
-    return this.#lostKeys(found.flat())
-  }
-
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
     const { live, checkOpen, mayLoseRecords } = this.#parts
     checkOpen()
@@ -123,13 +116,10 @@ export class LsmHealing implements StoreHealing {
       mayLoseRecords()
       await live.drain()
     }
-    const lost = this.#lostKeys([])
-    if (lost !== undefined) this.#forgetDamage()
+    if (this.#isUnbounded || this.#tables.size === 0) return undefined
+    const lost = lostKeysOf(this.#lost)
+    this.#forgetDamage()
     return lost
-  }
-
-  #lostKeys(found: readonly LostRange[]): LostKeys | undefined {
-    return this.#isUnbounded || this.#tables.size === 0 ? undefined : lostKeysOf(this.#lost.concat(found))
   }
 
   #forgetDamage(): void {
@@ -140,12 +130,8 @@ export class LsmHealing implements StoreHealing {
   }
 
   async #replace(table: number): Promise<void> {
-    for (const range of await this.#salvage(table, true)) this.#lost.push(range)
-  }
-
-  #salvage(table: number, replaces: boolean): Promise<LostRange[]> {
     const unpin = this.#parts.live.pin()
-    return this.#parts.background.salvage(table, replaces).finally(unpin)
+    for (const range of await this.#parts.background.salvage(table).finally(unpin)) this.#lost.push(range)
   }
 
   async discardDamagedLog(): Promise<void> {

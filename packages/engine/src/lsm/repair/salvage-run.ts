@@ -20,10 +20,6 @@ export function runSalvage(storage: Storage, { input, outline, output, tables }:
             ranges: new RangeTombstones(outline.ranges),
             records: salvageOpenTable(file, number, sequenceShift, outline, lost),
           }
-    if (output === undefined) {
-      for (const _ of records);
-      return { written: [], lost }
-    }
     const written = new TableOutput(storage, [output], Infinity, tables, ranges)
     try {
       for (const record of records) written.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))

@@ -32,6 +32,8 @@ const unadvisedBlocks = 4
 const coldShift = 4
 /** A load of a mapped block looks so often, a millisecond apart, whether the system has read it. */
 const looksMax = 1000
+/** After so many looks it asks the disk, because an unreadable block never arrives. */
+const looksBeforeProbe = 20
 /** The number of a block in `BlockLoads` is that of its file times this, plus its own. */
 const blocksPerTableMax = 2 ** 24
 
@@ -159,7 +161,12 @@ export class TableBlocks {
   }
 
   async #untilResident(block: number): Promise<void> {
-    for (let looks = 0; looks < looksMax && !this.#isResident(block); looks++) await sleep(1)
+    for (let looks = 0; looks < looksMax && !this.#isResident(block); looks++) {
+      const length = this.storedBytes(block) + checksumBytes
+      if (looks === looksBeforeProbe && (await this.#file.isReadableLater?.(this.offsetOf(block), length)) === false)
+        throw this.damaged(block, unreadable)
+      await sleep(1)
+    }
   }
 
   /** Brings a block from the page cache into the cache. False: it is not there. */
