@@ -10,14 +10,18 @@ export interface HandOver {
  * who may lead each partition instead of its present leader.
  *
  * Each change goes to a member that leads at least two partitions less. So there is an end, and no way back.
+ * A member that returns first gets the partitions that it led before, whose records its page cache may still have.
  */
 export function evenLeaders(
   leaders: readonly MemberNumber[],
   candidates: readonly (readonly MemberNumber[])[],
+  formerLeaders: readonly MemberNumber[] = [],
 ): HandOver[] {
   const counts = countLeaders(leaders)
   const count = (member: MemberNumber) => counts.get(member) ?? 0
   const ways = waysOf(leaders, candidates)
+  for (const { to, partitions } of ways)
+    partitions.sort((a, b) => Number(formerLeaders[b] === to) - Number(formerLeaders[a] === to))
   const changes = new Map<number, HandOver>()
   for (;;) {
     let best: Way | undefined

@@ -19,6 +19,8 @@ export interface Alive {
 /** What a member knows in addition to the topology. Most is about partitions that it leads, or is to lead. */
 export interface RowView extends Alive {
   readonly self: MemberNumber
+  /** By partition: who led before the present leader, if this member has seen the change. */
+  readonly formerLeaders?: readonly MemberNumber[]
   /** It has taken office in this term. */
   readonly isSettled: (partition: number, term: number) => boolean
   /** It cannot take office in this term, because it lacks records that the returned owner has. */
@@ -350,7 +352,7 @@ function even({ last, wanted, led }: Layout, view: RowView): RowStep[] {
       : []
   })
   const leaders = last.map(({ leader }) => leader)
-  return evenLeaders(leaders, candidates)
+  return evenLeaders(leaders, candidates, view.formerLeaders)
     .filter(({ partition, to }) => leaders[partition] === view.self && view.isLevel(partition, to))
     .map(({ partition, to }) => ({ partition, term: last[partition]!.term, leader: to }))
 }

@@ -154,6 +154,7 @@ export class StrongPartitions implements ColdReceiver {
   #topology: Topology
   /** By partition. Each command asks, and the rows would take three more cache misses. */
   #leaders: readonly MemberNumber[] = []
+  readonly #formerLeaders: MemberNumber[] = []
   /** Not of members whose node has lost its data: it is another member now. */
   readonly #ids = new Map<MemberNumber, NodeId>()
   /** Since when a member is considered dead. */
@@ -201,6 +202,7 @@ export class StrongPartitions implements ColdReceiver {
         const unfit = this.#unfit.get(partition)
         return unfit?.term === term ? unfit.better : undefined
       },
+      formerLeaders: this.#formerLeaders,
       isRepairing: (partition, member) => this.#node.repair.isRepairing(partition, member),
       hasRestarted: (partition, term) => this.#node.hasLeft(partition, term),
       isLevel: (partition, member) =>
@@ -344,6 +346,8 @@ export class StrongPartitions implements ColdReceiver {
     // The constructor passes the topology that is already here.
     const isAllNew = this.#noteDead(now) || before === topology
     this.#adoptRows(now, isAllNew ? undefined : before)
+    for (const [partition, leader] of this.#leaders.entries())
+      if (leader !== topology.rows[partition]!.at(-1)!.leader) this.#formerLeaders[partition] = leader
     this.#leaders = topology.rows.map((rows) => rows.at(-1)!.leader)
     const leaderOf = (partition: number) => this.#leaders[partition]!
     // What is sent to a dead leader has an uncertain outcome. So commands wait for the next one.
