@@ -20,9 +20,15 @@ export function evenLeaders(
   const counts = countLeaders(leaders)
   const count = (member: MemberNumber) => counts.get(member) ?? 0
   const ways = waysOf(leaders, candidates)
-  for (const { to, partitions } of ways)
-    partitions.sort((a, b) => Number(formerLeaders[b] === to) - Number(formerLeaders[a] === to))
   const changes = new Map<number, HandOver>()
+  const move = (partition: number, from: MemberNumber, to: MemberNumber): void => {
+    counts.set(from, count(from) - 1).set(to, count(to) + 1)
+    changes.set(partition, { partition, to })
+  }
+  for (const [partition, from] of leaders.entries()) {
+    const to = formerLeaders[partition] ?? 0
+    if (candidates[partition]!.includes(to) && count(from) - count(to) > 1) move(partition, from, to)
+  }
   for (;;) {
     let best: Way | undefined
     let gain = 1
@@ -35,9 +41,7 @@ export function evenLeaders(
     if (best === undefined) break
     const { from, to } = best
     const partition = best.partitions.shift()!
-    if (changes.has(partition)) continue
-    counts.set(from, count(from) - 1).set(to, count(to) + 1)
-    changes.set(partition, { partition, to })
+    if (!changes.has(partition)) move(partition, from, to)
   }
   return [...changes.values()]
 }
