@@ -58,7 +58,9 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
   test('sick nodes give up their partitions, and neither bit rot nor a wrong clock loses a record', async ({
     expect,
   }) => {
-    const [[code], out, err] = await seeded('--plan gray --faults hang-sync,starve,crash-loop,clock-ahead,rot-many --partitions 32 --seconds 1').ended
+    const [[code], out, err] = await seeded(
+      '--plan gray --faults hang-sync,starve,crash-loop,clock-ahead,rot-many --partitions 32 --seconds 1',
+    ).ended
     expect(code, out + err).toBe(0)
     const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
     expect(Object.keys(report.faults)).toHaveLength(5)

@@ -57,7 +57,9 @@ export class ClockComparison {
     for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingMs) this.#readings.delete(member)
     const readings = [...this.#readings.values()]
     // An outvoted clock must not make a right one look wrong while other members are away.
-    this.offsetMs = clockOffsetMs(readings.map((each) => ({ ...each, otherMs: each.otherMs + (each.correctionMs ?? 0) })))
+    this.offsetMs = clockOffsetMs(
+      readings.map((each) => ({ ...each, otherMs: each.otherMs + (each.correctionMs ?? 0) })),
+    )
     const members = [...presentMembers(topology).values()]
       .filter((member) => isPlaced(member) || this.#isHeard(member.number))
       .map(({ number }) => number)
