@@ -52,7 +52,7 @@ export class SegmentReader implements SegmentBytes {
   /** The file is synced up to its end, and the manifest lists it with that end. */
   isFinalized = false
   #extent: { readonly end: number; readonly wholeEnd?: number }
-  readonly #sums: FrameSums
+  #sums: FrameSums
   #source: SegmentFile | ReadFile
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
@@ -111,9 +111,12 @@ export class SegmentReader implements SegmentBytes {
     this.#source = source
     const whole = source.mapping
     this.#resident = whole !== undefined
-    if (whole === undefined) return
-    this.bytes = whole
-    this.view = viewOf(whole)
+    // Without a mapping, the buffer of the written segment must not stay in memory.
+    this.bytes = whole ?? this.#window.bytes
+    this.view = viewOf(this.bytes)
+    if (whole !== undefined) return
+    this.#verified = undefined
+    this.#sums = new FrameSums(this.salt)
   }
 
   /** For a file that this process writes, of up to `capacity` bytes. Then do not `load` records of its open frame. */
