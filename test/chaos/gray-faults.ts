@@ -10,8 +10,8 @@ import { type Cluster, memberNumberOf } from './node-processes.js'
 const dayMs = 86_400_000
 /** Twice the goal, so that a busy machine is no reason for a violation. */
 const demotedMsMax = 60_000
-/** More than the 64 MiB of journal that are kept while no replica is away. */
-const missedBytes = 80 << 20
+/** More than the journal keeps between its checkpoints, so that the backlog is needed. */
+const missedBytes = 200 << 20
 
 /** Faults of a node that still answers heartbeats, or that returns after a short time. */
 export const grayFaults = {

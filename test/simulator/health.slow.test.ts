@@ -177,6 +177,25 @@ test.for(cells([1, 2, 3, 4, 5, 6, 7, 8], 0, 1))('gray failures during a rolling 
   await run(grayPlan(seed))
 })
 
+const operations = {
+  'a rolling restart': fault('operator', { first: 0, kills: true }, 2000),
+  're-replication': outageAt(1500, 60_000, { nodes: [0], how: 'stop' }),
+}
+const withBadBlocks = [1, 2, 3, 4, 5].flatMap((seed) =>
+  Object.entries(operations).map(([name, each]) => ({ seed, name, each })),
+)
+
+test.for(cells(withBadBlocks, 0, 1))(
+  'bad blocks at all nodes lose nothing during $name, seed $seed',
+  async ({ seed, each }) => {
+    const plan = healthPlan(seed, 4, 20_000, [each, fault('bad-blocks', {}, 6000 + 500 * seed, 6000)])
+    const config = { ...plan.strong!.config, keptBytes: 0, checkpointBytes: 5 }
+    const { counts } = await run({ ...plan, recopyAfterMs: 4000, strong: { ...plan.strong!, config } })
+    expect(counts['event.store-damaged']).toBeGreaterThan(1)
+    expect(counts['event.writes-may-be-lost']).toBeUndefined()
+  },
+)
+
 const finders: Record<keyof typeof healthBugs, (Node: typeof CoordinatedNode) => Promise<unknown>> = {
   'an unfit node counts as a spare': (Node) =>
     run(

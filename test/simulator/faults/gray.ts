@@ -97,3 +97,22 @@ const wrongClock = defineFault<{ node: number; byMs: number; restarts: boolean }
 })
 
 export const grayFaults: readonly FaultKind[] = [hangingSync, starvation, crashLoop, wrongClock]
+
+/** Each node has damage in other keys, and a scrub finds it at all nodes at once. That excuses no loss. */
+export const badBlocks = defineFault<Record<string, never>>({
+  name: 'bad-blocks',
+  durationMaxMs: 6000,
+  draw: () => ({}),
+  begin({ nodes }) {
+    for (const { strongDisk, index, isUp } of nodes) {
+      // With `keysOnly` the model does not count the records as work of the protocols.
+      for (const { keyBytes } of isUp ? [...strongDisk.store.records.borrowRange({ keysOnly: true })] : [])
+        if (keyBytes.reduce((sum, byte) => sum + byte) % nodes.length === index) strongDisk.store.rotKey(keyBytes)
+    }
+    const scrub = (): void => {
+      for (const node of nodes) node.scrub()
+    }
+    scrub()
+    return scrub
+  },
+})

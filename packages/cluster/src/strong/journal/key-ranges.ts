@@ -17,7 +17,7 @@ export const endOfKeys = '\u0100'
 export const noRanges: KeyRanges = []
 export const allKeys: KeyRanges = [{ gte: '', lt: endOfKeys }]
 
-/** Maximum number of ranges in a list, which is stored with each partition. More are joined with their neighbours. */
+/** Maximum number of ranges that the journal stores with each partition. */
 const rangesMax = 64
 
 export const keyOf = (bytes: Uint8Array, start = 0, end = bytes.length): string => keyText(bytes, start, end)
@@ -36,21 +36,34 @@ export function rangesOf(lost: LostKeys | undefined): KeyRanges {
 
 /** Contains all keys of both lists. */
 export function unionOf(a: KeyRanges, b: KeyRanges): KeyRanges {
+  if (a.length === 0) return b
   const joined: KeyRange[] = []
   for (const range of [...a, ...b].sort((x, y) => (x.gte < y.gte ? -1 : 1))) {
     const last = joined.at(-1)
     if (last === undefined || last.lt < range.gte) joined.push(range)
     else if (last.lt < range.lt) joined[joined.length - 1] = { gte: last.gte, lt: range.lt }
   }
-  const group = Math.ceil(joined.length / rangesMax)
-  return joined.flatMap(({ gte }, i) =>
-    i % group === 0 ? { gte, lt: joined[Math.min(i + group, joined.length) - 1]!.lt } : [],
-  )
+  return joined
+}
+
+/** A short list with all keys of the ranges: neighbours are joined if there are too many. */
+export function coarsened(ranges: KeyRanges): KeyRanges {
+  if (ranges.length <= rangesMax) return ranges
+  const group = Math.ceil(ranges.length / rangesMax)
+  return Array.from({ length: Math.ceil(ranges.length / group) }, (_, i) => ({
+    gte: ranges[i * group]!.gte,
+    lt: (ranges[(i + 1) * group - 1] ?? ranges.at(-1)!).lt,
+  }))
 }
 
 /** The part of the ranges from `key` on. */
-export const rangesFrom = (ranges: KeyRanges, key: string): KeyRanges =>
-  ranges.filter(({ lt }) => lt > key).map(({ gte, lt }) => ({ gte: gte < key ? key : gte, lt }))
+export function rangesFrom(ranges: KeyRanges, key: string): KeyRanges {
+  const first = ranges.findIndex(({ lt }) => lt > key)
+  if (first < 0) return noRanges
+  const rest = ranges.slice(first)
+  if (rest[0]!.gte < key) rest[0] = { gte: key, lt: rest[0]!.lt }
+  return rest
+}
 
 export function writeRange(writer: ByteWriter, { gte, lt }: KeyRange): void {
   for (const key of [gte, lt === endOfKeys ? '' : lt]) {

@@ -4,7 +4,7 @@ import type { Backlog } from './backlog.js'
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
 import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
-import { allKeys } from './key-ranges.js'
+import { allKeys, coarsened } from './key-ranges.js'
 import type { Owner } from './owner.js'
 import { column, lineLength } from './partition-table.js'
 import { ReservedTimes } from './reserved-times.js'
@@ -58,7 +58,18 @@ export class OwnerData {
       damagedRanges = owner.damagedRanges,
     } = changes
     const { resume } = 'resume' in changes ? changes : owner
-    const state = { promised, whole, applied, commit, time, last, partial, resume, damaged, damagedRanges }
+    const state = {
+      promised,
+      whole,
+      applied,
+      commit,
+      time,
+      last,
+      partial,
+      resume,
+      damaged,
+      damagedRanges: coarsened(damagedRanges),
+    }
     this.#parts.storage.save(owner.partition, state)
     owner.unpack()
     Object.assign(owner, changes)

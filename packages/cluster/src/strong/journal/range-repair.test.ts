@@ -2,7 +2,7 @@ import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { healedKeys } from '../../testing/healing-bugs.js'
 import { RepairHistory } from '../../testing/repair-bugs.js'
-import { unionOf } from './key-ranges.js'
+import { coarsened, unionOf } from './key-ranges.js'
 
 /** Milliseconds until a write is acknowledged. */
 function msUntilWritable(history: RepairHistory, msMax = 2000) {
@@ -182,9 +182,10 @@ test.each(['before', 'during'])('a snapshot has no rate limit if the third owner
   expect(history.member(4).node.status(1)!.partial).toBe(true)
 })
 
-test('a list of ranges stays short, and loses no key', () => {
+test('a list of ranges is exact in memory; the stored one stays short, and loses no key', () => {
   const many = Array.from({ length: 500 }, (_, i) => ({ gte: `${1000 + 2 * i}`, lt: `${1001 + 2 * i}` }))
-  const joined = unionOf(many.slice(200), many.slice(0, 300))
+  expect(unionOf(many.slice(200), many.slice(0, 300))).toEqual(many)
+  const joined = coarsened(many)
   expect(joined.length).toBeLessThanOrEqual(64)
   expect(many.filter(({ gte, lt }) => !joined.some((range) => range.gte <= gte && lt <= range.lt))).toEqual([])
 })
