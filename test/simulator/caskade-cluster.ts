@@ -126,7 +126,8 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
               strong: {
                 config: { ...defaultStrongConfig, ...plan.strong.config },
                 storage: strongDisk.storage,
-                backlog: strongDisk.storage.backlog,
+                // In the other runs, a node that returns needs snapshots, as it does after the backlog was given up.
+                backlog: plan.hasHealth === true ? strongDisk.storage.backlog : undefined,
                 store: Object.assign(strongDisk.store, { partitions }),
                 ...server?.strong,
                 runInPlace: (view, command, partition) => {

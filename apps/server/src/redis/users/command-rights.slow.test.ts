@@ -142,7 +142,8 @@ describe.each(places)('$where', ({ testNode }) => {
     await admin.last('MSET own:a {"x":1} other:a {"x":"secret"}')
     await expect.poll(() => admin.last('CASKADE.INDEX LIST'), { timeout: 30_000 }).not.toContain('"isReady":false')
     for (const [within, ...beyond] of Object.values(ranges)) {
-      if (within !== undefined) expect(await ada.last(within), within).not.toMatch(/^-|other|secret/)
+      // A page of the history begins with random bytes, of which the first may be a minus.
+      if (within !== undefined) expect(await ada.last(within), within).not.toMatch(/^-[A-Z]{3}|other|secret/)
       for (const line of beyond) expect(await ada.last(line), line).toMatch(noKeyRight)
     }
     await admin.last('SET p secret')
