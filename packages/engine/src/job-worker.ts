@@ -8,13 +8,14 @@ import type { PostedJob, ThreadStart } from './jobs/worker-pool.js'
 /** The kernel gives such a thread a tenth of the CPU time of one at 0 when both want to run. */
 const niceness = 10
 
-const { port, done } = workerData as ThreadStart
+const { port, done, lane } = workerData as ThreadStart
 
 // On a busy machine, reads and writes on the main thread go first. The write throttle keeps this thread from starving.
+// Healing keeps its priority, because reads and writes may be waiting for it.
 // Only Linux has a priority for each thread: elsewhere this would set that of the whole process.
 try {
   // Lowering the niceness needs a privilege, and whoever started the process with a higher one meant it.
-  if (process.platform === 'linux' && os.getPriority() < niceness) os.setPriority(niceness)
+  if (lane !== 'healing' && process.platform === 'linux' && os.getPriority() < niceness) os.setPriority(niceness)
 } catch {
   // A sandbox may forbid the call. The priority is only a wish.
 }

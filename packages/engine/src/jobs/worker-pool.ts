@@ -14,6 +14,7 @@ export interface ThreadStart {
   done: Int32Array
   /** Where a thread without a file of its own finds koffi. */
   url: string
+  lane: Lane
 }
 
 /** A job as it is posted to a thread. */
@@ -143,7 +144,7 @@ export class WorkerPool {
   #start(lane: Lane): Thread {
     const { port1, port2 } = new MessageChannel()
     // A program bundled as CommonJS has no `import.meta.url`.
-    const workerData: ThreadStart = { port: port2, done: this.#done, url: import.meta.url ?? __filename }
+    const workerData: ThreadStart = { port: port2, done: this.#done, url: import.meta.url ?? __filename, lane }
     const worker = new Worker(this.#script, {
       eval: typeof this.#script === 'string',
       workerData,

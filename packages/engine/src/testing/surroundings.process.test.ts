@@ -135,6 +135,25 @@ test.runIf(process.platform === 'linux')('background threads do not lower the ni
   expect(Number(await run(program, 11))).toBeGreaterThan(10)
 })
 
+test.runIf(process.platform === 'linux')('the thread that removes damage has the priority of the process', async () => {
+  const program = `
+    import fs from 'node:fs'
+    import os from 'node:os'
+    const store = await openStore(directory)
+    for (let i = 0; i < 1000; i++) store.putSync(Buffer.from('key' + i), crypto.getRandomValues(Buffer.alloc(1000)))
+    await store.flush()
+    const table = directory + '/' + fs.readdirSync(directory).find((name) => name.endsWith('.sst'))
+    fs.writeSync(fs.openSync(table, 'r+'), 'damage', 500_000)
+    store.healing.onDamage = () => true
+    for await (const _ of store.healing.checkFiles());
+    const before = fs.readdirSync('/proc/self/task')
+    await store.healing.discardDamagedBlocks()
+    const added = fs.readdirSync('/proc/self/task').filter((id) => !before.includes(id))
+    console.log(os.getPriority(Number(added[0])) - os.getPriority())
+    await store.close()`
+  expect(await run(program)).toBe('0\n')
+})
+
 const hasBtrfs = () =>
   spawnSync('mkfs.btrfs', ['--version']).status === 0 && /btrfs/.test(readFileSync('/proc/filesystems', 'latin1'))
 

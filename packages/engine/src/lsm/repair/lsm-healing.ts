@@ -114,7 +114,8 @@ export class LsmHealing implements StoreHealing {
       mayLoseRecords()
       await this.#replace(number)
       mayLoseRecords()
-      await live.drain()
+      // The old file is removed later, by a thread with a low priority.
+      await live.sync()
     }
     if (this.#isUnbounded || this.#tables.size === 0) return undefined
     const lost = lostKeysOf(this.#lost)
