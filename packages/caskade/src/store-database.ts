@@ -19,7 +19,7 @@ import {
   withMembers,
   withoutHead,
 } from '@caskade/engine'
-import { Collector, groundOf } from '@caskade/engine/internal'
+import { Collector, groundOf, prefetchAt } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
@@ -108,7 +108,10 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
     checkGetMany(keys, options)
-    const values = keys.map((key) => this.getSync<T>(key, options))
+    const values = keys.map((key, i) => {
+      prefetchAt(this.#store, keys, i)
+      return this.getSync<T>(key, options)
+    })
     return this.#inTurn(values, keys.length)
   }
 

@@ -286,7 +286,7 @@ export interface Store extends AsyncDisposable {
   putMark(key: Uint8Array): number
 
   /**
-   * Hot path: prepares `borrow` for the first `count` keys, in this order, so that their cache misses overlap.
+   * Hot path: prepares the reads of the first `count` keys, so that their cache misses overlap.
    * `bounds` has the start and end of each key in `source`. It has no other effect, and never throws.
    * `isForWrites`: the keys will only be written.
    */

@@ -17,7 +17,7 @@ import {
   withMembers,
   withoutHead,
 } from '@caskade/engine'
-import { kindOf } from '@caskade/engine/internal'
+import { kindOf, prefetchAt } from '@caskade/engine/internal'
 import {
   type AbstractChainedBatch,
   type AbstractIterator,
@@ -205,10 +205,15 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
 
   protected _getMany(keys: Encoded[], options: ReadContext): Later<(Encoded | undefined)[]> {
     // For strings this is faster than `getMany` of the engine, because it copies neither keys nor values.
-    return this.#inTurn(
-      keys.map((key) => this._getSync(key, options)),
-      keys.length,
-    )
+    return this.#readMany(keys, (key) => this._getSync(key, options))
+  }
+
+  #readMany<T>(keys: Encoded[], read: (key: Encoded) => T): Later<T[]> {
+    const results = keys.map((key, i) => {
+      prefetchAt(this.#store, keys, i)
+      return read(key)
+    })
+    return this.#inTurn(results, keys.length)
   }
 
   protected _has(key: Encoded, options: ReadContext): Later<boolean> {
@@ -216,10 +221,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _hasMany(keys: Encoded[], options: ReadContext): Later<boolean[]> {
-    return this.#inTurn(
-      keys.map((key) => this.#hasSync(key, options)),
-      keys.length,
-    )
+    return this.#readMany(keys, (key) => this.#hasSync(key, options))
   }
 
   #hasSync(key: Encoded, { snapshot }: ReadContext): boolean {

@@ -1,6 +1,12 @@
 import type { CommandStore, PartitionStore } from '@caskade/cluster'
-import type { BorrowedRecord, Entry, RecordLoader, WriteOptions } from '@caskade/engine'
-import { type Batches, tagIs } from '@caskade/engine/internal'
+import {
+  type BorrowedRecord,
+  databasePrefixes,
+  type Entry,
+  type RecordLoader,
+  type WriteOptions,
+} from '@caskade/engine'
+import { type Batches, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
 import { type BucketTable, changingError } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
@@ -61,6 +67,11 @@ class KeyView implements PartitionStore {
     const record = this.store.borrow(source, start, end)
     if (record === undefined) this.#note('miss', source, start, end)
     return record
+  }
+
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
+    if (this.database === 0) this.store.prefetch?.(source, bounds, count, isForWrites)
+    else if (!isForWrites) prefetchPrefixed(this.store, databasePrefixes[this.database]!, source, bounds, count)
   }
 
   getEntry(key: Uint8Array): Entry | undefined {

@@ -1,6 +1,6 @@
 import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
 import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
-import { kindOf, withPlainReads } from '@caskade/engine/internal'
+import { kindOf, prefetchAt, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'
 import { TooManyEffectsError } from './effects.js'
 import { loadKeys, loadOperations } from './key-loading.js'
@@ -79,14 +79,14 @@ function readVerified(
   keys: readonly Uint8Array[],
   bytesMax = Number.POSITIVE_INFINITY,
 ): (Entry | undefined)[] {
-  if (bytesMax === Number.POSITIVE_INFINITY) return keys.map((key) => store.getEntry(key))
   const found: (Entry | undefined)[] = []
   let bytes = 0
-  for (const key of keys) {
-    const record = store.borrow(key, 0, key.length)
-    bytes += record === undefined ? 0 : record.valueEnd - record.valueStart
+  for (let i = 0; i < keys.length; i++) {
+    prefetchAt(store, keys, i)
+    const entry = store.getEntry(keys[i]!)
+    bytes += entry?.value.length ?? 0
     if (bytes > bytesMax) break
-    found.push(record === undefined ? undefined : store.getEntry(key))
+    found.push(entry)
   }
   return found
 }

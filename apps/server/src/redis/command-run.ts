@@ -15,6 +15,7 @@ import {
   type RunSliced,
 } from './command.js'
 import { loadCommand, loadNext } from './command-loading.js'
+import { keyListLength, prefetchArguments } from './command-prefetch.js'
 import { wrongArity } from './command-replies.js'
 import { CommandRequest, readsOrDeletes } from './command-request.js'
 import { namedDatabase } from './databases/database-argument.js'
@@ -26,8 +27,6 @@ import { countError } from './resp-counters.js'
 import type { RespNode, Session } from './session.js'
 import { refusedToUser } from './users/session-rights.js'
 
-/** More would not fit into the cache of the processor. */
-const prefetchedMax = 64
 /** Estimated memory of a queued command besides its bytes. */
 const queuedCommandBytes = 300
 /** If pages leave the memory as fast as they come, a command reads them itself after so many waits. */
@@ -275,6 +274,9 @@ export function runInDatabase(
 ): void {
   if (node.waiters.countAlone !== 0 && command.isWrite) node.waiters.noteWrite(command, args, database)
   if (database === 0 && node.traffic.isWatched && node.traffic.wantsKey()) sampleKey(node, command, args)
+  const listed = keyListLength(command, args)
+  if (listed > 1)
+    prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
   const before = reads.arePlain
   // A script may write what it reads, and the commands of a write group share the collections that they open.
   reads.arePlain =
@@ -423,7 +425,6 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
   if (command.isWrite) session.wrote = true
   try {
     if (command.runOnKeys !== undefined) {
-      if (command.lastKey === -1) prefetchKeys(node, command, args)
       if (command.script !== undefined) node.scripts.caller = session.user
       runInDatabase(node, command, node, session.database, args, out)
     } else {
@@ -443,13 +444,6 @@ export function runCommand(session: Session, command: Command, args: CommandArgu
 
 function audit({ node, user, link }: Session, { isAudited, fullName }: Command): void {
   if (isAudited === true) node.users.log.action(user.name, fullName, link.address)
-}
-
-/** The store can look up several keys faster if it knows them before. */
-function prefetchKeys({ store }: RespNode, { firstKey, keyStep }: Command, args: CommandArguments): void {
-  const count = Math.min(args.count - firstKey, prefetchedMax)
-  if (count < 2 || keyStep !== 1) return
-  store.prefetch(args.bytes, args.offsets.subarray(2 * firstKey, 2 * (firstKey + count)), count)
 }
 
 /** Who has sent a command, for the slow log. */

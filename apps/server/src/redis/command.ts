@@ -131,6 +131,8 @@ type Without<Fields> = { [Name in keyof Fields]?: undefined }
 /** What the arguments of a command of the client say about its way in a cluster. */
 export interface RecordOptions {
   writes(args: CommandArguments): boolean
+  /** Whether it overwrites its first key without reading it. */
+  isBlind(args: CommandArguments): boolean
   /** For a read of one key: up to which version a copy must have the partition to answer. `undefined`: only the leader may. */
   versionNeeded(args: CommandArguments): number | undefined
   /** Whether its reply is paired with the version up to which the client has then seen the partition. */

@@ -1,4 +1,4 @@
-import type { RunCommand, RunInPlace } from '@caskade/cluster'
+import type { PrefetchCommands, RunCommand, RunInPlace } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import { loadKeys } from '../keyspace/key-loading.js'
@@ -12,9 +12,11 @@ import {
   encodeReplies,
   encodeVersions,
   hasUserFlag,
+  isRedisCommand,
   readRedisCommand,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { hasFirstKey, PipelinePrefetch } from './command-prefetch.js'
 import { findCommand, listsAtLeader, runLoaded, withPageLoads } from './command-run.js'
 import { passedRequest } from './large/passed-request.js'
 import { listAtLeader } from './leader-listing.js'
@@ -31,7 +33,7 @@ const noReply = new Uint8Array()
 export function commandRunner(
   node: RespNode,
   fetchesScripts = true,
-): { readonly run: RunCommand; readonly runInPlace: RunInPlace } {
+): { readonly run: RunCommand; readonly runInPlace: RunInPlace; readonly prefetch: PrefetchCommands } {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
@@ -115,5 +117,15 @@ export function commandRunner(
     reply.end = out.length
     return reply
   }
-  return { run: runAny, runInPlace }
+  const pipeline = new PipelinePrefetch()
+  const prefetch: PrefetchCommands = (commands) => {
+    for (const passed of commands) {
+      if (passed.isStep || !isRedisCommand(passed)) continue
+      const database = readRedisCommand(passed.bytes, args, passed.start) & ~hasUserFlag
+      const command = findCommand(node, args)
+      if (hasFirstKey(command, args)) pipeline.add(node.store, command, args, database)
+    }
+    pipeline.run(node.store, false)
+  }
+  return { run: runAny, runInPlace, prefetch }
 }

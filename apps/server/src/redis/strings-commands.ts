@@ -2,6 +2,7 @@ import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Access } from '../routing/buckets/quorum-run.js'
 import { type CommandContext, type KeyCommandSpec, writesWholeValue } from './command.js'
+import { prefetchLaterKeys } from './command-prefetch.js'
 import {
   integerArgument,
   lookup,
@@ -224,6 +225,7 @@ function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter)
       measureAt = Number.POSITIVE_INFINITY
       out.expect(stringBytes(context, args, i))
     }
+    prefetchLaterKeys(context.store, args, i, args.count)
     const record = lookup(context, args, i)
     if (record === undefined || typeOfTag(record.tag) !== 'string') out.none()
     else out.bulk(record.bytes, record.valueStart, record.valueEnd)
@@ -505,7 +507,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     summary: 'Set the value of a key',
     access: accessOfSet,
     keyRightOf: (args) => (hasOption(args, 'get') ? keyRight.read | keyRight.write : keyRight.write),
-    overwrites: ({ count }) => count === 3,
+    overwrites: (args) => args.count === 3 || accessOfSet(args) === 'overwrite',
     keepsExpiry: (args) => hasOption(args, 'keepttl'),
     runOnKeys: set,
   },

@@ -1,6 +1,8 @@
-import type { Store } from '@caskade/engine'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import type { Command } from '../redis/command.js'
+import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/pipeline-group.js'
+import type { Session } from '../redis/session.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Parsed, RespParser } from './resp-parser.js'
 
@@ -17,8 +19,9 @@ export class CommandBatch implements Pipeline {
   readonly args: CommandArguments[] = Array.from({ length: batchMax }, () => new CommandArguments())
   /** Position after each command. */
   readonly ends = new Int32Array(batchMax)
-  /** Start and end of the key of each command. */
-  readonly #keys = new Int32Array(2 * batchMax)
+  /** After `prepare`: the entry of the command table for each name. */
+  readonly named: (Command | undefined)[] = Array.from({ length: batchMax }, () => undefined)
+  readonly #prefetch = new PipelinePrefetch()
 
   /** Returns what follows the batch; `command`: there may be more commands. */
   fill(parser: RespParser, bytes: Buffer, end: number): Parsed {
@@ -43,24 +46,19 @@ export class CommandBatch implements Pipeline {
     for (const args of this.args) args.release(false)
   }
 
-  /**
-   * Takes the first argument of each command as its key. If it is no key, prefetching does no harm. In a cluster, it
-   * leaves out the keys that other nodes lead.
-   */
-  prefetch(store: Store, partitions?: Partitions): void {
-    if (this.count === 1) return
+  /** Finds the commands and prefetches their keys. In a cluster, it leaves out the keys that other nodes will read. */
+  prepare({ node: { commands, store }, database }: Session, partitions?: Partitions): void {
     const strong = partitions?.node.strong
-    const { bytes } = this.args[0]!
-    let keys = 0
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
-      // Arguments of an inline command are in another buffer.
-      if (args.count < 2 || args.bytes !== bytes) continue
-      if (strong?.isLeader(partitions!.of(bytes, args.start(1), args.end(1))) === false) continue
-      this.#keys[2 * keys] = args.start(1)
-      this.#keys[2 * keys + 1] = args.end(1)
-      keys++
+      const command = commands.find(args.bytes, args.start(0), args.end(0))
+      this.named[i] = command
+      if (this.count === 1 || !hasFirstKey(command, args)) continue
+      const key = command.firstKey
+      const isLedElsewhere = strong?.isLeader(partitions!.of(args.bytes, args.start(key), args.end(key))) === false
+      if (!isLedElsewhere || command.records?.versionNeeded(args) !== undefined)
+        this.#prefetch.add(store, command, args, database)
     }
-    store.prefetch(bytes, this.#keys, keys)
+    this.#prefetch.run(store, strong === undefined)
   }
 }

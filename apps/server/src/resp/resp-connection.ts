@@ -1,9 +1,8 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { descriptorOf, isTls, receiveBytes, receiveInto, sendNow } from '@caskade/cluster'
-import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { mayLoad } from '../redis/client/dump-commands.js'
-import type { Command, Reply } from '../redis/command.js'
+import type { Reply } from '../redis/command.js'
 import { dispatch, findCommand, loadAhead } from '../redis/command-run.js'
 import { noAnswerCodes, PartitionReplies } from '../redis/partition-replies.js'
 import { runGroup } from '../redis/pipeline-group.js'
@@ -253,10 +252,6 @@ export class RespConnection implements SessionLink, Replier {
     if (hasOwnMemory) batch.release()
   }
 
-  #named(args: CommandArguments): Command | undefined {
-    return this.#node.commands.find(args.bytes, args.start(0), args.end(0))
-  }
-
   #run(moreIsReady: boolean): void {
     const { session } = this
     const { bytes, end } = this.#received
@@ -269,9 +264,9 @@ export class RespConnection implements SessionLink, Replier {
       parser.unauthenticated = !session.authenticated
       const batchStart = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
-      batch.prefetch(this.#node.store)
+      batch.prepare(session)
       for (let i = 0; i < batch.count; i++) {
-        const named = this.#named(batch.args[i]!)
+        const named = batch.named[i]
         const grouped = named?.joinsGroup === true ? runGroup(session, batch, i, out) : 0
         const pending = grouped > 0 ? undefined : dispatch(session, named, batch.args[i]!, out, false)
         if (grouped > 0) i += grouped - 1
@@ -348,13 +343,13 @@ export class RespConnection implements SessionLink, Replier {
       parser.unauthenticated = !session.authenticated
       let start = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
-      batch.prefetch(this.#node.store, partitions)
+      batch.prepare(session, partitions)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         const args = batch.args[i]!
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.isClosed
         const hasRoom = !isFull && ran++ < commandsInARowMax
-        const named = this.#named(args)
+        const named = batch.named[i]
         const beginsGroup = hasRoom && named?.joinsGroup === true && named.isWrite
         const group = beginsGroup
           ? submitGroup(session, batch, i, this.#submittedMax - replies.count, replies, out, now)

@@ -25,20 +25,13 @@ import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/
 import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { runMembersRead } from '../keyspace/collection-read.js'
-import { CommandArguments } from '../keyspace/command-arguments.js'
 import { Effects } from '../keyspace/effects.js'
 import { runEncodedGarbageStep } from '../keyspace/garbage-step.js'
 import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
 import { continuation } from '../keyspace/keys.js'
 import { runRecordCommand } from '../keyspace/operations.js'
-import {
-  commandKind,
-  decodeFence,
-  entryAt,
-  isRedisCommand,
-  readRedisCommand,
-} from '../keyspace/passed-command-format.js'
+import { commandKind, decodeFence, entryAt, isRedisCommand } from '../keyspace/passed-command-format.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
 import { MultiMaster } from './buckets/multi-master.js'
@@ -67,6 +60,8 @@ export interface Services {
   readonly run: RunCommand
   /** The same for a single one. */
   readonly runInPlace: RunInPlace
+  /** Announces the keys of the Redis commands in a message to the store. */
+  readonly prefetch: PrefetchCommands
   readonly largeRunner: LargeRunner
   readonly observer: KeyObserver
   /** Takes a batch of messages that were published at another node, and answers it. */
@@ -81,8 +76,6 @@ const askMs = 1000
  */
 export const transactionKeysMax = 100
 
-const passed = new CommandArguments()
-const passedKeys = new Int32Array(64)
 const noBytes = new Uint8Array()
 const everything: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 
@@ -409,20 +402,8 @@ export class Partitions {
     begin: (job, tell) => this.#services!.largeRunner.begin(job, tell),
   }
 
-  /** For the node. It takes the first argument of each Redis command as its key. If it is no key, prefetching does no harm. */
-  readonly prefetchHere: PrefetchCommands = (commands) => {
-    let count = 0
-    let source: Uint8Array | undefined
-    for (const command of commands) {
-      if (command.isStep || !isRedisCommand(command)) continue
-      readRedisCommand(command.bytes, passed, command.start)
-      source ??= passed.bytes
-      if (passed.count < 2 || passed.bytes !== source || 2 * count === passedKeys.length) continue
-      passedKeys[2 * count] = passed.start(1)
-      passedKeys[2 * count++ + 1] = passed.end(1)
-    }
-    if (count > 1) this.node.records.prefetch(source!, passedKeys, count)
-  }
+  /** For the node. */
+  readonly prefetchHere: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
 
   /** For the node: answers a question of another one. Nodes of a later release may ask for more, and get an empty answer. */
   readonly answer = (bytes: Uint8Array): Uint8Array => {

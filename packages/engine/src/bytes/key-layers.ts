@@ -131,6 +131,28 @@ export class KeyLayers {
     return this.#heads.byteLength + this.#words.byteLength + this.#groups.byteLength + this.#links.byteLength
   }
 
+  /** For `touch`: the position of the group of words that `find` searches in the first layer. */
+  groupOf(source: Uint8Array, start: number, end: number): number {
+    const heads = this.#heads
+    const word = wordOf(source, start + heads[prefixLengthAt]!, end)
+    return lastBelow(this.#groups, 0, (heads[wordCountAt]! >> groupShift) + 1, word) << groupShift
+  }
+
+  /**
+   * Brings a group into the processor's cache, and with it the part of `pairs`, which has two numbers for each key and two
+   * more. The result means nothing.
+   */
+  touch(group: number, pairs: Uint32Array): number {
+    const words = this.#words
+    const wordCount = this.#heads[wordCountAt]!
+    const last = Math.min(group + (1 << groupShift), wordCount)
+    const middle = (group + last) >> 1
+    const read = +(words[group]! + words[middle]! < words[last]!)
+    if (wordCount === this.#heads[keyCountAt]) return read ^ pairs[2 * group]! ^ pairs[2 * middle]! ^ pairs[2 * last]!
+    const links = this.#links
+    return read ^ pairs[2 * links[2 * group]!]! ^ pairs[2 * links[2 * middle]!]! ^ pairs[2 * links[2 * last]!]!
+  }
+
   /** How many keys are surely less than `source[start, end)`. Those after the `tied` ones are greater. */
   find(source: Uint8Array, start: number, end: number): number {
     const heads = this.#heads

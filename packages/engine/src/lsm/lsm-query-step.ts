@@ -2,6 +2,7 @@ import { compareBytes, sameSlices, viewOf } from '../bytes/bytes.js'
 import { copyWide, ownedCopy, wideBytes } from '../bytes/copy-bytes.js'
 import { CorruptionError } from '../errors.js'
 import { behindSlotMark, hiddenSpace } from '../hidden-key-format.js'
+import { keysPerPrefetch } from '../prefetch-keys.js'
 import type { StepEnd, StepRange, StepSink } from '../query-step.js'
 import { scanRange } from '../scan-range.js'
 import { keyBytesMax, type RecordLoader } from '../store.js'
@@ -18,7 +19,6 @@ const entryBytesMax = 128 << 10
  */
 const passedMax = 128
 const passedPerEntry = 6
-const keysPerPrefetch = 32
 
 /** See `queryStep`. It first collects the keys of the entries, and then reads their records together. */
 export class LsmQueryStep {
@@ -103,7 +103,7 @@ export class LsmQueryStep {
       if (place === 0) this.#prefetchFrom(entry)
       const start = bounds[2 * place]!
       const end = bounds[2 * place + 1]!
-      if (mayWait && this.#needsDisk(start, end)) return undefined
+      if (mayWait && this.#loader.load(keys, start, end) !== undefined) return undefined
       const record = this.#reads.borrow(keys, start, end)
       if (record === undefined) continue
       sink.take(keys, this.#starts[entry]!, start, end, record)
@@ -121,12 +121,6 @@ export class LsmQueryStep {
       this.#bounds[2 * i + 1] = end
     }
     this.#reads.prefetch(this.#keys, this.#bounds, count, false)
-  }
-
-  #needsDisk(start: number, end: number): boolean {
-    // If not all tables fit into memory, a block that was read before may have been evicted.
-    if (!this.#tree.version.anyUnmapped && this.#reads.isPrefetched(this.#keys, start, end)) return false
-    return this.#loader.load(this.#keys, start, end) !== undefined
   }
 
   #endAt(entry: number): StepEnd {

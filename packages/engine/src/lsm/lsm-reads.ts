@@ -6,6 +6,7 @@ import { hiddenSpace } from '../hidden-key-format.js'
 import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { reads } from '../plain-reads.js'
+import { prefetchAt } from '../prefetch-keys.js'
 import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceAround, successor } from '../scan-range.js'
 import { sliceIterator } from '../slice-iterator.js'
 import type {
@@ -26,6 +27,7 @@ import { MergeCursor } from './merge/merge-cursor.js'
 import { lendInTurn, VisibleScan } from './merge/visible-scan.js'
 import { ReadView } from './read-view.js'
 import type { RecordCursor } from './record-cursor.js'
+import { ResidencyPolicy } from './residency-policy.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
 import type { Tree } from './tree.js'
@@ -33,6 +35,9 @@ import type { Version } from './version/version.js'
 
 /** One call loads at most so many blocks at the same time. */
 const fetchesMax = 256
+/** Tables are prefetched while at least one of this many announced keys is then read from them. */
+const creditPerRead = 3
+const creditMax = 256
 
 /**
  * The reads of an LSM store: first from the memtables, then from the version. With a snapshot, they skip records that
@@ -41,6 +46,7 @@ const fetchesMax = 256
 export class LsmReads {
   /** See `StoreCatalog.change`. */
   hidesDerived = false
+  readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly #log: MemtableLog
   readonly #tree: Tree
   readonly #sequences: SnapshotSequences
@@ -52,10 +58,8 @@ export class LsmReads {
   readonly #borrowed = newBorrowed()
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
-  /** Since the last `prefetch`. */
-  #tableReads = 0
-  /** While the log has this sequence, no memtable has a key that `#tablePrefetch` has found. */
-  #prefetchedSequence = -1
+  /** Reads of tables raise it, and announced keys lower it. A caller may serve those from a cache of its own. */
+  #prefetchCredit = creditMax
 
   /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
   constructor(log: MemtableLog, tree: Tree, sequences: SnapshotSequences, clock: StoreClock, onRelease: () => void) {
@@ -71,32 +75,11 @@ export class LsmReads {
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
-    const found = reads.arePlain ? this.#tablePrefetch.take(this.#tree.version, source, start, end) : undefined
-    if (found !== undefined && !this.#isOverwritten(source, start, end)) {
-      this.#countTableRead()
-      return this.isVisible(found, false, Infinity) ? found.lend(this.#borrowed) : undefined
-    }
-    if (!this.#find(source, start, end, Infinity)) return undefined
-    return this.#found.lend(this.#borrowed)
-  }
-
-  /** Whether `borrow` finds the key in a mapped block that was read before. */
-  isPrefetched(source: Uint8Array, start: number, end: number): boolean {
-    return this.#tablePrefetch.has(this.#tree.version, source, start, end)
-  }
-
-  /** Of a key that was prefetched from the tables. */
-  #isOverwritten(source: Uint8Array, start: number, end: number): boolean {
-    if (this.#log.sequence === this.#prefetchedSequence) return false
-    return this.#log.find(hashKey(source, start, end), source, start, end, Infinity, this.#found)
-  }
-
-  #countTableRead(): void {
-    this.#tableReads = (this.#tableReads + 1) & 0xffff
+    return this.#find(source, start, end, Infinity)?.lend(this.#borrowed)
   }
 
   /** As `Store.prefetch`, for up to 64 keys. */
-  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites: boolean): void {
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     const keys = this.#prefetched
     const { hashes, numbers } = keys
     keys.count = Math.min(count, hashes.length)
@@ -109,13 +92,24 @@ export class LsmReads {
       return
     }
     this.#log.prefetch(keys)
-    // Most writes need nothing from the tables. The keys before these tell whether it is likely that these do.
-    if (keys.count > 1 && 2 * this.#tableReads >= keys.count) {
-      this.#tablePrefetch.run(this.#tree.version, keys, source, bounds)
-      // The sequences of a batch that is taken back are used again.
-      this.#prefetchedSequence = this.#log.inAtomic ? -1 : this.#log.sequence
-    }
-    this.#tableReads = 0
+    if (keys.count < 2 || this.#prefetchCredit <= 0) return
+    const { version } = this.#tree
+    // Touching an evicted block would wait for the disk.
+    if (version.anyUnmapped && this.residency.isEvicting) return
+    this.#prefetchCredit -= keys.count
+    this.#tablePrefetch.run(version, keys, source, bounds)
+  }
+
+  getManySync(keys: readonly Uint8Array[], options: ReadOptions | undefined): (Uint8Array | undefined)[] {
+    return this.#values(keys, this.#sequenceMax(options))
+  }
+
+  #values(keys: readonly Uint8Array[], sequenceMax: number): (Uint8Array | undefined)[] {
+    return keys.map((key, i) => {
+      checkKey(key)
+      prefetchAt(this, keys, i)
+      return this.#value(key, sequenceMax)
+    })
   }
 
   getSync(key: Uint8Array, options: ReadOptions | undefined): Uint8Array | undefined {
@@ -128,7 +122,7 @@ export class LsmReads {
     const before = reads.arePlain
     reads.arePlain = !this.#log.inAtomic
     try {
-      return this.#find(key, 0, key.length, sequenceMax) ? this.#found.ownedValue() : undefined
+      return this.#find(key, 0, key.length, sequenceMax)?.ownedValue()
     } finally {
       reads.arePlain = before
     }
@@ -136,8 +130,7 @@ export class LsmReads {
 
   getEntry(key: Uint8Array, options: ReadOptions | undefined): Entry | undefined {
     checkKey(key)
-    if (!this.#find(key, 0, key.length, this.#sequenceMax(options))) return undefined
-    return this.#found.ownedEntry(key)
+    return this.#find(key, 0, key.length, this.#sequenceMax(options))?.ownedEntry(key)
   }
 
   /**
@@ -152,18 +145,24 @@ export class LsmReads {
     const { version } = this.#tree
     // For one key of a mapped table, prefetching its block takes as long as the page fault.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
-    return isDue && !this.#log.inAtomic ? this.#getLater(keys, options) : undefined
+    if (!isDue || this.#log.inAtomic) return undefined
+    for (const key of keys) checkKey(key)
+    const cold = keys.filter((key) => version.mayBeCold(key, 0, key.length))
+    return cold.length > 0 ? this.#getLater(keys, cold, options) : undefined
   }
 
-  async #getLater(keys: readonly Uint8Array[], options: ReadOptions | undefined): Promise<(Uint8Array | undefined)[]> {
-    for (const key of keys) checkKey(key)
+  async #getLater(
+    keys: readonly Uint8Array[],
+    cold: readonly Uint8Array[],
+    options: ReadOptions | undefined,
+  ): Promise<(Uint8Array | undefined)[]> {
     const sequenceMax = Math.min(this.#log.sequence, this.#sequenceMax(options))
     const releaseSequence = this.#sequences.add(sequenceMax)
     const version = this.#tree.version.retain()
     try {
-      await this.#fetch(keys, version)
+      await this.#fetch(cold, version)
       if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the read ended')
-      return keys.map((key) => this.#value(key, sequenceMax))
+      return this.#values(keys, sequenceMax)
     } finally {
       version.release()
       releaseSequence()
@@ -177,7 +176,8 @@ export class LsmReads {
     for (const key of keys) {
       const hash = hashKey(key, 0, key.length)
       if (this.#log.find(hash, key, 0, key.length, Infinity, this.#found)) continue
-      const fetched = version.likelyTable(hash, key, 0, key.length)?.fetch(key, 0, key.length)
+      const likely = version.search.candidates(key, 0, key.length).find((table) => table.mayHave(hash))
+      const fetched = likely?.fetch(key, 0, key.length)
       if (fetched === undefined || pending.push(fetched) < fetchesMax) continue
       await Promise.allSettled(pending.splice(0))
       if (this.#closed) return
@@ -185,15 +185,13 @@ export class LsmReads {
     await Promise.allSettled(pending)
   }
 
-  /** Finds the record of a key in `#found`. Returns false if there is none, or it is deleted or expired. */
-  #find(source: Uint8Array, start: number, end: number, sequenceMax: number): boolean {
+  /** The record of a key, which is valid until the next read. `undefined`: there is none, or it is deleted or expired. */
+  #find(source: Uint8Array, start: number, end: number, sequenceMax: number): FoundRecord | undefined {
     checkKeyLength(end - start)
     const hash = hashKey(source, start, end)
-    const found = this.#found
-    const version = this.#tree.version
-    const inMemory = this.#log.find(hash, source, start, end, sequenceMax, found)
-    if (!inMemory && !this.#findInTables(version, hash, source, start, end, sequenceMax)) return false
-    return this.isVisible(found, inMemory, sequenceMax)
+    const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#found)
+    const found = inMemory ? this.#found : this.#findInTables(hash, source, start, end, sequenceMax)
+    return found !== undefined && this.isVisible(found, inMemory, sequenceMax) ? found : undefined
   }
 
   /** False if the record is deleted or has expired. */
@@ -208,20 +206,22 @@ export class LsmReads {
   }
 
   #findInTables(
-    version: Version,
     hash: number,
     source: Uint8Array,
     start: number,
     end: number,
     sequenceMax: number,
-  ): boolean {
-    this.#countTableRead()
+  ): FoundRecord | undefined {
+    const { version } = this.#tree
+    if (this.#prefetchCredit < creditMax) this.#prefetchCredit += creditPerRead
+    const taken = reads.arePlain ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax) : undefined
+    if (taken !== undefined) return taken
     try {
-      return version.find(hash, source, start, end, sequenceMax, this.#found)
+      return version.find(hash, source, start, end, sequenceMax, this.#found) ? this.#found : undefined
     } catch (error) {
       const noneDeleted = version.ranges.isEmpty && this.#log.ranges.isEmpty
       if (noneDeleted || !(error instanceof CorruptionError)) throw error
-      return this.#findPastDamage(keptCopy(source, start, end), sequenceMax)
+      return this.#findPastDamage(keptCopy(source, start, end), sequenceMax) ? this.#found : undefined
     }
   }
 

@@ -189,6 +189,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.loader = new LsmLoader(
       this.log,
       this.#tree,
+      this.#reads.residency,
       (source, start, end) => this.#commits?.isIndexed(source, start, end) === true,
     )
     this.healing = new LsmHealing({
@@ -336,9 +337,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
-    const later = this.#open.getLater(keys, options)
-    if (later !== undefined) return later
-    return keys.map((key) => this.getSync(key, options))
+    return this.#open.getLater(keys, options) ?? this.#reads.getManySync(keys, options)
   }
 
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {

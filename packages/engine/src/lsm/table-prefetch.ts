@@ -2,11 +2,15 @@ import { sameSlices } from '../bytes/bytes.js'
 import { FoundRecord } from '../log/record.js'
 import { recordWithFingerprint } from './table/block-layout.js'
 import { newPlace } from './table/block-memory.js'
+import { filterLine } from './table/bloom-filter.js'
 import type { TableReader } from './table/table-reader.js'
 import type { Version } from './version/version.js'
 
 const keysMax = 64
 const lineBytes = 64
+/** Of the hash table that finds a key's lookup. Of two keys in one slot, the first is searched again by its read. */
+const slotCount = 1024
+const filterLinesMax = 16 * keysMax
 
 /** Keys whose memory is being prefetched, and that no memtable has so far. */
 export class PrefetchedKeys {
@@ -19,10 +23,15 @@ export class PrefetchedKeys {
 }
 
 class Lookup {
+  /** As a signed number, which needs no allocation. */
+  hash = 0
   /** Where the key is in the memory of the caller. */
   start = 0
   end = 0
+  candidates: readonly TableReader[] = []
+  /** The first candidate that its filter does not exclude. `undefined`: the read has to search by itself. */
   table: TableReader | undefined
+  block = 0
   readonly place = newPlace()
   readonly record = new FoundRecord()
   /** See `TableReader.findInBlock`. */
@@ -30,45 +39,109 @@ class Lookup {
 }
 
 /**
- * Looks up several keys in the tables at once, and keeps their records for the reads that follow. As in `Memtable.prefetch`,
- * the loops that miss the cache do nothing else: for the filters of level 0, the head of each block, then for each record. It reads only mapped
- * blocks that have been checked, so it never fails.
+ * Looks up several keys in the tables at once, and keeps their records for the plain reads that follow. Each stage runs for
+ * all keys before the next one begins: filters, indexes, block headers, records. As in `Memtable.prefetch`, the loops that miss
+ * the cache do nothing else, so their misses overlap. It reads only mapped blocks that have been checked, so it never fails.
  */
 export class TablePrefetch {
   readonly #lookups: Lookup[] = []
+  readonly #slots = new Uint8Array(slotCount)
+  readonly #filters: Uint8Array[] = []
+  readonly #offsets = new Int32Array(filterLinesMax)
   #count = 0
-  #next = 0
   /** It is not retained: the records are only used while it is the present one. */
   #version: Version | undefined
+  /** While most keys exist, the filter of the oldest candidate would only be one more cache miss. */
+  #skipsOldestFilter = false
+  /** The touched bytes are stored, or else the compiler would remove the reads. */
   #read = 0
 
   /** `bounds` has the start and end of all keys in `source`. */
-  run(
-    version: Version,
-    { count, hashes, numbers, offsets }: PrefetchedKeys,
-    source: Uint8Array,
-    bounds: Int32Array,
-  ): void {
+  run(version: Version, { count, hashes, numbers }: PrefetchedKeys, source: Uint8Array, bounds: Int32Array): void {
     const lookups = this.#lookups
     while (lookups.length < count) lookups.push(new Lookup())
-    let read = 0
-    for (const { reader } of version.levels[0]!) read ^= reader.touchFilter(hashes, count)
-    let found = 0
     for (let i = 0; i < count; i++) {
-      const lookup = lookups[found]!
-      const start = bounds[2 * numbers[i]!]!
-      const end = bounds[2 * numbers[i]! + 1]!
-      lookup.start = start
-      lookup.end = end
-      lookup.table = version.likelyTable(hashes[i]!, source, start, end)
-      if (lookup.table?.peek(source, start, end, lookup.place)) hashes[found++] = hashes[i]!
+      const lookup = lookups[i]!
+      lookup.hash = hashes[i]! | 0
+      lookup.start = bounds[2 * numbers[i]!]!
+      lookup.end = bounds[2 * numbers[i]! + 1]!
+      lookup.candidates = version.search.candidates(source, lookup.start, lookup.end)
     }
-    for (let i = 0; i < found; i++) {
+    this.#version = version
+    this.#count = count
+    this.#chooseTables()
+    this.#locateBlocks(source)
+    this.#touchRecords()
+    this.#skipsOldestFilter = 4 * this.#findRecords(source) >= 3 * count
+  }
+
+  #chooseTables(): void {
+    const lookups = this.#lookups
+    const filters = this.#filters
+    const offsets = this.#offsets
+    const skipped = this.#skipsOldestFilter ? 1 : 0
+    let lines = 0
+    for (let i = 0; i < this.#count; i++) {
+      const { candidates, hash } = lookups[i]!
+      for (let at = 0; at < candidates.length - skipped && lines < filterLinesMax; at++) {
+        const { filter } = candidates[at]!
+        if (filter.length === 0) continue
+        filters[lines] = filter
+        offsets[lines++] = filterLine(filter, hash >>> 0)
+      }
+    }
+    let read = 0
+    for (let i = 0; i < lines; i++) read ^= filters[i]![offsets[i]!]!
+    this.#read ^= read
+    for (let i = 0; i < this.#count; i++) {
+      const lookup = lookups[i]!
+      const { candidates, hash } = lookup
+      let at = 0
+      while (at < candidates.length - skipped && !candidates[at]!.mayHave(hash >>> 0)) at++
+      lookup.table = at < candidates.length && candidates[at]!.mapped ? candidates[at] : undefined
+    }
+  }
+
+  #locateBlocks(source: Uint8Array): void {
+    const lookups = this.#lookups
+    const groups = this.#offsets
+    const count = this.#count
+    for (let i = 0; i < count; i++) {
+      const { table, start, end } = lookups[i]!
+      if (table !== undefined) groups[i] = table.index.groupOf(source, start, end)
+    }
+    let read = 0
+    for (let i = 0; i < count; i++) {
+      const { table } = lookups[i]!
+      if (table !== undefined) read ^= table.index.touch(groups[i]!)
+    }
+    this.#read ^= read & 0xff
+    for (let i = 0; i < count; i++) {
+      const lookup = lookups[i]!
+      const { table } = lookup
+      if (table === undefined) continue
+      lookup.block = table.index.locate(source, lookup.start, lookup.end)
+      if (!table.peek(lookup.block, lookup.place)) lookup.table = undefined
+    }
+  }
+
+  #touchRecords(): void {
+    const lookups = this.#lookups
+    const offsets = this.#offsets
+    const count = this.#count
+    let read = 0
+    for (let i = 0; i < count; i++) {
+      if (lookups[i]!.table === undefined) continue
       const { bytes, start, length } = lookups[i]!.place
-      read ^= bytes[start]! ^ bytes[start + Math.min(lineBytes, length)]!
+      read ^=
+        bytes[start]! ^ bytes[start + Math.min(lineBytes, length)]! ^ bytes[start + Math.min(2 * lineBytes, length)]!
     }
-    for (let i = 0; i < found; i++) offsets[i] = recordWithFingerprint(lookups[i]!.place, hashes[i]!)
-    for (let i = 0; i < found; i++) {
+    for (let i = 0; i < count; i++) {
+      const { table, place, hash } = lookups[i]!
+      if (table !== undefined) offsets[i] = recordWithFingerprint(place, hash >>> 0)
+    }
+    for (let i = 0; i < count; i++) {
+      if (lookups[i]!.table === undefined) continue
       const { bytes, start, length } = lookups[i]!.place
       const at = offsets[i]!
       read ^=
@@ -76,37 +149,46 @@ export class TablePrefetch {
         bytes[start + Math.min(at + lineBytes, length)]! ^
         bytes[start + Math.min(at + 2 * lineBytes, length)]!
     }
-    for (let i = 0; i < found; i++) {
-      const lookup = lookups[i]!
-      const { table, place, start, end, record } = lookup
-      lookup.size = table!.findInBlock(place, hashes[i]!, source, start, end, Number.POSITIVE_INFINITY, record)
-    }
-    // The result is stored, or else the compiler would remove the reads.
     this.#read ^= read
-    this.#version = version
-    this.#count = found
-    this.#next = 0
+  }
+
+  /** Returns how many it found. */
+  #findRecords(source: Uint8Array): number {
+    let found = 0
+    for (let i = 0; i < this.#count; i++) {
+      const lookup = this.#lookups[i]!
+      const { table, place, hash, start, end, record } = lookup
+      lookup.size =
+        table === undefined ? -1 : table.findInBlock(place, hash >>> 0, source, start, end, Infinity, record)
+      if (lookup.size < 0) continue
+      this.#slots[hash & (slotCount - 1)] = i
+      found++
+    }
+    return found
   }
 
   /**
-   * The newest record that the tables have of a key, if it was prefetched from the same place, and no later key was taken
-   * since. It is valid as long as that of `Version.find`.
+   * What `version.find` would find in a plain read, if the latest run has it. Each record can be taken once, and is valid as
+   * long as that of `Version.find`.
    */
-  take(version: Version, source: Uint8Array, start: number, end: number): FoundRecord | undefined {
-    if (this.#next === this.#count || !this.has(version, source, start, end)) return undefined
-    const { table, place, record, size } = this.#lookups[this.#next++]!
+  take(
+    version: Version,
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    sequenceMax: number,
+  ): FoundRecord | undefined {
+    if (version !== this.#version) return undefined
+    const number = this.#slots[hash & (slotCount - 1)]!
+    if (number >= this.#count) return undefined
+    const lookup = this.#lookups[number]!
+    const { table, place, record, size } = lookup
+    if (size < 0 || lookup.hash !== (hash | 0) || record.sequence > sequenceMax) return undefined
+    // Another read may have found damage in the block since.
+    if (!table!.peek(lookup.block, place)) return undefined
+    if (!sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return undefined
+    lookup.size = -1
     return size === 0 || table!.decompress(place, record, size) ? record : undefined
-  }
-
-  /** Whether `take` has a record of the key. */
-  has(version: Version, source: Uint8Array, start: number, end: number): boolean {
-    const lookups = this.#lookups
-    while (this.#next < this.#count && lookups[this.#next]!.start < start) this.#next++
-    if (this.#next === this.#count || version !== this.#version || lookups[this.#next]!.start !== start) return false
-    const { record, size } = lookups[this.#next]!
-    // The caller may have other bytes there now.
-    if (size >= 0 && sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return true
-    this.#next++
-    return false
   }
 }

@@ -4,6 +4,7 @@ import { databaseOf, hiddenIn } from '../../keyspace/key-view.js'
 import { applyWrites, failedConditions } from '../../keyspace/operations.js'
 import type { BucketEntry } from '../../routing/buckets/multi-master.js'
 import type { CommandContext } from '../command.js'
+import { prefetchLaterKeys } from '../command-prefetch.js'
 import { lookup } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { checkDatabase, readTail, tail, WriteArguments, writeTail } from './record-arguments.js'
@@ -18,6 +19,7 @@ export function read(context: CommandContext, args: CommandArguments, out: Reply
   const keys = args.count - 1 - readTail
   out.array(keys)
   for (let i = 1; i <= keys; i++) {
+    prefetchLaterKeys(context.store, args, i, keys + 1)
     const record = lookup(context, args, i)
     const isHead = record !== undefined && collectionTypeOf(record.tag) !== undefined
     writeBorrowed(out, isHead ? withMembers(hiddenIn(context.store), args.view(i), record) : record)

@@ -36,6 +36,7 @@ interface BucketCommand {
 
 export const readOptions: RecordOptions = {
   writes: () => false,
+  isBlind: () => false,
   versionNeeded(args) {
     const level = args.count - readTail + tail.level
     if (args.is(level, 'eventual') || args.is(level, 'one')) return 0
@@ -54,6 +55,8 @@ export const writeOptions: RecordOptions = {
     for (let at = 1; at < end; at += argumentsPerOperation) if (!args.is(at + field.action, 'check')) return true
     return false
   },
+  isBlind: (args) =>
+    args.length(1 + field.condition) === 0 && !args.is(1 + field.action, 'delete') && !args.is(1 + field.ttl, 'keep'),
   versionNeeded: () => undefined,
   load(loader, args) {
     try {

@@ -1,4 +1,5 @@
 import { type BorrowedRecord, defaultPageBytes } from '@caskade/engine'
+import { prefetchAt } from '@caskade/engine/internal'
 import { type CommandView, notLent, sharedVersionOf } from '../journal/command-view.js'
 import { hiddenKind, tokenMs } from '../journal/locks.js'
 import { defaultStrongConfig } from '../journal/strong-parts.js'
@@ -82,7 +83,9 @@ function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: num
   // The step waits for the disk, so its result is not used.
   if (loader !== undefined && keys.filter(({ key }) => loader.load(key, 0, key.length)).length > 0)
     return builder.copy()
-  for (const { key, isRead } of keys) {
+  const names = keys.map(({ key }) => key)
+  for (const [i, { key, isRead }] of keys.entries()) {
+    prefetchAt(view, names, i)
     const record = view.borrow(key, 0, key.length)
     versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
@@ -126,6 +129,7 @@ function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array 
   let count = 0
   for (; count < keys.length; count++) {
     const key = keys[count]!
+    prefetchAt(view, keys, count)
     const record = view.borrow(key, 0, key.length)
     if (record === undefined) continue
     if (count > 0 && builder.length + record.valueEnd - record.valueStart > 2 * bodyBytes) break

@@ -32,7 +32,8 @@ import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 export type CommandStore = Pick<
   Store,
   'borrow' | 'getEntry' | 'putFrom' | 'putSync' | 'deleteFrom' | 'deleteSync' | 'atomic' | 'loader' | 'batches'
->
+> &
+  Partial<Pick<Store, 'prefetch'>>
 
 /** The same in a strong partition, whose time never goes back. If its `loader` has to load a key, the command is postponed. */
 export interface PartitionStore extends CommandStore {
@@ -126,7 +127,7 @@ export function markKey(hiddenPrefix: Uint8Array, key: Uint8Array): Uint8Array {
 }
 
 /** The part of it for commands that only read. */
-export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry' | 'loader'>
+export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry' | 'loader' | 'prefetch'>
 
 /**
  * What a command sees of its partition: also what commands before it have written that is not committed yet. Its writes
@@ -334,6 +335,10 @@ export class CommandView implements PartitionStore {
       if (loading !== undefined) this.blocked ??= diskLock
       return loading
     },
+  }
+
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
+    this.#records.prefetch?.(source, bounds, count)
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {

@@ -99,7 +99,8 @@ export interface StoredPartition {
   readonly journal: PartitionJournal
 }
 
-export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'>
+export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | 'prepareScan' | 'loader'> &
+  Partial<Pick<Store, 'prefetch'>>
 
 export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 

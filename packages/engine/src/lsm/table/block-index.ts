@@ -55,6 +55,16 @@ export class BlockIndex {
     return tied === 0 ? block : this.#locateAmong(block, block + tied, source, at, end)
   }
 
+  /** For `touch`: which part of the index `locate` reads for this key. */
+  groupOf(source: Uint8Array, start: number, end: number): number {
+    return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
+  }
+
+  /** Brings that part into the processor's cache. The result means nothing. */
+  touch(group: number): number {
+    return this.#layers.touch(group, this.entries)
+  }
+
   /** As `locate`, from block `first` to block `last`. The key is without the common prefix. */
   #locateAmong(first: number, last: number, source: Uint8Array, at: number, end: number): number {
     let low = first

@@ -53,12 +53,9 @@ export function filterMayContain(filter: Uint8Array, probes: number, hash: numbe
   return true
 }
 
-/** Reads the lines of the first `count` hashes, only to bring them into the processor's cache together. */
-export function touchFilter(filter: Uint8Array, hashes: Uint32Array, count: number): number {
-  const lines = filter.length / filterLineBytes
-  let read = 0
-  for (let i = 0; i < count && lines > 0; i++) read ^= filter[lineOf(hashes[i]!, lines)]!
-  return read
+/** The offset of the line that `filterMayContain` reads for this hash. */
+export function filterLine(filter: Uint8Array, hash: number): number {
+  return lineOf(hash, filter.length / filterLineBytes)
 }
 
 /**

@@ -12,7 +12,7 @@ import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockPlace, newPlace } from './block-memory.js'
-import { FilterSums, filterMayContain, touchFilter } from './bloom-filter.js'
+import { FilterSums, filterMayContain } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
 import { indexColumns, readSections, type TableSections } from './table-sections.js'
@@ -98,9 +98,13 @@ export class TableReader {
     return this.#filterProbes === 0 || filterMayContain(this.#filter, this.#filterProbes, hash)
   }
 
-  /** Call ahead of `mayHave` for several keys. The result means nothing. */
-  touchFilter(hashes: Uint32Array, count: number): number {
-    return touchFilter(this.#filter, hashes, count)
+  /** For prefetching. It may be empty. */
+  get filter(): Uint8Array {
+    return this.#filter
+  }
+
+  get index(): BlockIndex {
+    return this.#index
   }
 
   /** Call ahead of `find` for a key whose block may have to come from the disk. `undefined`: there is nothing to wait for. */
@@ -128,9 +132,9 @@ export class TableReader {
     return this.findInBlock(this.#place, hash, source, start, end, Infinity, unused) >= 0
   }
 
-  /** See `TableBlocks.peek`, for the block that may have this key. */
-  peek(source: Uint8Array, start: number, end: number, place: BlockPlace): boolean {
-    return this.#blocks.peek(this.#index.locate(source, start, end), place)
+  /** See `TableBlocks.peek`. */
+  peek(block: number, place: BlockPlace): boolean {
+    return this.#blocks.peek(block, place)
   }
 
   /** Whether reads may often wait for the disk. */

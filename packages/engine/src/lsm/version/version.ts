@@ -1,15 +1,16 @@
 import { compareSlices } from '../../bytes/bytes.js'
+import { hashKey } from '../../bytes/key-hash.js'
 import type { RecordFields } from '../../log/record.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import { settleLayout } from '../../object-layout.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
-import type { BlockLoads } from '../table/block-loads.js'
 import type { AccessPattern } from '../table/table-blocks.js'
 import type { DamageGuard } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
 import { LevelCursor } from './level-cursor.js'
+import { TableSearch } from './table-search.js'
 
 export const levelCount = 7
 
@@ -73,6 +74,7 @@ function settleCursors(table: LiveTable): void {
  */
 export class Version {
   readonly levels: readonly (readonly LiveTable[])[]
+  readonly search: TableSearch<TableReader>
   /** Deleted ranges of all tables. */
   readonly ranges: RangeTombstones
   /** Whether some table is read with pread. */
@@ -99,6 +101,7 @@ export class Version {
       })
     }
     this.levels = levels
+    this.search = new TableSearch(levels)
     this.#cold = levels.flatMap((level) => level.map(({ reader }) => reader))
     const ranges = levels.flatMap((level) => level.map(({ reader }) => reader.ranges))
     this.ranges = RangeTombstones.merged(ranges, snapshots)
@@ -130,17 +133,9 @@ export class Version {
     sequenceMax: number,
     target: RecordFields,
   ): boolean {
-    const levels = this.levels
-    const level0 = levels[0]!
-    for (let i = 0; i < level0.length; i++) {
-      if (level0[i]!.reader.find(hash, source, start, end, sequenceMax, target)) return true
-    }
-    for (let level = 1; level < levels.length; level++) {
-      const tables = levels[level]!
-      if (tables.length === 0) continue
-      const table = tables[tableFor(tables, source, start, end)]
-      if (table?.reader.find(hash, source, start, end, sequenceMax, target)) return true
-    }
+    const tables = this.search.candidates(source, start, end)
+    for (let i = 0; i < tables.length; i++)
+      if (tables[i]!.find(hash, source, start, end, sequenceMax, target)) return true
     return false
   }
 
@@ -151,34 +146,16 @@ export class Version {
     return cold.length > 0
   }
 
-  /** Takes the way of `find`, up to the first block that has to come from the disk. Returns the load of that block. */
-  load(hash: number, source: Uint8Array, start: number, end: number, loads: BlockLoads): Promise<void> | undefined {
-    const { levels, anyUnmapped } = this
-    const level0 = levels[0]!
-    let found: Promise<void> | boolean = false
-    for (let i = 0; i < level0.length && found === false; i++)
-      found = level0[i]!.reader.load(hash, source, start, end, loads, anyUnmapped)
-    for (let level = 1; level < levels.length && found === false; level++) {
-      const tables = levels[level]!
-      if (tables.length === 0) continue
-      found =
-        tables[tableFor(tables, source, start, end)]?.reader.load(hash, source, start, end, loads, anyUnmapped) ?? false
+  /** Whether a cold table may hold the key. It reads neither the filter nor the index of a warm table. */
+  mayBeCold(source: Uint8Array, start: number, end: number): boolean {
+    const tables = this.search.candidates(source, start, end)
+    let hash = -1
+    for (let i = 0; i < tables.length; i++) {
+      if (!tables[i]!.anyCold) continue
+      if (hash < 0) hash = hashKey(source, start, end)
+      if (tables[i]!.mayHave(hash)) return true
     }
-    return typeof found === 'boolean' ? undefined : found
-  }
-
-  /** The table that most likely has the newest record of a key: the first one whose filter does not exclude it. */
-  likelyTable(hash: number, source: Uint8Array, start: number, end: number): TableReader | undefined {
-    const levels = this.levels
-    const level0 = levels[0]!
-    for (let i = 0; i < level0.length; i++) if (level0[i]!.reader.mayHave(hash)) return level0[i]!.reader
-    for (let level = 1; level < levels.length; level++) {
-      const tables = levels[level]!
-      if (tables.length === 0) continue
-      const table = tables[tableFor(tables, source, start, end)]
-      if (table?.reader.mayHave(hash)) return table.reader
-    }
-    return undefined
+    return false
   }
 
   /** Bytes of the tables that hold the range, give or take a block at each of its ends in each table. */
@@ -200,17 +177,4 @@ export class Version {
     this.#keptCursors ??= this.cursors(undefined, 'random')
     return this.#keptCursors
   }
-}
-
-/** Index of the first table (of a sorted level) whose largest key is >= the key. */
-export function tableFor(tables: readonly LiveTable[], source: Uint8Array, start: number, end: number): number {
-  let low = 0
-  let high = tables.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    const largest = tables[middle]!.meta.largestKey
-    if (compareSlices(largest, 0, largest.length, source, start, end) < 0) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -1,0 +1,86 @@
+import type { CommandStore } from '@caskade/cluster'
+import { keysPerPrefetch } from '@caskade/engine/internal'
+import type { CommandArguments } from '../keyspace/command-arguments.js'
+import { inDatabase } from '../keyspace/key-view.js'
+import { type Command, hasArity } from './command.js'
+import { overwrites } from './command-request.js'
+
+/*
+ * The store looks up several keys faster if it knows them in advance: see `Store.prefetch`. A pipeline announces the first key
+ * of each command. A command with a list of keys announces them itself, when it runs.
+ */
+
+class KeyBounds {
+  count = 0
+  readonly bounds = new Int32Array(2 * keysPerPrefetch)
+
+  add(args: CommandArguments, index: number): void {
+    if (this.count === keysPerPrefetch) return
+    this.bounds[2 * this.count] = args.start(index)
+    this.bounds[2 * this.count++ + 1] = args.end(index)
+  }
+}
+
+/** The length of the key list of MGET, DEL and the like. 0 for other commands. */
+export const keyListLength = ({ firstKey, lastKey, keyStep }: Command, args: CommandArguments): number =>
+  lastKey < 0 && keyStep === 1 ? args.count + lastKey + 1 - firstKey : 0
+
+const listed = new KeyBounds()
+
+/** Announces one batch of the keys in the arguments from `first` up to `end`. */
+export function prefetchArguments(store: CommandStore, args: CommandArguments, first: number, end: number): void {
+  listed.count = 0
+  for (let i = first; i < Math.min(end, first + keysPerPrefetch); i++) listed.add(args, i)
+  store.prefetch?.(args.bytes, listed.bounds, listed.count)
+}
+
+/** For a key list that begins at argument 1, whose first batch `runInDatabase` has announced. Call it before each read. */
+export function prefetchLaterKeys(store: CommandStore, args: CommandArguments, index: number, end: number): void {
+  if (index > 1 && index % keysPerPrefetch === 1) prefetchArguments(store, args, index, end)
+}
+
+/** Collects the keys of commands that are about to run. It leaves out those in other memory or another database than the first. */
+export class PipelinePrefetch {
+  readonly #read = new KeyBounds()
+  /** Of blind writes, which need only the index of the active memtable. */
+  readonly #written = new KeyBounds()
+  #source: Uint8Array | undefined
+  #database = 0
+
+  /** The caller has checked `hasFirstKey`. */
+  add(store: CommandStore, command: Command, args: CommandArguments, database: number): void {
+    if (keyListLength(command, args) > 1) return
+    if (this.#source === undefined) {
+      this.#source = args.bytes
+      this.#database = database
+    } else if (args.bytes !== this.#source || database !== this.#database) return
+    const index = command.firstKey
+    const isBlind =
+      command.isWrite &&
+      (command.records?.isBlind(args) ?? overwrites(command, args, index)) &&
+      store.loader?.isIndexed(args.bytes, args.start(index), args.end(index)) !== true
+    const keys = isBlind ? this.#written : this.#read
+    keys.add(args, index)
+  }
+
+  /** `writesAtOnce` is false at a leader, whose writes reach the store only after their commit. */
+  run(store: CommandStore, writesAtOnce: boolean): void {
+    const source = this.#source
+    if (source === undefined) return
+    const view = inDatabase(store, this.#database)
+    const read = this.#read
+    const written = this.#written
+    if (writesAtOnce && written.count > 1) view.prefetch?.(source, written.bounds, written.count, true)
+    if (read.count > 1) view.prefetch?.(source, read.bounds, read.count)
+    read.count = 0
+    written.count = 0
+    this.#source = undefined
+  }
+}
+
+/** Whether the argument `command.firstKey` exists and is a key. */
+export const hasFirstKey = (command: Command | undefined, args: CommandArguments): command is Command =>
+  command?.runOnKeys !== undefined &&
+  command.firstKey > 0 &&
+  command.firstKey < args.count &&
+  hasArity(command, args.count)

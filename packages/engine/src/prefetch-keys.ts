@@ -1,0 +1,59 @@
+import { copyBytes } from './bytes/copy-bytes.js'
+import type { Store } from './store.js'
+
+/** The size of a batch: what is prefetched for it has to stay in the processor's cache until it is read. */
+export const keysPerPrefetch = 32
+
+const bytes = Buffer.allocUnsafeSlow(keysPerPrefetch * 512)
+const bounds = new Int32Array(2 * keysPerPrefetch)
+
+/**
+ * `Store.prefetch` for a loop over a list of keys: call it before the read of each `keys[index]`. Strings count as UTF-8.
+ * It skips very long keys and invalid ones, which their reads report.
+ */
+export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readonly unknown[], index: number): void {
+  if (index % keysPerPrefetch !== 0 || keys.length - index < 2 || store.prefetch === undefined) return
+  let count = 0
+  let end = 0
+  for (let i = index; i < Math.min(keys.length, index + keysPerPrefetch); i++) {
+    const key = keys[i]
+    bounds[2 * count] = end
+    if (typeof key === 'string' && end + 3 * key.length <= bytes.length) end = writeText(key, end)
+    else if (key instanceof Uint8Array && end + key.length <= bytes.length)
+      end = copyBytes(key, 0, key.length, bytes, end)
+    else continue
+    bounds[2 * count++ + 1] = end
+  }
+  store.prefetch(bytes, bounds, count)
+}
+
+/** `Store.prefetch` for one batch of keys that are stored behind `prefix`. */
+export function prefetchPrefixed(
+  store: Partial<Pick<Store, 'prefetch'>>,
+  prefix: Uint8Array,
+  source: Uint8Array,
+  sourceBounds: Int32Array,
+  sourceCount: number,
+): void {
+  let count = 0
+  let end = 0
+  for (let i = 0; i < Math.min(sourceCount, keysPerPrefetch); i++) {
+    const keyStart = sourceBounds[2 * i]!
+    const keyEnd = sourceBounds[2 * i + 1]!
+    if (end + prefix.length + keyEnd - keyStart > bytes.length) continue
+    bounds[2 * count] = end
+    end = copyBytes(source, keyStart, keyEnd, bytes, copyBytes(prefix, 0, prefix.length, bytes, end))
+    bounds[2 * count++ + 1] = end
+  }
+  store.prefetch?.(bytes, bounds, count)
+}
+
+/** Returns the end of the text. For short ASCII keys the loop is faster than a native call. */
+function writeText(text: string, start: number): number {
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i)
+    if (unit > 0x7f || text.length > 32) return start + bytes.write(text, start)
+    bytes[start + i] = unit
+  }
+  return start + text.length
+}
