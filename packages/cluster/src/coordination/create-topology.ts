@@ -1,7 +1,8 @@
 import type { Catalog } from '@caskade/engine'
 import { claimPartitions } from '../placement/claim-policy.js'
+import { firstPlacement } from '../placement/copyset-policy.js'
 import type { NodeId } from '../port/identity.js'
-import { highestProtocol, unnamedProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, unnamedProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
 import { firstRows } from './row-changes.js'
 import { pairOf, wantedOwners } from './two-nodes.js'
@@ -59,7 +60,9 @@ export function createTopology({
       state: 'up',
     }),
   )
-  const claim = claimPartitions(members, partitions, settings.replicas)
+  const placement =
+    protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas) : undefined
+  const claim = placement?.target ?? claimPartitions(members, partitions, settings.replicas)
   const voters = chooseVoters(members, [])
   const topology: Topology = {
     epoch: 1,
@@ -69,9 +72,10 @@ export function createTopology({
     partitions,
     claim,
     target: claim,
+    ...(placement && { circle: placement.circle }),
     moves: [],
     changedAt: new Array<number>(partitions).fill(1),
-    rows: strong ? firstRows(claim) : [],
+    rows: strong ? firstRows(claim, placement?.circle) : [],
     buckets,
     settings,
     ...(catalog && { catalog: { revision: 1, value: catalog } }),

@@ -1,4 +1,3 @@
-import { claimPartitions } from '../placement/claim-policy.js'
 import { targetWithHeld } from '../placement/replacement-policy.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
@@ -8,13 +7,13 @@ import {
   type ClientAddresses,
   type ClientPorts,
   hasAll,
-  isPlaced,
   type Member,
   type MemberState,
   type Topology,
 } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
+import { placementOf, type Succession } from './placement-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { pairOf } from './two-nodes.js'
 import { candidates, chooseVoters } from './voter-policy.js'
@@ -26,7 +25,13 @@ import { candidates, chooseVoters } from './voter-policy.js'
  * `after` is a compare-and-set on the incarnation. It refuses a delayed request from a life of the node that has ended
  * since; otherwise it would replace the node's present member.
  */
-export function join(topology: Topology, node: NewNode, life: string, after?: number): Topology {
+export function join(
+  topology: Topology,
+  node: NewNode,
+  life: string,
+  after?: number,
+  replaces?: MemberNumber,
+): Topology {
   const known = topology.members.filter(({ id }) => id === node.id)
   if (known.some((each) => each.life === life)) return topology
   const newest = newestIncarnation(topology, node.id)
@@ -46,11 +51,10 @@ export function join(topology: Topology, node: NewNode, life: string, after?: nu
     state: 'joining',
   }
   const replaced = known.filter(({ state }) => state !== 'removed').map(({ number }) => number)
-  return retarget({
-    ...topology,
-    nextMember: topology.nextMember + 1,
-    members: [...withState(topology.members, replaced, 'leaving'), member],
-  })
+  const members = [...withState(topology.members, replaced, 'leaving'), member]
+  const from = replaces ?? replaced.at(-1)
+  const succession = from === undefined ? undefined : { from, to: member.number }
+  return retarget({ ...topology, nextMember: topology.nextMember + 1, members }, [], succession)
 }
 
 /** The newest incarnation of a node in the topology; 0 if there is none. */
@@ -91,7 +95,7 @@ export function giveShares(topology: Topology, numbers: readonly MemberNumber[])
 export function replace(topology: Topology, number: MemberNumber, node: NewNode, life: string): Topology {
   if (topology.members.some((each) => each.id === node.id && each.life === life)) return topology
   memberOf(topology, number)
-  return join({ ...topology, members: withState(topology.members, [number], 'leaving') }, node, life)
+  return join({ ...topology, members: withState(topology.members, [number], 'leaving') }, node, life, undefined, number)
 }
 
 type Addresses = Pick<Member, 'address' | 'clientAddresses'>
@@ -124,9 +128,13 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
 }
 
 /** Computes anew which members should own which partitions. Moves that are under way continue. */
-export function retarget(topology: Topology, joining: readonly MemberNumber[] = []): Topology {
-  const { members, partitions, settings, target } = topology
-  return withTarget(topology, claimPartitions(members.filter(isPlaced), partitions, settings.replicas, target, joining))
+export function retarget(
+  topology: Topology,
+  returning: readonly MemberNumber[] = [],
+  succession?: Succession,
+): Topology {
+  const placement = placementOf(topology, returning, succession)
+  return withTarget({ ...topology, ...placement }, placement.target)
 }
 
 export function withTarget(topology: Topology, target: Claim): Topology {

@@ -1,6 +1,6 @@
 import { hostOf } from '../placement/quota-policy.js'
 import { targetWithout } from '../placement/replacement-policy.js'
-import { buildRing, membersFrom, pointOf } from '../placement/ring.js'
+import { inRingOrder } from '../placement/ring.js'
 import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, isPlaced, type Member, type Outages, type Topology } from '../port/topology.js'
@@ -54,15 +54,10 @@ export function markOut(topology: Topology, { members, dead, full = [], atMs }: 
     next = withMember({ ...next, target }, { ...member, state: 'out', outages })
   }
   if (next === topology) return topology
-  const ring = buildRing(next.members.filter(isPlaced))
-  const inRingOrder = next.target.map((owners, partition) =>
-    owners === topology.target[partition]
-      ? owners
-      : membersFrom(ring, pointOf(partition, next.partitions))
-          .map(({ number }) => number)
-          .filter((number) => owners.includes(number)),
+  const target = inRingOrder(next.members, next.target).map((owners, partition) =>
+    next.target[partition] === topology.target[partition] ? topology.target[partition]! : owners,
   )
-  return withLivingVoters(withTarget(next, inRingOrder), dead)
+  return withLivingVoters(withTarget(next, target), dead)
 }
 
 function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): Topology {

@@ -1,4 +1,5 @@
 import { evenLeaders } from '../placement/leader-policy.js'
+import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import { mayOwnNext, type Row, type Rows } from '../port/row.js'
@@ -65,8 +66,10 @@ function appoint(rows: Rows, { partition, term, leader, owners }: Appoint): Rows
 }
 
 /** The first rows. Each member leads about as many partitions as any other. */
-export function firstRows(claim: Claim): Rows[] {
-  const leaders = claim.map((owners) => owners[0]!)
+export function firstRows(claim: Claim, circle: readonly MemberNumber[] = []): Rows[] {
+  const leaders = hasPreferredLeaders(claim, circle)
+    ? preferredLeaders(claim, circle)
+    : claim.map((owners) => owners[0]!)
   for (const { partition, to } of evenLeaders(leaders, claim)) leaders[partition] = to
   return claim.map((owners, i) => [{ term: 1, leader: leaders[i]!, owners: ascending(owners), settled: false }])
 }

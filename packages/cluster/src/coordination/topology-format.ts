@@ -29,6 +29,8 @@ const topologyMagic2 = 0x32545043
 export const topologyBytesMax = 4 << 20
 /** Added to the number of replicas if the name of an etcd follows it. */
 const withEtcd = 128
+/** Added to it if the circle follows the members, since protocol 8. */
+const withCircle = 64
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
 /** Added to the state of a member. */
@@ -81,11 +83,15 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     writer.u32(0)
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
-    writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd))
+    writer.u8(
+      topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (topology.circle ? withCircle : 0),
+    )
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
     for (const member of topology.members) writeMember(writer, member, !isVersion1)
+    if (topology.circle) writer.u16(topology.circle.length)
+    for (const number of topology.circle ?? []) writer.u32(number)
     placementStart = writer.length
     if (before === undefined) writePlacement(writer, topology)
     else writer.bytes(before.placement)
@@ -163,7 +169,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
   const nextMember = atMost(reader, reader.u32(), memberNumberMax + 1, 'next member')
   const flagged = reader.u8()
   const register = flagged >= withEtcd && { etcd: readText(reader) }
-  const replicas = atMost(reader, flagged % withEtcd, topologyLimits.replicas, 'replicas')
+  const replicas = atMost(reader, flagged % (isVersion1 ? withEtcd : withCircle), topologyLimits.replicas, 'replicas')
   const settings = { replicas: atLeast(reader, replicas, 1, 'replicas'), movesMax: reader.u32() }
   const members = list(reader, reader.u16(), topologyLimits.members + topologyLimits.removed, () =>
     readMember(reader, !isVersion1),
@@ -173,6 +179,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     members.map(({ number }) => number),
   )
   const known = new Set(members.map(({ number }) => number))
+  const circle = (flagged & withCircle) !== 0 && { circle: readCircle(reader, known) }
   // What was valid then is valid now.
   const before =
     last !== undefined && last.topology.epoch <= epoch && last.topology.members.every(({ number }) => known.has(number))
@@ -215,6 +222,7 @@ function read(bytes: Uint8Array, last: Encoded | undefined): Encoded {
     ...catalog,
     voters,
     ...register,
+    ...circle,
     previousVoters,
     recentChanges,
   }
@@ -269,6 +277,13 @@ function readPlacement(reader: ByteReader, known: Members, epoch: number, before
   )
   const changedAt = list(reader, partitions, slotCount, () => atMost(reader, reader.u53(), epoch, 'epoch of change'))
   return { partitions, claim, target, moves, changedAt }
+}
+
+function readCircle(reader: ByteReader, known: Members): MemberNumber[] {
+  const circle = list(reader, reader.u16(), topologyLimits.members, () => reader.u32())
+  if (new Set(circle).size < circle.length || !circle.every((number) => known.has(number)))
+    throw new MalformedFrameError(reader.position, 'the circle has an unknown member, or one twice')
+  return circle
 }
 
 function readAllRows(reader: ByteReader, claim: Claim, known: Members, starts: Uint32Array, before?: Encoded): Rows[] {

@@ -1,7 +1,7 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { fairShares, hostOf, type Spread, spreadOf, zoneOf } from './quota-policy.js'
-import { buildRing, membersFrom, type PlacementMember, pointOf } from './ring.js'
+import type { PlacementMember } from './ring.js'
 
 /** How many replicas a member, a host or a zone has, and how many it should have. */
 interface Balance {
@@ -26,18 +26,16 @@ export class ClaimBuilder {
   readonly copies: number
   readonly #spread: Spread
   readonly #owners: Candidate[][]
-  /** By partition: every candidate in ring order. */
-  readonly #order: Candidate[][]
 
   constructor(members: readonly PlacementMember[], partitions: number, n: number, previous: Claim) {
     this.copies = Math.min(n, members.length)
     this.#spread = spreadOf(members, n)
-    const ring = buildRing(members)
-    this.candidates = candidatesOf(ring.members, partitions, n)
-    const byNumber = new Map<MemberNumber, Candidate>(this.candidates.map((each) => [each.member.number, each]))
-    this.#order = Array.from({ length: partitions }, (_, partition) =>
-      membersFrom(ring, pointOf(partition, partitions)).map(({ number }) => byNumber.get(number)!),
+    this.candidates = candidatesOf(
+      members.toSorted((a, b) => a.number - b.number),
+      partitions,
+      n,
     )
+    const byNumber = new Map<MemberNumber, Candidate>(this.candidates.map((each) => [each.member.number, each]))
     this.#owners = Array.from({ length: partitions }, () => [])
     const before = new Set<MemberNumber>()
     for (const [partition, owners] of previous.entries())
@@ -53,10 +51,6 @@ export class ClaimBuilder {
 
   missing(partition: number): number {
     return this.copies - this.#owners[partition]!.length
-  }
-
-  order(partition: number): readonly Candidate[] {
-    return this.#order[partition]!
   }
 
   /** Whether the limits per host and zone allow `candidate` to own the partition, in place of `from` if given. */
@@ -87,9 +81,7 @@ export class ClaimBuilder {
   }
 
   finish(): Claim {
-    return this.#owners.map((owners, partition) =>
-      this.#order[partition]!.filter((each) => owners.includes(each)).map(({ member }) => member.number),
-    )
+    return this.#owners.map((owners) => owners.map(({ member }) => member.number))
   }
 }
 

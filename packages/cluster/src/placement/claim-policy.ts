@@ -1,17 +1,18 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { type Candidate, ClaimBuilder } from './claim-builder.js'
-import { checkPartitions } from './partition.js'
-import type { PlacementMember } from './ring.js'
-
-/** No member owns more than this times its fair share, or its fair share rounded up if that is more. */
-export const loadBound = 1.05
+import { checkPartitions, checkReplicas } from './partition.js'
+import { loadMax } from './quota-policy.js'
+import { buildRing, inRingOrder, membersFrom, type PlacementMember, pointOf, type Ring } from './ring.js'
 
 /**
+ * The placement of clusters before protocol 8, which ignores copysets. Its results must not change: founders that run
+ * different releases each compute the first claim. Later protocols use copyset-policy.ts.
+ *
  * Assigns `n` owners to each partition (all members, if there are fewer than `n`):
  *
  * - on distinct hosts and in distinct zones, as far as there are enough of them;
- * - no member owns more than `loadBound` allows;
+ * - no member owns more than `loadMax` allows;
  * - as much as possible stays as in `previous`. A joining member takes its share from the others, and the share of a
  *   leaving member is divided among them. Nothing moves between two other members, unless spread or load bound require
  *   it.
@@ -31,17 +32,17 @@ export function claimPartitions(
   joining: readonly MemberNumber[] = [],
 ): Claim {
   checkPartitions(partitions)
-  if (!(Number.isInteger(n) && n >= 1)) throw new RangeError(`n must be an integer of at least 1, not ${n}`)
+  checkReplicas(n)
   if (previous.length !== 0 && previous.length !== partitions)
     throw new RangeError(
       `the previous claim has ${previous.length} partitions, not ${partitions}: the number of a cluster never changes`,
     )
   const builder = new ClaimBuilder(members, partitions, n, previous)
   for (const candidate of builder.candidates) candidate.isNew ||= joining.includes(candidate.member.number)
-  fillGaps(builder, partitions)
+  fillGaps(builder, buildRing(members), partitions)
   for (const candidate of builder.candidates) if (candidate.isNew) takeShare(builder, candidate)
   for (const candidate of builder.candidates) giveAwayExcess(builder, candidate)
-  return builder.finish()
+  return inRingOrder(members, builder.finish())
 }
 
 /**
@@ -50,15 +51,19 @@ export function claimPartitions(
  * partitions can be filled too: a member that is needed in all remaining partitions is in the next one (the argument of
  * the Gale-Ryser theorem).
  */
-function fillGaps(builder: ClaimBuilder, partitions: number): void {
-  for (let partition = 0; partition < partitions; partition++)
+function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
+  const byMember = new Map(builder.candidates.map((each) => [each.member, each]))
+  for (let partition = 0; partition < partitions; partition++) {
+    if (builder.missing(partition) === 0) continue
+    const order = membersFrom(ring, pointOf(partition, partitions)).map((member) => byMember.get(member)!)
     while (builder.missing(partition) > 0) {
       let best: Candidate | undefined
-      for (const each of builder.order(partition))
+      for (const each of order)
         if (builder.mayTake(partition, each) && (best === undefined || compareLack(each, best) > 0)) best = each
       if (best === undefined) break
       builder.add(partition, best)
     }
+  }
 }
 
 /** Positive if `a` is further below its share than `b`. */
@@ -81,7 +86,7 @@ function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
 
 /** A member above its bound gives partitions to the members furthest below their shares. */
 function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
-  while (candidate.own.load > boundOf(candidate)) {
+  while (candidate.own.load > loadMax(candidate.own.share)) {
     const takers = builder.candidates
       .filter(({ own }) => own.load + 1 <= Math.ceil(own.share))
       .sort((a, b) => byExcess(b, a))
@@ -90,9 +95,6 @@ function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
     builder.move(found.partition, found.from, found.to)
   }
 }
-
-/** The most partitions that a member should own. */
-const boundOf = ({ own }: Candidate) => Math.max(Math.ceil(own.share - 1e-6), Math.floor(loadBound * own.share))
 
 const byExcess = (a: Candidate, b: Candidate) => lack(a.own) - lack(b.own) || a.member.number - b.member.number
 

@@ -8,3 +8,8 @@ export function checkPartitions(partitions: number): void {
   if (!(Number.isInteger(partitions) && partitions >= 1 && partitions <= slotCount && slotCount % partitions === 0))
     throw new RangeError(`partitions must be a power of two from 1 to ${slotCount}, not ${partitions}`)
 }
+
+/** @throws RangeError unless a partition can have that many owners */
+export function checkReplicas(n: number): void {
+  if (!(Number.isInteger(n) && n >= 1)) throw new RangeError(`n must be an integer of at least 1, not ${n}`)
+}

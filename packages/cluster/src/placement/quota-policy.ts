@@ -87,17 +87,26 @@ function divide(total: number, groups: readonly { parts: number; limit: number }
   return shares
 }
 
-/** Members grouped by label, in the order in which the labels first appear. */
-function groupsBy(
-  members: readonly PlacementMember[],
-  labelOf: (member: PlacementMember) => string,
-): PlacementMember[][] {
-  const byLabel = new Map<string, PlacementMember[]>()
-  for (const member of members) {
-    const label = labelOf(member)
+/** A member's load may differ from its fair share by this fraction, or by rounding if that is more. */
+const loadTolerance = 0.05
+
+export const loadMax = (share: number): number =>
+  Math.max(Math.ceil(share - 1e-6), Math.floor((1 + loadTolerance) * share))
+export const loadMin = (share: number): number =>
+  Math.min(Math.floor(share + 1e-6), Math.round((1 - loadTolerance) * share))
+
+/** By how many partitions a load is too high or too low. */
+export const outsideBounds = (load: number, share: number): number =>
+  Math.max(0, load - loadMax(share), loadMin(share) - load)
+
+/** Items grouped by label, in the order in which the labels first appear. */
+export function groupsBy<T>(items: readonly T[], labelOf: (item: T) => string): T[][] {
+  const byLabel = new Map<string, T[]>()
+  for (const item of items) {
+    const label = labelOf(item)
     const group = byLabel.get(label)
-    if (group === undefined) byLabel.set(label, [member])
-    else group.push(member)
+    if (group === undefined) byLabel.set(label, [item])
+    else group.push(item)
   }
   return [...byLabel.values()]
 }

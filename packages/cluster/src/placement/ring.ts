@@ -1,3 +1,4 @@
+import type { Claim } from '../port/claim.js'
 import { firstIndex } from '../port/first-index.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 
@@ -63,6 +64,18 @@ export function membersFrom(ring: Ring, point: number): PlacementMember[] {
     i = i + 1 === tokens.length ? 0 : i + 1
   }
   return Array.from(seen, (holder) => members[holder]!)
+}
+
+/** Sorts the owners of each partition as `membersFrom` does, without building the whole ring. */
+export function inRingOrder(members: readonly PlacementMember[], claim: Claim): Claim {
+  const tokens = new Map(
+    members.map(({ number, id }) => [number, new Uint32Array(tokensPerMember).map((_, i) => tokenOf(id, i)).sort()]),
+  )
+  return claim.map((owners, partition) => {
+    const point = pointOf(partition, claim.length)
+    const distance = (own: Uint32Array): number => (own[firstTokenFrom(own, point)]! - point) >>> 0
+    return owners.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
+  })
 }
 
 /** The index of the first token at or after `point`; 0 if there is none. */

@@ -85,6 +85,11 @@ export const gates = {
   /** Journal version 3, and the messages for ranges of keys. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
+  /** The topology has the circle of the members. */
+  copysets: {
+    protocol: 8,
+    text: 'Changes of members move partitions towards copysets, so that a node replicates to few peers.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -23,6 +23,11 @@ export interface Topology {
   readonly claim: Claim
   /** The claim as it should be. Moves bring `claim` there; without pending moves both are equal. */
   readonly target: Claim
+  /**
+   * The members in the cyclic order from which copysets and preferred leaders follow, without those that leave. Since
+   * protocol 8. Absent in an upgraded cluster until its members change.
+   */
+  readonly circle?: readonly MemberNumber[]
   /** The moves under way, ascending by partition. */
   readonly moves: readonly Move[]
   /**

@@ -1,6 +1,7 @@
 import type { RowStep } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { evenLeaders } from '../placement/leader-policy.js'
+import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, mayOwnNext, type Row, type Rows } from '../port/row.js'
@@ -61,7 +62,7 @@ export function nextRows(
   if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
   const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
-  return [...steps, ...(steps.length + planned.length === 0 ? even(layout, view) : planned).slice(0, plannedMax)]
+  return [...steps, ...(steps.length + planned.length === 0 ? balance(layout, view) : planned).slice(0, plannedMax)]
 }
 
 /**
@@ -332,11 +333,43 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 
 // Balance
 
+/** By target, which outlasts many topologies. The circle changes only together with it. */
+const preferences = new WeakMap<Topology['target'], readonly MemberNumber[]>()
+
+/**
+ * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit or new. Then `even`
+ * spreads the leaderships. The topology alone decides which rule applies, so members that disagree about who is alive
+ * do not hand a partition back and forth.
+ */
+function balance(layout: Layout, view: RowView): RowStep[] {
+  const { topology, last, wanted, led } = layout
+  const { target, circle = [] } = topology
+  if (!hasPreferredLeaders(wanted, circle)) return even(layout, view, view.formerLeaders)
+  if (!preferences.has(target)) preferences.set(target, preferredLeaders(target, circle))
+  const preferred = preferences.get(target)!
+  if (preferred.some((member) => !led.get(member)?.length)) return even(layout, view, preferred)
+  const own = led.get(view.self) ?? []
+  const isDue = (partition: number): boolean => {
+    const [row, to] = [last[partition]!, preferred[partition]!]
+    if (to === view.self || !row.settled || !hasOwners(row, wanted[partition]!) || !works(view, row)) return false
+    return isAlive(view, to) && isFit(view.fitness, to) && view.isLevel(partition, to)
+  }
+  // A preferred leader that gave away its last partition would bring the other rule back.
+  return own
+    .filter(isDue)
+    .slice(0, own.length - Number(preferred.includes(view.self)))
+    .map((partition) => ({ partition, term: last[partition]!.term, leader: preferred[partition]! }))
+}
+
 /**
  * Waits until all leaders have taken office, so that it is known how many each one leads. All
  * members plan the same changes, and each proposes those of the partitions that it leads.
  */
-function even({ last, wanted, led }: Layout, view: RowView): RowStep[] {
+function even(
+  { last, wanted, led }: Layout,
+  view: RowView,
+  firstChoices: readonly MemberNumber[] | undefined,
+): RowStep[] {
   const own = led.get(view.self)?.length ?? 0
   if (
     ![...led].some(([member, { length }]) => length < own - 1 && isAlive(view, member) && isFit(view.fitness, member))
@@ -352,7 +385,7 @@ function even({ last, wanted, led }: Layout, view: RowView): RowStep[] {
       : []
   })
   const leaders = last.map(({ leader }) => leader)
-  return evenLeaders(leaders, candidates, view.formerLeaders)
+  return evenLeaders(leaders, candidates, firstChoices)
     .filter(({ partition, to }) => leaders[partition] === view.self && view.isLevel(partition, to))
     .map(({ partition, to }) => ({ partition, term: last[partition]!.term, leader: to }))
 }

@@ -1,0 +1,86 @@
+import type { MemberNumber } from '../port/identity.js'
+import { fairShares, groupsBy, hostOf, zoneOf } from './quota-policy.js'
+import type { PlacementMember } from './ring.js'
+
+/* docs/cluster/placement.md#the-circle */
+
+/** Members that together hold `width` replicas of every partition. */
+export interface Track {
+  readonly members: ReadonlySet<PlacementMember>
+  readonly width: number
+}
+
+export interface Copyset {
+  readonly owners: readonly MemberNumber[]
+  /** Its fraction of all partitions. */
+  readonly weight: number
+}
+
+const epsilon = 1e-9
+
+/**
+ * A host or zone whose fair share is a whole number of replicas of every partition is a track, such as each of three
+ * zones. All other members form one more track. That is the only one in a cluster of four or more equal machines.
+ */
+export function tracksOf(members: readonly PlacementMember[], n: number): Track[] {
+  const shares = fairShares(members, 1, n)
+  const tracks: Track[] = []
+  let rest = members
+  for (const labelOf of [hostOf, zoneOf, () => ''])
+    rest = groupsBy(rest, labelOf).flatMap((group) => {
+      const width = group.reduce((sum, { number }) => sum + shares.get(number)!, 0)
+      if (Math.abs(width - Math.round(width)) > epsilon) return group
+      tracks.push({ members: new Set(group), width: Math.round(width) })
+      return []
+    })
+  return tracks
+}
+
+/** Spaces the members of a track evenly around a circle of length 1, as near as possible to their places in `circle`. */
+function spaced(circle: readonly PlacementMember[], { members }: Track): { order: PlacementMember[]; start: number } {
+  const order: PlacementMember[] = []
+  let offsets = 0
+  circle.forEach((member, i) => {
+    if (!members.has(member)) return
+    offsets += i / circle.length - order.length / members.size
+    order.push(member)
+  })
+  return { order, start: offsets / members.size }
+}
+
+const wrap = (point: number): number => point - Math.floor(point + epsilon)
+
+/** Interleaves the tracks evenly. The order within each track stays. */
+export function interleaved(circle: readonly PlacementMember[], tracks: readonly Track[]): PlacementMember[] {
+  return tracks
+    .map((track) => spaced(circle, track))
+    .flatMap(({ order, start }) => order.map((member, i) => ({ member, at: wrap(start + i / order.length) })))
+    .sort((a, b) => Math.round((a.at - b.at) / epsilon))
+    .map(({ member }) => member)
+}
+
+/**
+ * The copysets in their order around the circle, at most one per member. Each point of the circle belongs to the
+ * `width` nearest members of each track.
+ */
+export function copysetsOf(circle: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
+  const lanes = tracks.map((track) => {
+    const { order, start } = spaced(circle, track)
+    return { order, width: track.width, firstCut: start + (track.width / 2 - 1) / order.length }
+  })
+  const cuts = lanes
+    .filter(({ order, width }) => order.length > width)
+    .flatMap(({ order, firstCut }) => order.map((_, i) => wrap(firstCut + i / order.length)))
+    .sort((a, b) => a - b)
+  if (cuts.length === 0) cuts.push(0)
+  return cuts.flatMap((cut, i) => {
+    const weight = (cuts[i + 1] ?? cuts[0]! + 1) - cut
+    if (weight < epsilon) return []
+    const owners: MemberNumber[] = []
+    for (const { order, width, firstCut } of lanes) {
+      const first = Math.floor((cut + weight / 2 - firstCut + 2) * order.length)
+      for (let k = 0; k < width; k++) owners.push(order[(first + k) % order.length]!.number)
+    }
+    return { owners, weight }
+  })
+}

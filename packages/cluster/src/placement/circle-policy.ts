@@ -1,0 +1,141 @@
+import type { Claim } from '../port/claim.js'
+import { copysetsOf, interleaved, type Track } from './circle-layout.js'
+import { PairCounts } from './pair-counts.js'
+import { groupsBy, hostOf, type Spread, zoneOf } from './quota-policy.js'
+import type { PlacementMember } from './ring.js'
+
+/* The order of the members on the circle: docs/cluster/placement.md#the-circle */
+
+type Circle = readonly PlacementMember[]
+
+/** Limits the search for the place of a new member among several tracks, in members laid out. */
+const searchMax = 8000
+
+/** Zones take turns, and so do the hosts of a zone. So all nodes of a host have their neighbours on the same few hosts. */
+export function firstCircle(members: Circle, tracks: readonly Track[], spread: Spread): Circle {
+  const circle = inTurns(groupsBy(members, zoneOf).map((zone) => inTurns(groupsBy(zone, hostOf))))
+  return separated(circle, tracks, spread)
+}
+
+const inTurns = (groups: readonly Circle[]): Circle =>
+  groups
+    .flatMap((group) => group.map((member, i) => ({ member, at: (i + 0.5) / group.length })))
+    .sort((a, b) => a.at - b.at)
+    .map(({ member }) => member)
+
+/** Inserts a member where it breaks no limit per host or zone, and where the copysets differ least from `claim`. */
+export function withNewMember(
+  circle: Circle,
+  member: PlacementMember,
+  tracks: readonly Track[],
+  spread: Spread,
+  claim: Claim,
+): Circle {
+  const { members, width } = tracks.find((track) => track.members.has(member))!
+  let choices: Circle[] = circle.map((_, i) => circle.toSpliced(circle.length - i, 0, member))
+  choices = cheapest(choices, (choice) => {
+    const order = choice.filter((each) => members.has(each))
+    const at = order.indexOf(member)
+    const before = order.length > width ? conflicts(order.toSpliced(at, 1), width, spread, at, width - 1) : 0
+    return conflicts(order, width, spread, at, width) - before
+  })
+  if (tracks.length > 1) {
+    // New nodes that are spread evenly over their track shift it least against the other tracks.
+    choices = cheapest(
+      choices,
+      (choice) =>
+        -distanceToSibling(
+          choice.filter((each) => members.has(each)),
+          member,
+        ),
+    )
+    const present = new PairCounts(claim)
+    const stride = Math.ceil((choices.length * circle.length) / searchMax)
+    choices = cheapest(
+      choices.filter((_, i) => i % stride === 0),
+      (choice) => {
+        const pairs = new PairCounts()
+        for (const { owners, weight } of copysetsOf(interleaved(choice, tracks), tracks))
+          pairs.add(owners, weight * claim.length)
+        return -Math.round(pairs.overlap(present))
+      },
+    )
+  }
+  const siblings = circle.filter((each) => onOneHost(each, member))
+  const hostsAround = (order: Circle, center: PlacementMember): string =>
+    [-1, 1].map((step) => hostOf(around(order, order.indexOf(center) + step))).join()
+  const usual = new Set(siblings.map((sibling) => hostsAround(circle, sibling)))
+  choices = cheapest(choices, (choice) => Number(!usual.has(hostsAround(choice, member))))
+  // Nodes of one host fail together. The further apart they are, the more members can share their work.
+  return cheapest(choices, (choice) => -distanceToSibling(choice, member))[0]!
+}
+
+function cheapest<T>(choices: readonly T[], costOf: (choice: T) => number): T[] {
+  const costs = choices.map(costOf)
+  const least = Math.min(...costs)
+  return choices.filter((_, i) => costs[i] === least)
+}
+
+const around = (circle: Circle, index: number): PlacementMember => circle.at(index % circle.length)!
+const onOneHost = (a: PlacementMember, b: PlacementMember): boolean => a.host === b.host && a.zone === b.zone
+
+function distanceToSibling(circle: Circle, member: PlacementMember): number {
+  const at = circle.indexOf(member)
+  let steps = 1
+  while (!onOneHost(around(circle, at + steps), member) && !onOneHost(around(circle, at - steps), member)) steps++
+  return steps
+}
+
+/** Counts the replicas above the limits in `count` runs of `width` members. The first run ends at the index `from`. */
+function conflicts(order: Circle, width: number, spread: Spread, from = 0, count = order.length): number {
+  let found = 0
+  for (let end = from; end < from + count; end++)
+    for (let i = 1; i < width; i++) {
+      const member = around(order, end - i)
+      let onHost = 0
+      let inZone = 0
+      for (let k = 0; k < i; k++) {
+        const other = around(order, end - k)
+        if (onOneHost(member, other)) onHost++
+        if (member.zone === other.zone) inZone++
+      }
+      if (onHost >= spread.perHost || inZone >= spread.perZone) found++
+    }
+  return found
+}
+
+/** Reorders members that are too near for the limits per host and zone. `balanced` handles any conflict that remains. */
+export function separated(circle: Circle, tracks: readonly Track[], spread: Spread): Circle {
+  let result = circle
+  for (const { members, width } of tracks) {
+    let order: Circle = circle.filter((member) => members.has(member))
+    for (let next: Circle | undefined = order; next !== undefined; next = withFewerConflicts(order, width, spread))
+      order = next
+    let taken = 0
+    result = result.map((member) => (members.has(member) ? order[taken++]! : member))
+  }
+  return interleaved(result, tracks)
+}
+
+/** Moves or swaps one member that is in a conflict, by as few places as possible. */
+function withFewerConflicts(order: Circle, width: number, spread: Spread): Circle | undefined {
+  const suspects = [...order.keys()].filter((at) => conflicts(order, width, spread, at, width) > 0)
+  for (let distance = 1; distance <= order.length / 2; distance++)
+    for (const at of suspects)
+      for (const to of [(at + distance) % order.length, (at - distance + order.length) % order.length]) {
+        const moves = [[at, to] as const, [to, at] as const]
+        const near = (each: Circle, index: number, count = width): number =>
+          conflicts(each, width, spread, index, count)
+        const half = order.with(at, order[to]!)
+        const swapped = half.with(to, order[at]!)
+        if (near(half, at) + near(swapped, to) < near(order, at) + near(half, to)) return swapped
+        if (order.length <= width) continue
+        for (const [source, destination] of moves) {
+          const rest = order.toSpliced(source, 1)
+          const moved = rest.toSpliced(destination, 0, order[source]!)
+          const added = near(rest, source, width - 1) + near(moved, destination)
+          if (added < near(order, source) + near(rest, destination, width - 1)) return moved
+        }
+      }
+  return undefined
+}

@@ -1,0 +1,152 @@
+import type { Claim } from '../port/claim.js'
+import type { MemberNumber } from '../port/identity.js'
+import type { Copyset } from './circle-layout.js'
+import { outsideBounds } from './quota-policy.js'
+
+type Shares = ReadonlyMap<MemberNumber, number>
+
+/** A copyset with its partitions. */
+interface Bin {
+  readonly owners: readonly MemberNumber[]
+  /** How many partitions it should have, before and after rounding. */
+  readonly exact: number
+  size: number
+  /** How many partitions have these owners already. */
+  present: number
+  readonly items: Set<Item>
+  price: number
+}
+
+/** A partition. */
+interface Item {
+  /** How many of its replicas stay in place if it goes to a bin. */
+  readonly kept: ReadonlyMap<Bin, number>
+  bin: Bin | undefined
+  price: number
+}
+
+/** Divides the partitions among the copysets by weight, so that the most replicas stay where `previous` has them. */
+export function assignPartitions(copysets: readonly Copyset[], shares: Shares, previous: Claim): Claim {
+  const copies = copysets[0]!.owners.length
+  const bins = copysets.map(
+    ({ owners, weight }): Bin => ({
+      owners,
+      exact: weight * previous.length,
+      size: 0,
+      present: 0,
+      items: new Set(),
+      price: 0,
+    }),
+  )
+  const binsOf = new Map([...shares.keys()].map((member): [MemberNumber, Bin[]] => [member, []]))
+  for (const bin of bins) for (const owner of bin.owners) binsOf.get(owner)!.push(bin)
+  const items = previous.map((owners): Item => {
+    const kept = new Map<Bin, number>()
+    for (const owner of owners) for (const bin of binsOf.get(owner) ?? []) kept.set(bin, (kept.get(bin) ?? 0) + 1)
+    for (const [bin, count] of kept) if (count === copies) bin.present++
+    return { kept, bin: undefined, price: copies }
+  })
+  roundSizes(bins, shares, previous.length)
+  match(items, copies)
+  // In turns, so that a range of slots is spread over the cluster.
+  let turn = 0
+  return items.map((item) => {
+    while (item.bin === undefined) {
+      const bin = bins[turn++ % bins.length]!
+      if (bin.items.size < bin.size) put(item, bin)
+    }
+    return item.bin.owners
+  })
+}
+
+/** Rounds each size up or down. A bin keeps its present size if the load bounds allow it, since a change moves a partition. */
+function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
+  const loads = new Map<MemberNumber, number>()
+  const outside = (owner: MemberNumber): number => outsideBounds(loads.get(owner) ?? 0, shares.get(owner)!)
+  /** A load outside its bounds costs more than the partitions that move to correct it. Deviation within them breaks ties. */
+  const penalty = (owner: MemberNumber): number => {
+    const deviation = (loads.get(owner) ?? 0) - shares.get(owner)!
+    return 3 * outside(owner) + (deviation * deviation) / 256
+  }
+  /** Returns what the change costs. */
+  const resize = (bin: Bin, by: number): number => {
+    let cost = Math.min(bin.size, bin.present) - Math.min(bin.size + by, bin.present)
+    bin.size += by
+    for (const owner of bin.owners) {
+      cost -= penalty(owner)
+      loads.set(owner, (loads.get(owner) ?? 0) + by)
+      cost += penalty(owner)
+    }
+    return cost
+  }
+  const cheapest = (by: 1 | -1): Bin | undefined => {
+    let best: Bin | undefined
+    let least = Number.POSITIVE_INFINITY
+    for (const bin of bins) {
+      if (Math.abs(bin.size + by - bin.exact) > 1 - 1e-6) continue
+      const cost = resize(bin, by)
+      resize(bin, -by)
+      if (cost < least) [best, least] = [bin, cost]
+    }
+    return best
+  }
+  const isNew = bins.every(({ present }) => present === 0)
+  let exact = 1e-6
+  let total = 0
+  for (const bin of bins) {
+    exact += bin.exact
+    const nearest = bin.present > bin.exact ? Math.ceil(bin.exact - 1e-6) : Math.floor(bin.exact + 1e-6)
+    resize(bin, isNew ? Math.floor(exact) - total : nearest)
+    total += bin.size
+  }
+  for (; total < partitions; total++) resize(cheapest(1)!, 1)
+  for (; total > partitions; total--) resize(cheapest(-1)!, -1)
+  for (const bin of [...bins, ...bins]) {
+    if (Math.abs(bin.size - bin.exact) < 1e-6 || bin.owners.every((owner) => outside(owner) === 0)) continue
+    const [by, back] = bin.size < bin.exact ? ([1, -1] as const) : ([-1, 1] as const)
+    const cost = resize(bin, by)
+    const other = cheapest(back) ?? bin
+    if (cost + resize(other, back) < -1e-6) continue
+    resize(other, by)
+    resize(bin, back)
+  }
+}
+
+function put(item: Item, bin: Bin): true {
+  item.bin?.items.delete(item)
+  item.bin = bin
+  bin.items.add(item)
+  return true
+}
+
+/**
+ * A maximum-weight matching by the Hungarian method. An item may enter a bin if their prices add up to the replicas
+ * kept. The weights are integers up to `copies`, so as many phases suffice. Items that keep nothing stay without a bin.
+ */
+function match(items: readonly Item[], copies: number): void {
+  const visited = new Set<Bin>()
+  const augment = (item: Item): boolean => {
+    for (const [bin, kept] of item.kept)
+      if (item.price + bin.price === kept && bin.items.size < bin.size) return put(item, bin)
+    for (const [bin, kept] of item.kept) {
+      if (item.price + bin.price !== kept || visited.has(bin)) continue
+      visited.add(bin)
+      for (const other of bin.items)
+        if (augment(other)) {
+          visited.delete(bin)
+          return put(item, bin)
+        }
+    }
+    return false
+  }
+  let free = items
+  for (let phase = 0; phase < copies; phase++) {
+    for (let before = -1; free.length !== before; ) {
+      before = free.length
+      visited.clear()
+      free = free.filter((item) => !augment(item))
+    }
+    for (const item of items) if (item.bin === undefined || visited.has(item.bin)) item.price--
+    for (const bin of visited) bin.price++
+  }
+}

@@ -1,0 +1,156 @@
+import { type Claim, loadsOf } from '../port/claim.js'
+import type { MemberNumber } from '../port/identity.js'
+import { balanced } from './balance-policy.js'
+import { copysetsOf, tracksOf } from './circle-layout.js'
+import { firstCircle, separated, withNewMember } from './circle-policy.js'
+import { ClaimBuilder } from './claim-builder.js'
+import { assignPartitions } from './copyset-assignment.js'
+import { checkPartitions, checkReplicas } from './partition.js'
+import { fairShares, groupsBy, outsideBounds, spreadOf } from './quota-policy.js'
+import { inRingOrder, type PlacementMember } from './ring.js'
+
+/*
+ * docs/cluster/placement.md#how-a-claim-is-made
+ *
+ * `members` ascend by number in all functions here.
+ */
+
+export interface Placement {
+  /** See `Topology.circle`. */
+  readonly circle: readonly MemberNumber[]
+  readonly target: Claim
+}
+
+/** A change of members moves at most this times the replicas that it must move. */
+const movementBound = 2
+
+/** Each founder computes this by itself, so a different result needs a new protocol. */
+export function firstPlacement(members: readonly PlacementMember[], partitions: number, n: number): Placement {
+  checkPartitions(partitions)
+  checkReplicas(n)
+  return nextPlacement(members, n, { circle: [], target: Array.from({ length: partitions }, () => []) })
+}
+
+export interface PlacementHistory extends Placement {
+  /** Where the replicas are, while earlier changes are still under way. */
+  readonly held?: Claim
+  /** Members that are still to get their share. */
+  readonly joining?: readonly MemberNumber[]
+  /** How many members leave for good whose replicas were given to others earlier. */
+  readonly retired?: number
+}
+
+/**
+ * The placement after a change of members or of `n`. It has the copysets of the circle if `movementBound` allows that,
+ * and otherwise comes closer to them. Hosts, zones and load bounds hold in either case.
+ */
+export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
+  if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
+  const circle = nextCircle(members, n, before)
+  return {
+    circle: circle.map(({ number }) => number),
+    target: inRingOrder(members, nextTarget(members, n, circle, before)),
+  }
+}
+
+function nextCircle(members: readonly PlacementMember[], n: number, before: Placement): readonly PlacementMember[] {
+  const byNumber = new Map(members.map((member) => [member.number, member]))
+  const [tracks, spread] = [tracksOf(members, n), spreadOf(members, n)]
+  let circle: readonly PlacementMember[] = before.circle.flatMap((number) => byNumber.get(number) ?? [])
+  if (circle.length === 0) return firstCircle(members, tracks, spread)
+  for (const member of members)
+    if (!circle.includes(member))
+      circle = withNewMember(circle, member, tracksOf([...circle, member], n), spread, before.target)
+  return separated(circle, tracks, spread)
+}
+
+function nextTarget(
+  members: readonly PlacementMember[],
+  n: number,
+  circle: readonly PlacementMember[],
+  { target, held = target, joining = [], retired = 0 }: PlacementHistory,
+): Claim {
+  const shares = fairShares(members, target.length, n)
+  const copysets = copysetsOf(circle, tracksOf(members, n))
+  const plan = (from: Claim) => {
+    const valid = new ClaimBuilder(members, from.length, n, from)
+    const missing = from.reduce((sum, _, partition) => sum + valid.missing(partition), 0)
+    const owed = valid.candidates
+      .filter(({ member }) => joining.includes(member.number))
+      .reduce((sum, { own }) => sum + Math.max(0, Math.floor(own.share + 1e-6) - own.load), 0)
+    const vacated = (retired * from.length * valid.copies) / (members.length + retired)
+    const ideal = balanced(members, n, assignPartitions(copysets, shares, from))
+    return { kept: valid.finish(), ideal, allowed: movementBound * Math.max(missing, owed, vacated) }
+  }
+  const { kept, ideal, allowed } = plan(target)
+  if (movesBetween(target, ideal) <= allowed) return ideal
+  if (allowed > 0 && movesBetween(held, target) > 0) {
+    // Changes that overlap count as one, such as the joins of all nodes of a machine.
+    const whole = plan(held)
+    if (movesBetween(held, whole.ideal) <= whole.allowed) return whole.ideal
+  }
+  const steps = stepsTowards(kept, ideal, shares, allowed)
+  for (let dropped = 0; ; dropped = 2 * dropped + Math.ceil(steps.length / 16)) {
+    const taken = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
+    const draft = kept.map((owners, partition) => (taken.has(partition) ? ideal[partition]! : owners))
+    const claim = balanced(members, n, draft)
+    if (taken.size === 0 || movesBetween(target, claim) <= allowed) return claim
+  }
+}
+
+const gained = (from: readonly MemberNumber[], to: readonly MemberNumber[]): MemberNumber[] =>
+  to.filter((owner) => !from.includes(owner))
+
+const movesBetween = (from: Claim, to: Claim): number =>
+  to.reduce((sum, owners, partition) => sum + gained(from[partition]!, owners).length, 0)
+
+/**
+ * The partitions that can get their `ideal` owners with `allowed` moves, including an estimate for balancing afterwards.
+ * Those that improve the balance come first, and among them those of the smallest copysets, which then disappear.
+ */
+function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumber, number>, allowed: number): number[] {
+  const loads = loadsOf(from)
+  const imbalance = { over: 0, under: 0 }
+  const count = (member: MemberNumber, sign: number): void => {
+    const [load, share] = [loads.get(member) ?? 0, shares.get(member)!]
+    imbalance[load > share ? 'over' : 'under'] += sign * outsideBounds(load, share)
+  }
+  const add = (owners: readonly MemberNumber[], by: number): void => {
+    for (const owner of owners) {
+      count(owner, -1)
+      loads.set(owner, (loads.get(owner) ?? 0) + by)
+      count(owner, 1)
+    }
+  }
+  for (const member of shares.keys()) count(member, 1)
+  const differing = [...from.keys()].filter((partition) => gained(from[partition]!, ideal[partition]!).length > 0)
+  const groups = groupsBy(differing, (partition) => from[partition]!.toSorted((a, b) => a - b).join())
+  const open = new Set(groups.sort((a, b) => a.length - b.length).flat())
+  const steps: number[] = []
+  let gaps = from.reduce((sum, owners, partition) => sum + ideal[partition]!.length - owners.length, 0)
+  let spent = 0
+  for (let harmMax = -1; harmMax <= 2; ) {
+    const stepsBefore = steps.length
+    for (const partition of open) {
+      const [old, next] = [from[partition]!, ideal[partition]!]
+      const [moves, filled] = [gained(old, next).length, next.length - old.length]
+      const before = imbalance.over + imbalance.under
+      add(old, -1)
+      add(next, 1)
+      const harm = imbalance.over + imbalance.under - before - 3 * filled
+      if (harm <= harmMax && spent + moves + Math.max(gaps - filled + imbalance.over, imbalance.under) <= allowed) {
+        spent += moves
+        gaps -= filled
+        open.delete(partition)
+        steps.push(partition)
+        // Later steps may undo the harm, so only a few harmful ones are taken at a time.
+        if (harm > 0 && steps.length - stepsBefore >= allowed / 16) break
+      } else {
+        add(next, -1)
+        add(old, 1)
+      }
+    }
+    harmMax = steps.length > stepsBefore ? -1 : harmMax + 1
+  }
+  return steps
+}
