@@ -14,6 +14,7 @@ import { compact, flush } from './lsm/kernel/kernel-jobs.js'
 import type { LsmJob } from './lsm/lsm-jobs.js'
 import { runSalvage } from './lsm/repair/salvage-run.js'
 import { runVerify } from './lsm/verify-run.js'
+import { runWarmup } from './lsm/warmup-run.js'
 import { type CopyJob, runCopy } from './manifest/copy-run.js'
 import { type RemoveJob, runRemove } from './manifest/live-files.js'
 
@@ -40,6 +41,8 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
       return runSalvage(storage, job)
     case 'verify':
       return runVerify(storage, job)
+    case 'warmup':
+      return runWarmup(storage, job, stopping)
     case 'finalize':
       return runFinalize(storage, job)
     case 'merge':

@@ -11,11 +11,13 @@ const niceness = 10
 const { port, done, lane } = workerData as ThreadStart
 
 // On a busy machine, reads and writes on the main thread go first. The write throttle keeps this thread from starving.
-// Healing keeps its priority, because reads and writes may be waiting for it.
+// Healing keeps its priority, because reads and writes may be waiting for it. So does the warm-up: a cold store
+// keeps the main thread busy, and nothing throttles reads.
 // Only Linux has a priority for each thread: elsewhere this would set that of the whole process.
 try {
   // Lowering the niceness needs a privilege, and whoever started the process with a higher one meant it.
-  if (lane !== 'healing' && process.platform === 'linux' && os.getPriority() < niceness) os.setPriority(niceness)
+  if (lane !== 'healing' && lane !== 'warmup' && process.platform === 'linux' && os.getPriority() < niceness)
+    os.setPriority(niceness)
 } catch {
   // A sandbox may forbid the call. The priority is only a wish.
 }

@@ -39,6 +39,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   dataFileBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   mappedBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
+  warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),
   // A block holds at least one record, however small this is.

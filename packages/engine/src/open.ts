@@ -38,6 +38,7 @@ const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | unde
   allocator: pool.runner('writers', mmap, keys),
   remover: pool.runner('writers', mmap, keys),
   healer: pool.runner('healing', mmap, keys),
+  warmer: pool.runner('warmup', mmap, keys),
   onDemand: pool.runner('background', mmap, keys),
 })
 

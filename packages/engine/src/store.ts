@@ -249,6 +249,8 @@ export interface Store extends AsyncDisposable {
   readonly batches?: Batches | undefined
   /** Only an LSM store has it. */
   readonly healing?: StoreHealing
+  /** LSM: bytes of tables that the warm-up has yet to verify. See `OpenOptions.warmupBytes`. */
+  readonly warmupBytesLeft?: number
   /**
    * For a program that promises writes before it makes them, as a replica does. From now on the disk counts as full with twice as
    * much space left, and the returned function tells the error. The store itself refuses values only as late as before.
@@ -478,6 +480,11 @@ export interface OpenOptions {
    * were read count as resident memory of the process, though the kernel takes them back when it needs memory.
    */
   mappedBytes?: number
+  /**
+   * LSM: while all tables together take at most this, a background thread loads and verifies the mapped ones, so that first
+   * reads are as fast as later ones. Default 0: only what is asked for is read. It does not keep the process alive.
+   */
+  warmupBytes?: number
   /** LSM: bits of the bloom filter for each key, default 10 (about 1 % false positives). */
   bloomBitsPerKey?: number
   /** LSM: `lz4` (default) compresses each value in a table that becomes smaller by it. */

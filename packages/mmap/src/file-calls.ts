@@ -50,3 +50,13 @@ export function fallocate(fd: number, offset: number, length: number): void {
     throw new MmapError('fallocate', code, `cannot allocate ${length} bytes at offset ${offset} of descriptor ${fd}`)
   }
 }
+
+/** POSIX_FADV_DONTNEED */
+const dontNeed = 4
+
+/** Asks Linux to drop the clean, unmapped pages of a range from the page cache. Does nothing on other systems. */
+export function dropCached(fd: number, offset: number, length: number): void {
+  const calls = native('posix_fadvise')
+  checkRange('posix_fadvise', offset, length, regularFileSize('posix_fadvise', fd), 'file')
+  if (length > 0) calls.fadvise?.(fd, offset, length, dontNeed)
+}

@@ -1,10 +1,11 @@
 import { unavailableReason } from './native.js'
 
-export { fallocate, flock, type LockOperation } from './file-calls.js'
+export { dropCached, fallocate, flock, type LockOperation } from './file-calls.js'
 export { type Advice, type CloseOptions, type MapOptions, type Mapping, map } from './mapping.js'
 export { MmapError } from './mmap-error.js'
 export { unavailableReason } from './native.js'
 export { type OpenSsl, openSsl } from './openssl.js'
+export { type PageRange, populatePages, releasePages } from './page-range.js'
 export { readCached } from './read-cached.js'
 export { openSharedMemory, removeSharedMemory, type SharedMemory } from './shared-memory.js'
 

@@ -14,6 +14,7 @@ import {
   protectionReadWrite,
   syncAsync,
 } from './native.js'
+import { type PageRange, populatePages } from './page-range.js'
 import { unmapWhenCollected } from './unmap-later.js'
 
 /**
@@ -58,9 +59,6 @@ export interface CloseOptions {
   detach?: boolean
 }
 
-/** MADV_POPULATE_READ, since Linux 5.14. */
-const populateRead = 22
-
 /** For `resident`: a new array would cost more than the call. */
 const fewPages = new Uint8Array(256)
 
@@ -68,6 +66,7 @@ const fewPages = new Uint8Array(256)
 export class Mapping implements Disposable {
   readonly access: 'read' | 'write'
   readonly length: number
+  readonly pageRange: PageRange
   readonly #calls: Native
   /** Page-aligned start of the mapped memory, and its length. */
   readonly #base: number
@@ -88,6 +87,7 @@ export class Mapping implements Disposable {
     this.#base = base
     this.#extent = skip + length
     this.length = length
+    this.pageRange = { address: base + skip, length }
     this.access = access
     this.#isPooled = range !== undefined
     this.#bytes = range
@@ -130,10 +130,8 @@ export class Mapping implements Disposable {
    * the process with SIGBUS. `undefined`: the system cannot tell; this needs Linux 5.14.
    */
   populate(start = 0, length = this.length - start): boolean | undefined {
-    const [address, extent] = this.#pages('madvise', start, length)
-    if (process.platform !== 'linux') return undefined
-    if (this.#calls.madvise(address, extent, populateRead) !== -1) return true
-    return errnoName(this.#calls.errno()) === 'EFAULT' ? false : undefined
+    if (!this.#bytes) throw closedError('madvise')
+    return populatePages(this.pageRange, start, length)
   }
 
   /** How many pages `[start, start + length)` touches, and how many of them are in memory. */

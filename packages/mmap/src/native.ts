@@ -17,6 +17,8 @@ export interface Native {
   fallocate(fd: number, offset: number, length: number, fileSize: number): number
   /** Absent: the system has no such call. */
   readonly preadv2: ((fd: number, vectors: number, count: number, offset: number, flags: number) => number) | undefined
+  /** Only on Linux. It returns the error number instead of -1. */
+  readonly fadvise: ((fd: number, offset: number, length: number, advice: number) => number) | undefined
   errno(): number
   /** An ArrayBuffer over this memory. It does not free the memory. */
   view(address: number, length: number): ArrayBuffer
@@ -112,6 +114,10 @@ function bind(koffi: typeof import('koffi'), constants: PlatformConstants): Nati
     flock: libc.func('flock', 'int', ['int', 'int']),
     fallocate: process.platform === 'linux' ? bindFallocate(libc) : bindPreallocate(libc),
     preadv2: bindPreadv2(libc),
+    fadvise:
+      process.platform === 'linux'
+        ? libc.func('posix_fadvise', 'int', ['int', 'int64_t', 'int64_t', 'int'])
+        : undefined,
     errno: koffi.errno,
     view: koffi.view,
     pageSize,

@@ -1,4 +1,6 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
+import { memtableBytesMaxFor } from '@caskade/engine'
+import { memoryForTables } from '../config/memory-sizes.js'
 import { measured } from './size-figures.js'
 
 /** How often compactions rewrite a write, by the number of records on a node: simulated over the engine's policy. */
@@ -26,7 +28,8 @@ const sentBytes = 60
 const tablesFactor = 1.25
 /** Also for compactions and moves. */
 const diskFactor = tablesFactor + 1
-const nodeMemoryBytes = 700 * 2 ** 20
+/** Four begin a compaction, and one more is flushed while it runs. */
+const level0Tables = 5
 /** Logs and journals. */
 const nodeDiskBytes = 2 ** 30
 
@@ -69,7 +72,12 @@ export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
   return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
-export const memoryOfNode = (nodeDataBytes: number): number => tablesFactor * nodeDataBytes + nodeMemoryBytes
+/** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
+export function memoryOfNode(nodeDataBytes: number): number {
+  const sortedBytes = tablesFactor * nodeDataBytes
+  const memtableBytes = Math.max(64 << 20, memtableBytesMaxFor(memoryForTables(sortedBytes)))
+  return memoryForTables(sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes))
+}
 
 const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number =>
   Math.ceil((keys * (recordBytes + storedBytes) * copies) / Math.max(copies, machines - 1))

@@ -19,7 +19,7 @@ import { invalidClasses, readEventClasses } from './event-classes.js'
 import type { HttpLimits } from './http-limits.js'
 import { givenPassword } from './load-config.js'
 import { isLoopback } from './loopback.js'
-import { mappedBytesFor, memoryFrom, sizeFrom } from './memory-sizes.js'
+import { mappedBytesFor, memoryFrom, sizeFrom, warmupBytesFor } from './memory-sizes.js'
 import type { Config } from './resolve-config.js'
 import { type SettingName, settingNamed } from './settings.js'
 import { admitsOnlyCertificates, type TlsConfig, tlsConfigFrom } from './tls-config.js'
@@ -36,6 +36,7 @@ export interface NodeConfig {
   memtableBytes: number
   memtableBytesMax: number
   mappedBytes: number
+  warmupBytes: number
   cacheBytes: number
   collectionCacheBytes?: number
   mmap: 'auto' | 'off'
@@ -134,6 +135,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     memtableBytes: sizeForMemory(number('memtable-bytes'), memory),
     memtableBytesMax: given.memtableBytes ?? memtableBytesMaxFor(memory),
     mappedBytes: mappedBytesFor(memory),
+    warmupBytes: warmupBytesFor(memory),
     cacheBytes: sizeForMemory(given.encryption === undefined ? number('cache-bytes') : encryptedCacheBytes, memory),
     collectionCacheBytes: sizeForMemory(number('collection-cache-bytes'), memory),
     mmap: 'auto',
@@ -186,6 +188,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     memtableBytes: sizeFrom(config, 'memtable-bytes'),
     memtableBytesMax: sizeFrom(config, 'memtable-bytes-max'),
     mappedBytes: sizeFrom(config, 'mapped-bytes'),
+    warmupBytes: sizeFrom(config, 'warmup-bytes'),
     cacheBytes: sizeFrom(config, 'cache-bytes'),
     collectionCacheBytes: sizeFrom(config, 'collection-cache-bytes'),
     mmap: config.text('mmap') as NodeConfig['mmap'],

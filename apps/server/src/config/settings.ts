@@ -137,8 +137,15 @@ export const settings = [
   {
     name: 'mapped-bytes',
     type: 'bytes',
-    unset: 'half of the memory, at least 1GiB',
+    unset: 'the memory less a reserve, at least 1GiB',
     help: 'how much of the tables is mapped into memory',
+    commands: server,
+  },
+  {
+    name: 'warmup-bytes',
+    type: 'bytes',
+    unset: 'a 16th more than the memory less the reserve',
+    help: 'mapped tables are loaded and verified in the background while all tables take at most this; 0 turns that off',
     commands: server,
   },
   {

@@ -51,6 +51,7 @@ export async function openRecords(
       memtableBytes: config.memtableBytes,
       memtableBytesMax: config.memtableBytesMax,
       mappedBytes: config.mappedBytes,
+      warmupBytes: config.warmupBytes,
       cacheBytes: config.cacheBytes,
       mmap: config.mmap,
       encryption: config.encryption,

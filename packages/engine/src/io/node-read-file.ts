@@ -5,7 +5,7 @@ import { Descriptor, endOfFile } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
 import type { ReadNow } from './read-now.js'
-import type { ReadFile } from './storage.js'
+import type { MappedPages, ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
 import { checkReadable, pageBytes, readPastErrors } from './unreadable.js'
 
@@ -53,6 +53,14 @@ class MappedReadFile implements ReadFile {
 
   async readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void> {
     this.read(target, start, length, offset)
+  }
+
+  get pages(): MappedPages {
+    return this.#mapping.pageRange
+  }
+
+  setLoaded(isLoaded: boolean): void {
+    this.#loaded.fill(isLoaded ? 0xff : 0)
   }
 
   isReadable(offset: number, length: number): boolean {

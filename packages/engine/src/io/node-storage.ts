@@ -6,6 +6,7 @@ import { isCopyOnWrite } from './copy-on-write.js'
 import { lockFile, lockTakers } from './file-lock.js'
 import { installedMmap, type MmapModule } from './load-mmap.js'
 import { NodeAppendFile } from './node-append-file.js'
+import { NodePageLoader } from './node-page-loader.js'
 import { openReadFile } from './node-read-file.js'
 import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-segment-file.js'
 import { fileWitnesses, posixWitnesses } from './node-witness.js'
@@ -56,6 +57,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
     open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow, salvages),
+    pageLoader: (path, target, coldBytes) => map && new NodePageLoader(map, path, target, coldBytes),
     createSegment: (path, capacity, allocated) => createSegmentFile(path, capacity, allocated, meansToWrite(path)),
     resumeSegment: (path, allocated, had) => resumeSegmentFile(path, allocated, had, meansToWrite(path)),
     openSegment: (path, loads = true) => openSegmentFile(path, means, loads, salvages),

@@ -14,6 +14,8 @@ export interface Storage {
   readonly encryptedOn?: Storage
   /** The same files, not mapped. Unreadable sectors read as bytes that match no checksum, so the rest can be saved. */
   salvaging?(): Storage
+  /** The first `coldBytes` of the file may have to come from the disk, and may be evicted to get huge pages. */
+  pageLoader?(path: string, target: MappedPages, coldBytes: number): PageLoader | undefined
   /** Creates the directory (mode 0700) and its missing parents, and syncs their names. False: it exists already. */
   makeDirectory(path: string): boolean
   /** Does nothing if there is none, or if it is not empty. */
@@ -117,6 +119,21 @@ export interface AppendFile {
   close(): void
 }
 
+/** The addresses of a mapped file, as plain data for another thread. The file must stay open while they are used. */
+export interface MappedPages {
+  readonly address: number
+  readonly length: number
+}
+
+/** Takes the page faults of another thread's mapping, front to back. It needs Linux 5.14, and does nothing elsewhere. */
+export interface PageLoader {
+  /** Loads the next few pages, and returns the offset of their end. */
+  loadNext(): number
+  /** The disk could not read a page. No later ones are loaded. */
+  readonly hasFailed: boolean
+  close(): void
+}
+
 export interface ReadFile {
   readonly path: string
   readonly size: number
@@ -143,6 +160,10 @@ export interface ReadFile {
   isReadable?(offset: number, length: number): boolean
   /** The same by a read in another thread, also for pages that are trusted. */
   isReadableLater?(offset: number, length: number): Promise<boolean>
+  /** Of a mapped file: see `Storage.pageLoader`. */
+  readonly pages?: MappedPages
+  /** Makes `isReadable` trust all pages, because another thread has loaded them, or none. */
+  setLoaded?(isLoaded: boolean): void
   /** Of an encrypted file: whether some of these bytes had a wrong tag when they were last read. */
   isForged?(offset: number, length: number): boolean
   /** Gives the kernel a hint; does nothing where that is not possible. */

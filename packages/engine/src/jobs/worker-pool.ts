@@ -37,9 +37,9 @@ export type RunInPlace = (posted: PostedJob) => JobAnswer
 
 /**
  * `writers`: short jobs that writers may come to wait for. `background`: long ones. `healing`: the removal of damage, for
- * which a cluster may wait. No lane waits for the jobs of another.
+ * which a cluster may wait. `warmup`: jobs that do not keep the process alive. No lane waits for the jobs of another.
  */
-export type Lane = 'writers' | 'background' | 'healing'
+export type Lane = 'writers' | 'background' | 'healing' | 'warmup'
 
 /**
  * An idle thread ends after this time, and its memory goes back to the system. Starting another takes some 50 ms, and
@@ -72,7 +72,7 @@ export class WorkerPool {
   readonly #idleMs: number
   readonly #threadsMax: Record<Lane, number>
   readonly #threads: Thread[] = []
-  readonly #waiting: Record<Lane, PooledRunner[]> = { writers: [], background: [], healing: [] }
+  readonly #waiting: Record<Lane, PooledRunner[]> = { writers: [], background: [], healing: [], warmup: [] }
   readonly #done = new Int32Array(new SharedArrayBuffer(4))
 
   /** `script`: the program of a thread, its file or its text. */
@@ -88,7 +88,7 @@ export class WorkerPool {
     this.#script = script
     this.runInPlace = runInPlace
     this.#idleMs = idleMs
-    this.#threadsMax = { ...threadsMax, healing: 2 }
+    this.#threadsMax = { ...threadsMax, healing: 2, warmup: 1 }
   }
 
   /** A queue of its own: its jobs run one after the other, on any thread of the lane. */
@@ -110,11 +110,12 @@ export class WorkerPool {
     this.#dispatch(runner.lane)
   }
 
-  /** False: a thread has its job already. */
+  /** False: a thread has its job already, and keeps the process alive until it answers. */
   dequeue(runner: PooledRunner): boolean {
     const waiting = this.#waiting[runner.lane]
     const at = waiting.indexOf(runner)
     if (at >= 0) waiting.splice(at, 1)
+    else this.#threads.find((thread) => thread.runner === runner)?.worker.ref()
     return at >= 0
   }
 
@@ -136,7 +137,7 @@ export class WorkerPool {
       clearTimeout(thread.idle)
       thread.runner = runner
       // The thread, not its port: if the thread dies, the process must live on until it has noticed.
-      thread.worker.ref()
+      if (lane !== 'warmup') thread.worker.ref()
       thread.port.postMessage(runner.posted())
     }
   }

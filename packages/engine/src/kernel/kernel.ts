@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { endianness } from 'node:os'
-import { addressLimitBytes } from '../io/address-limit.js'
+import { areAddressesScarce } from '../io/address-limit.js'
 import { kernelBase64 } from './kernel-code.js'
 
 /** Node's types do not have it. */
@@ -138,15 +138,13 @@ export class KernelBuffer {
 
 /** The memory of an instance never shrinks, so one with more than this is not kept for the next job. */
 const keptBytesMax = 128 << 20
-/** V8 reserves up to 10 GiB of addresses for an instance, and ends the process if it then lacks them for a new thread. */
-const addressBytesMin = 2 ** 40
 
 let compiled: object | undefined
 let kept: Kernel | undefined
 let cannotStart: boolean | undefined
 
 function start(): Kernel | undefined {
-  cannotStart ??= endianness() !== 'LE' || addressLimitBytes() < addressBytesMin
+  cannotStart ??= endianness() !== 'LE' || areAddressesScarce()
   if (cannotStart) return undefined
   try {
     compiled ??= new WebAssembly.Module(Buffer.from(kernelBase64, 'base64'))

@@ -67,6 +67,8 @@ export interface StoreRunners {
   onDemand: JobRunner
   /** Finds and removes damage for `StoreHealing`. */
   healer: JobRunner
+  /** Loads mapped tables into memory. */
+  warmer: JobRunner
 }
 
 /** What decides on background work. */
@@ -103,6 +105,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected readonly storage: Storage
   protected readonly live: LiveFiles
   protected readonly runners: StoreRunners
+  protected readonly warmup: { stop(): Promise<void> } | undefined
   protected readonly supply: SegmentSupply
   protected readonly operations = new LongOperations()
   readonly #space: DiskSpace
@@ -594,6 +597,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     live.manifest.look()
     this.feed.close()
     this.catalog?.stop()
+    const warmupStopped = this.warmup?.stop()
     await this.operations.stop(closedError())
     try {
       // What has left the log needs no replay. What cannot be flushed now is still in the log.
@@ -609,6 +613,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       runners.allocator.stop(),
       runners.onDemand.stop(),
       runners.healer.stop(),
+      warmupStopped,
     ])
     this.supply.close()
     this.clock.keepNow()

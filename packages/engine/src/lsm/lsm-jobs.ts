@@ -1,3 +1,4 @@
+import type { MappedPages } from '../io/storage.js'
 import type { Job } from '../jobs/job-runner.js'
 import type { SegmentPlace } from '../log/segment-jobs.js'
 import type { TableExpiry, TableSummary } from '../manifest/manifest-state.js'
@@ -7,7 +8,7 @@ import type { RangeFragment } from './range/range-tombstones.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableOptions } from './table/table-format.js'
 
-export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob
+export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob
 
 /** Writes the records of a sealed segment as one table. */
 export interface FlushJob extends Job<WrittenTable[]> {
@@ -63,6 +64,15 @@ export interface VerifyJob extends Job<VerifyReport> {
   tables: OutputFile[]
   /** Flushed segments that are kept for `changes`; their records are in tables too, and counted there. */
   kept: SegmentPlace[]
+}
+
+/** Loads a table into the mapping of the store's thread. It answers whether reads may trust all blocks. */
+export interface WarmupJob extends Job<boolean>, OutputFile {
+  type: 'warmup'
+  digest: number
+  pages: MappedPages | undefined
+  /** False: this process has written and checked the table. */
+  verifies: boolean
 }
 
 /** Writes what is readable of a damaged table as a new one. */

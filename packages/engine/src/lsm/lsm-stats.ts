@@ -31,6 +31,7 @@ export function lsmStats(
     'lsm.longestStallMs': pauses.longestMs,
     'lsm.bytesWritten': log.bytesWritten,
     'lsm.kept.bytes': keptBytes,
+    'lsm.unmappedBytes': sum(tables.map(({ meta, reader }) => (reader.mapped ? 0 : meta.fileBytes))),
     'lsm.debtBytes': compactionDebt(
       levels.map((tables) => tables.map(({ meta }) => meta)),
       policy,

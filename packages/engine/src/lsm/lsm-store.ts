@@ -75,6 +75,7 @@ import { LsmHealing } from './repair/lsm-healing.js'
 import { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
 import { Tree } from './tree.js'
+import { Warmup } from './warmup.js'
 
 export interface LsmOptions extends LogStoreOptions {
   memtableBytes: number
@@ -82,6 +83,7 @@ export interface LsmOptions extends LogStoreOptions {
   changesBytes: number
   cacheBytes: number
   mappedBytes: number
+  warmupBytes: number
   tables: TableOptions
   tableBytes: number
   policy: PolicyOptions
@@ -105,6 +107,7 @@ export const lsmDefaults = {
   changesBytes: 0,
   cacheBytes: 64 << 20,
   mappedBytes: 1 << 30,
+  warmupBytes: 0,
   tables: { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'lz4' },
   tableBytes: 32 << 20,
   policy: defaultPolicy,
@@ -133,6 +136,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected readonly background: LsmBackground
   protected readonly throttle: WriteThrottle
   protected readonly feed: LogChanges
+  protected override readonly warmup: Warmup
   readonly #reads: LsmReads
   #queryStep: LsmQueryStep | undefined
   readonly healing: LsmHealing
@@ -202,6 +206,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       checkOpen: () => void this.#open,
       mayLoseRecords: () => this.catalog.rebuildIndexes(),
     })
+    this.warmup = new Warmup(this.#tree, directory, runners.warmer, options)
     this.feed = lsmChanges(storage, directory, manifest.state, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(throttleBytesMax, options.memtableBytes >>> 3),
@@ -291,6 +296,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       })
       const store = new LsmStore(storage, directory, fitting, lock, recovered, runners, clockFile)
       store.background.schedule()
+      store.warmup.start()
       return store
     }
     return openLocked(storage, directory, options, async (lock) => {
@@ -527,9 +533,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   get #sizes(): ReturnType<typeof sizesFor> {
-    let bytes = 0
-    for (const { meta } of this.#tree.version.tables()) bytes += meta.fileBytes
-    return sizesFor(bytes, this.#options)
+    return sizesFor(this.#tree.bytes, this.#options)
   }
 
   /** `keysExpected`: the number of keys in the memtable before it. */
@@ -644,11 +648,19 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return sequence
   }
 
+  get warmupBytesLeft(): number {
+    return this.warmup.bytesLeft
+  }
+
   stats(): StoreStats {
     const figures = lsmStats(this.log, this.#tree, this.background, this.throttle, this.#sizes.policy)
     return {
       ...figures,
-      details: { ...figures.details, 'lsm.loads': this.loader.loads.count },
+      details: {
+        ...figures.details,
+        'lsm.loads': this.loader.loads.count,
+        'lsm.warmupBytesLeft': this.warmupBytesLeft,
+      },
       writes: this.writes,
       readOnlyReason: this.readOnlyReason?.message,
       writesRefused: this.writesRefused,

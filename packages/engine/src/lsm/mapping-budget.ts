@@ -1,8 +1,8 @@
 /**
  * Decides which tables are mapped. Mapped reads are the fastest, but every page that they touch counts as resident
  * memory of the process until the table is dropped. When the budget is used up, further tables are read with pread
- * through the block cache. The last level has most of the data and the fewest reads for each byte, so it leaves an
- * eighth of the budget to the levels above it.
+ * through the block cache. The last level has most of the data and the fewest reads for each byte, so in a store that
+ * does not fit it leaves an eighth of the budget to the levels above it.
  */
 export class MappingBudget {
   readonly #bytesMax: number
@@ -13,12 +13,21 @@ export class MappingBudget {
     this.#bytesMax = bytesMax
   }
 
+  /** Whether all tables of a store with so many bytes can be mapped. */
+  fits(storeBytes: number): boolean {
+    return storeBytes <= this.#bytesMax
+  }
+
+  has(number: number): boolean {
+    return this.#mapped.has(number)
+  }
+
   /**
-   * Returns whether to map a table, and counts it if so. Call it once: moving the table to another level changes
-   * nothing.
+   * Returns whether to map a table, and counts it if so. Moving the table to another level changes nothing.
+   * `leavesRoom`: it must not use the last eighth.
    */
-  take(number: number, fileBytes: number, isLastLevel: boolean): boolean {
-    const bytesMax = isLastLevel ? this.#bytesMax * 0.875 : this.#bytesMax
+  take(number: number, fileBytes: number, leavesRoom: boolean): boolean {
+    const bytesMax = leavesRoom ? this.#bytesMax * 0.875 : this.#bytesMax
     if (this.#bytes + fileBytes > bytesMax) return false
     this.#mapped.set(number, fileBytes)
     this.#bytes += fileBytes

@@ -1,4 +1,4 @@
-import { CorruptionError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
@@ -35,9 +35,13 @@ export interface PreparedChange {
 /** Dropped tables are closed in steps of so many bytes, one table at least. To unmap 32 MiB takes some milliseconds. */
 const closedBytesPerStep = 16 << 20
 
+const bytesOf = (tables: readonly TableMeta[]): number => tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
+
 /** The tables of the store: those that the manifest lists are in `version`, which reads use. */
 export class Tree {
   readonly cache: BlockCache
+  /** Gets the tables with a new reader, once they are in `version`. */
+  onOpened: ((tables: readonly LiveTable[]) => void) | undefined
   readonly #storage: Storage
   readonly #directory: string
   readonly #live: LiveFiles
@@ -50,6 +54,11 @@ export class Tree {
   /** Their files are removed afterwards. Otherwise this thread would free their pages when it closes them. */
   #unpin: (() => void) | undefined
   #version: Version
+  #bytes: number
+  /** Changes that are prepared, and neither installed nor abandoned. */
+  readonly #prepared = new Set<PreparedChange>()
+  #isMappingLater = false
+  #isClosed = false
 
   constructor(
     storage: Storage,
@@ -65,6 +74,7 @@ export class Tree {
     this.#snapshots = snapshots
     this.cache = new BlockCache(cacheBytes)
     this.#mapping = new MappingBudget(mappedBytes)
+    this.#bytes = bytesOf([...live.manifest.state.tables.values()])
     try {
       for (const meta of live.manifest.state.tables.values()) this.#setTable(meta, this.#openReader(meta))
     } catch (error) {
@@ -76,6 +86,11 @@ export class Tree {
 
   get version(): Version {
     return this.#version
+  }
+
+  /** The size of all tables. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
@@ -115,7 +130,9 @@ export class Tree {
     const dropped = (change.dropTables ?? []).filter((number) => !moved.has(number))
     // Release the budget of the inputs before the outputs are opened. Otherwise these would never be mapped.
     const released = dropped.map((number) => ({ number, undo: this.#mapping.release(number) }))
-    return { change, dropped, released, opened: [] }
+    const prepared: PreparedChange = { change, dropped, released, opened: [] }
+    this.#prepared.add(prepared)
+    return prepared
   }
 
   /** Opens new tables, one at least, until they have `bytesMax` bytes. Returns whether all are open. */
@@ -136,12 +153,15 @@ export class Tree {
     }
   }
 
-  abandon({ opened, released }: PreparedChange): void {
+  abandon(prepared: PreparedChange): void {
+    const { opened, released } = prepared
     for (const { meta, reader } of opened) {
       reader?.close()
       if (reader !== undefined) this.#mapping.release(meta.number)
     }
     for (const { number, undo } of released) if (this.#tables.has(number)) undo()
+    this.#prepared.delete(prepared)
+    this.#mapLater()
   }
 
   install(prepared: PreparedChange): void {
@@ -168,12 +188,51 @@ export class Tree {
       this.#tables.delete(number)
       this.cache.drop(number)
     }
-    if (change.addTables !== undefined || change.dropTables !== undefined) {
-      const old = this.#version
-      this.#version = new Version(this.#tables.values(), this.#snapshots.distinct)
-      old.release()
-    }
+    if (change.addTables !== undefined || change.dropTables !== undefined)
+      this.#publish(opened.flatMap(({ meta, reader }) => (reader === undefined ? [] : [meta.number])))
     this.closeSome()
+    this.#prepared.delete(prepared)
+    this.#mapLater()
+  }
+
+  #publish(opened: readonly number[]): void {
+    const old = this.#version
+    this.#version = new Version(this.#tables.values(), this.#snapshots.distinct)
+    this.#bytes = bytesOf(Array.from(this.#tables.values(), ({ meta }) => meta))
+    old.release()
+    this.onOpened?.(opened.map((number) => this.#tables.get(number)!))
+  }
+
+  /** Once the store fits again, maps the tables that were opened while it did not: one in each turn. */
+  #mapLater(): void {
+    if (this.#isMappingLater || this.#nextToMap() === undefined) return
+    this.#isMappingLater = true
+    inNextTurn(() => {
+      this.#isMappingLater = false
+      const meta = this.#nextToMap()
+      if (meta !== undefined) this.#map({ ...meta, checked: false })
+      this.#mapLater()
+    })
+  }
+
+  #nextToMap(): TableMeta | undefined {
+    if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0 || !this.#mapping.fits(this.#bytes))
+      return undefined
+    for (const { meta } of this.#tables.values()) if (!this.#mapping.has(meta.number)) return meta
+    return undefined
+  }
+
+  /** If this fails, the table keeps its reader. It still counts as mapped, so it is not tried again. */
+  #map(meta: TableMeta): void {
+    this.#mapping.take(meta.number, meta.fileBytes, false)
+    try {
+      this.#setTable(meta, this.#open(meta, true))
+    } catch (error) {
+      if (!(error instanceof CaskadeError)) throw error
+      if (error instanceof CorruptionError) this.cache.onDamage?.(error)
+      return
+    }
+    this.#publish([meta.number])
   }
 
   /** Closes dropped tables that no read needs. The rest follows in later turns. */
@@ -203,19 +262,24 @@ export class Tree {
 
   #openReader(meta: TableMeta, index?: BuiltIndex): TableReader | undefined {
     if (this.#tables.has(meta.number)) return undefined
-    const path = tablePath(this.#directory, meta.number)
-    const mapped = this.#mapping.take(meta.number, meta.fileBytes, meta.level === levelCount - 1)
-    let reader: TableReader | undefined
+    const leavesRoom = meta.level === levelCount - 1 && !this.#mapping.fits(this.#bytes)
     try {
-      reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
-      if (reader.summary.digest !== meta.digest) throw new CorruptionError(path, 0, otherTable)
-      if (meta.checked) reader.trust()
-      return reader
+      return this.#open(meta, this.#mapping.take(meta.number, meta.fileBytes, leavesRoom), index)
     } catch (error) {
-      reader?.close()
       this.#mapping.release(meta.number)
       throw error
     }
+  }
+
+  #open(meta: TableMeta, mapped: boolean, index?: BuiltIndex): TableReader {
+    const path = tablePath(this.#directory, meta.number)
+    const reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
+    if (reader.summary.digest !== meta.digest) {
+      reader.close()
+      throw new CorruptionError(path, 0, otherTable)
+    }
+    if (meta.checked) reader.trust()
+    return reader
   }
 
   /** A table that only changes its level keeps its reader. */
@@ -227,6 +291,7 @@ export class Tree {
   }
 
   close(): void {
+    this.#isClosed = true
     this.closeSome(Infinity)
     this.#version.release()
   }

@@ -68,6 +68,7 @@ export function inlineRunners(storage: Storage, later?: (run: () => void) => voi
     allocator: newRunner(),
     remover: newRunner(),
     healer: newRunner(),
+    warmer: newRunner(),
     onDemand: newRunner(),
   }
 }

@@ -28,10 +28,16 @@ function copyWindow(
   return end === first ? first : blocks.copyToKernel(first, end, kernel, at, scratch)
 }
 
-/** Checks every block of a table. Throws `CorruptionError`. */
-export function checkInKernel(kernel: Kernel, table: TableContents, buffer: KernelBuffer): void {
+/** Checks every block of a table. Throws `CorruptionError`. `beforeRead` gets the offset up to which it reads next. */
+export function checkInKernel(
+  kernel: Kernel,
+  table: TableContents,
+  buffer: KernelBuffer,
+  beforeRead?: (end: number) => void,
+): void {
   const scratch = new BlockScratch('random')
   for (let block = 0; block < table.index.blocks; ) {
+    beforeRead?.(table.blocks.offsetOf(block + 1) + windowBytes)
     const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)
     if (end > block) block = end
     else table.blocks.readPastCache(block++, newPlace(), scratch, false)

@@ -1,6 +1,6 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors.js'
-import type { ReadFile } from '../../io/storage.js'
+import type { MappedPages, ReadFile } from '../../io/storage.js'
 import { unreadable } from '../../io/unreadable.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { reads } from '../../plain-reads.js'
@@ -81,6 +81,8 @@ export class TableBlocks {
   readonly #mappingView: DataView | undefined
   /** `BlockScratch.advisedTo` of the latest scan. The next one often goes on there. */
   #advisedTo = 0
+  /** From `beginWarmup` until its end, or until damage is suspected. */
+  #isWarming = false
 
   constructor(file: ReadFile, fileNumber: number, index: BlockIndex, cache: BlockCache) {
     this.#file = file
@@ -142,7 +144,9 @@ export class TableBlocks {
    */
   load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
     const isMapped = this.#mapping !== undefined
-    if (isMapped ? !isMemoryShort && hasFlag(this.#entries, block, checked) : this.#cache.has(this.#cached, block))
+    // The warm-up evicts small pages, and reads the blocks around this one anyway.
+    const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unchecked > 0)
+    if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, checked) : this.#cache.has(this.#cached, block))
       return undefined
     const number = this.#fileNumber * blocksPerTableMax + block
     const pending = loads.pending(number)
@@ -150,7 +154,7 @@ export class TableBlocks {
     if (!isMapped) return this.#fetchNow(block) ? undefined : loads.begin(number, () => this.#fetchLater(block))
     if (this.#isResident(block)) return undefined
     // As a page fault would: a store that fits into the memory gets there in few reads.
-    const around = isMemoryShort ? 0 : readaheadBytes / 2
+    const around = mayBeEvicted ? 0 : readaheadBytes / 2
     const from = Math.max(0, this.offsetOf(block) - around)
     this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
     return loads.begin(number, () => this.#untilResident(block))
@@ -260,8 +264,25 @@ export class TableBlocks {
     this.#unchecked = 0
   }
 
+  /** Returns the pages for another thread to load. */
+  beginWarmup(): MappedPages | undefined {
+    this.#isWarming = true
+    return this.#file.pages
+  }
+
+  /** `isSound`: all blocks were loaded and checked. Damage that was found since `beginWarmup` overrides that. */
+  endWarmup(isSound: boolean): void {
+    if (isSound && this.#isWarming) {
+      if (this.#unchecked > 0) this.trust()
+      this.#file.setLoaded?.(true)
+    }
+    this.#isWarming = false
+  }
+
   /** Makes the next read of each block check it again. */
   distrust(): void {
+    this.#isWarming = false
+    this.#file.setLoaded?.(false)
     for (let block = 0; block < this.#count; block++) clearFlag(this.#entries, block, checked)
     this.#unchecked = this.#count
   }
@@ -355,6 +376,7 @@ export class TableBlocks {
   }
 
   damaged(block: number, what: string): CorruptionError {
+    this.#isWarming = false
     // Plain reads must no longer trust it either.
     if (hasFlag(this.#entries, block, checked)) this.#unchecked++
     clearFlag(this.#entries, block, checked)

@@ -1,0 +1,60 @@
+import { CaskadeError } from '../errors.js'
+import type { Storage } from '../io/storage.js'
+import { KernelBuffer, withKernel } from '../kernel/kernel.js'
+import { checkInKernel } from './kernel/table-run.js'
+import type { WarmupJob } from './lsm-jobs.js'
+import { openTable } from './open-table.js'
+import { BlockCache } from './table/block-cache.js'
+import { newPlace } from './table/block-memory.js'
+import { BlockScratch } from './table/table-blocks.js'
+import type { TableContents } from './table/table-cursor.js'
+
+/** Throws `CorruptionError` at the first damaged block. It verifies with pread, so a bad sector raises no SIGBUS. */
+export function runWarmup(storage: Storage, job: WarmupJob, stopping?: Int32Array): boolean {
+  if (!job.verifies) return load(storage, job, undefined, stopping)
+  const reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
+  try {
+    return reader.summary.digest === job.digest && load(storage, job, reader.contents, stopping)
+  } finally {
+    reader.close()
+  }
+}
+
+function load(
+  storage: Storage,
+  { path, pages }: WarmupJob,
+  unverified: TableContents | undefined,
+  stopping: Int32Array | undefined,
+): boolean {
+  // The filter must not be evicted: reads use it without asking whether it is in memory.
+  const loader = pages && storage.pageLoader?.(path, pages, unverified?.sections.filterOffset ?? 0)
+  let loadedTo = 0
+  const loadTo = (end: number): void => {
+    for (;;) {
+      if (stopping !== undefined && Atomics.load(stopping, 0) !== 0)
+        throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
+      if (loader === undefined || loadedTo >= Math.min(end, pages!.length)) return
+      loadedTo = loader.loadNext()
+    }
+  }
+  try {
+    if (unverified !== undefined) verify(unverified, loadTo)
+    loadTo(Infinity)
+    return loader?.hasFailed !== true
+  } finally {
+    loader?.close()
+  }
+}
+
+function verify(table: TableContents, beforeRead: (end: number) => void): void {
+  const isDone = withKernel((kernel) => {
+    checkInKernel(kernel, table, new KernelBuffer(kernel), beforeRead)
+    return true
+  })
+  if (isDone) return
+  const [place, scratch] = [newPlace(), new BlockScratch('sequential')]
+  for (let block = 0; block < table.index.blocks; block++) {
+    beforeRead(table.blocks.offsetOf(block + 1))
+    table.blocks.readPastCache(block, place, scratch, false)
+  }
+}
