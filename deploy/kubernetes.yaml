@@ -47,7 +47,8 @@ spec:
   replicas: 3
   # The first pod is not ready without the others.
   podManagementPolicy: Parallel
-  # The readiness probe holds an update until a node has caught up. In this time it takes its share of the leaders back.
+  # The readiness probe holds an update until a node has caught up. In this time it warms up, and takes its share of the
+  # leaders back. Raise it if the disk needs longer to read all tables.
   minReadySeconds: 30
   selector:
     matchLabels:

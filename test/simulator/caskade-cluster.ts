@@ -118,7 +118,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
         seeds: topology.members.map(({ id }) => id),
         // Later nodes must join, and so must a node that has lost its disk.
         ...(index < plan.nodes && isFirstDisk ? { create: topology } : {}),
-        health: host.clock && { clock: host.clock },
+        health: host.clock && { clock: host.clock, warmupBytesLeft: host.warmupBytesLeft },
         merges: new Map([['union', mergeUnion]]),
         ...(plan.strong === undefined
           ? {}

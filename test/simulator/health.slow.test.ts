@@ -196,12 +196,56 @@ test.for(cells(withBadBlocks, 0, 1))(
   },
 )
 
+const coldStart = (node: number, downMs: number, durationMs?: number) =>
+  fault('cold-start', { node, downMs }, 3000, durationMs)
+
+async function expectLeadsAfter(seconds: number, plan: Plan, Node = CoordinatedNode) {
+  const { seen, counts } = await run(plan, Node)
+  expect(seen.slice(9, seconds).filter(({ leaders }) => leaders.includes(1))).toEqual([])
+  expect(seen[seconds - 1]).toMatchObject({ reasons: undefined, mayEnd: true })
+  expect(seen.at(-1)!.leaders).toContain(1)
+  expect(counts['event.node-unfit']).toBeUndefined()
+}
+
+test.for([
+  [3, 5000],
+  [3, 10],
+  [5, 5000],
+] as const)('of %i nodes, one that was down for %i ms leads again when it is warm', ([nodes, downMs]) =>
+  expectLeadsAfter(18, planOf(nodes, 24, [coldStart(0, downMs, 15_000)])),
+)
+
+test('a node whose warm-up is stuck leads after a minute', () =>
+  expectLeadsAfter(67, { ...planOf(3, 74, [coldStart(0, 5000)]), operations: [] }))
+
+test('a warming node takes over from a dead one', () =>
+  expectLeadsAfter(16, planOf(3, 22, [coldStart(0, 5000), outageAt(16_000, 1e6, { nodes: [1], how: 'stop' })])))
+
+test('a warming node takes over from an unfit one', async () => {
+  const { seen } = await run(
+    planOf(3, 24, [coldStart(0, 5000), fault('wrong-clock', { node: 1, byMs: dayMs }, 14_000)]),
+  )
+  expect(new Set(seen.at(-1)!.leaders)).toEqual(new Set([1, 3]))
+})
+
+test('nodes that are all warming share the partitions, also with one that starts late', async () => {
+  const { seen } = await run(planOf(3, 22, [coldStart(0, 10_000), coldStart(1, 1000), coldStart(2, 1000)]))
+  expect([12, 22].map((second) => new Set(seen[second]!.leaders).size)).toEqual([2, 3])
+})
+
+test('a rolling restart need not wait for a warming node', async () => {
+  const { counts } = await run(planOf(3, 40, [coldStart(0, 5000), fault('operator', { first: 1 }, 12_000)]))
+  expect(counts['event.operator-restart']).toBeGreaterThan(2)
+})
+
 const finders: Record<keyof typeof healthBugs, (Node: typeof CoordinatedNode) => Promise<unknown>> = {
   'an unfit node counts as a spare': (Node) =>
     run(
       planOf(3, 45, [fault('hanging-sync', { node: 0, files: ['register'] }), fault('operator', { first: 1 }, 25_000)]),
       Node,
     ),
+  'a warming node gets its partitions back': (Node) =>
+    expectLeadsAfter(18, planOf(3, 24, [coldStart(0, 5000, 15_000)]), Node),
   'a starting node believes its clock': (Node) => wrongClock({ byMs: dayMs, restarts: true }, Node),
 }
 

@@ -1,6 +1,6 @@
 import type { PlannedFault } from './fault.js'
 import { faultKinds } from './faults/all-faults.js'
-import { badBlocks, grayFaults } from './faults/gray.js'
+import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator } from './faults/operator.js'
 import { bucketAltered } from './faults/topology.js'
 import { outage } from './recopy-plans.js'
@@ -31,7 +31,7 @@ export class Nemesis {
   #begin({ kind, durationMs, details }: PlannedFault): void {
     if (this.#healed) return
     const fault =
-      [bucketAltered, outage, operator, badBlocks, ...grayFaults].find(({ name }) => name === kind) ??
+      [bucketAltered, outage, operator, badBlocks, coldStart, ...grayFaults].find(({ name }) => name === kind) ??
       faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world

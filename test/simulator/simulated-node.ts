@@ -73,6 +73,8 @@ export class SimulatedNode {
   /** The error of its wall clock in milliseconds. */
   clockErrorMs = 0
   clockErrorMaxMs = 0
+  /** What its store has yet to load. */
+  warmupBytesLeft = 0
   /** The speed of its monotonic clock. */
   clockSpeed = 1
   /**
@@ -354,6 +356,7 @@ export class SimulatedNode {
     }
     return {
       clock: this.clock,
+      warmupBytesLeft: () => this.warmupBytesLeft,
       now: () => this.#now(),
       act,
       after: (ms, task) => this.#around.after(ms / this.clockSpeed, () => act(task)),

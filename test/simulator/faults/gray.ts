@@ -116,3 +116,19 @@ export const badBlocks = defineFault<Record<string, never>>({
     return scrub
   },
 })
+
+/** The node restarts, and its warm-up makes no progress until the fault ends. */
+export const coldStart = defineFault<{ node: number; downMs: number }>({
+  name: 'cold-start',
+  durationMaxMs: 60_000,
+  draw: (random, { victim }) => ({ node: victim, downMs: random.pick([10, 5000]) }),
+  begin(world, { node: index, downMs }) {
+    const node = world.nodes[index]!
+    node.stop()
+    node.warmupBytesLeft = 2 ** 32
+    world.after(downMs, () => node.start())
+    return () => {
+      node.warmupBytesLeft = 0
+    }
+  },
+})

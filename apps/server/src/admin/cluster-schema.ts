@@ -134,6 +134,9 @@ export const ClusterAnswer = Type.Object({
           description: 'Why it is unfit: disk-stalled, starved, wrong-clock or crash-loop. Absent: it is fit.',
         }),
       ),
+      isWarming: Type.Optional(
+        Type.Boolean({ description: 'It still loads its tables after a start, and leads only where it is needed.' }),
+      ),
       isSilent: Type.Optional(
         Type.Boolean({ description: 'It is considered alive, but has not answered. It is no spare.' }),
       ),

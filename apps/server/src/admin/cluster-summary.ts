@@ -1,7 +1,7 @@
 import { lacksData, nodesThatMayEnd } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
-import { clockSentences, unfitSentences } from './health-summary.js'
+import { clockSentences, unfitSentences, warmupSentences } from './health-summary.js'
 import { nodeNames } from './node-names.js'
 import { recopySentences } from './recopy-summary.js'
 import { lackSentences, lossSentences } from './scrub/damage-summary.js'
@@ -62,6 +62,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...losses,
     ...pairSentences(report.pair),
     ...nodes.flatMap(clockSentences),
+    ...nodes.flatMap(warmupSentences),
   ]
 }
 

@@ -82,7 +82,8 @@ export class ClusterView {
     const now = this.#options.clock()
     const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
-      members.map(async ({ number, host, zone, address, state, deadForMs, leads, holds, recopy, unfitReasons }) => {
+      members.map(async (each) => {
+        const { number, host, zone, address, state, deadForMs, leads, holds, recopy, unfitReasons, isWarming } = each
         const isDead = deadForMs !== undefined
         const ask = <Facts>(question: Question) => (isDead ? undefined : this.#ask<Facts>(number, self, question))
         // A node that is starting answers only the second question.
@@ -100,6 +101,7 @@ export class ClusterView {
           ...changeOf(state, holds),
           ...(isDead && { deadSince: Math.round(now - deadForMs) }),
           ...(unfitReasons && { unfitReasons: [...unfitReasons] }),
+          ...(isWarming && { isWarming }),
           ...(!isDead && facts === undefined && partitionsBehind === undefined && { isSilent: true }),
           ...(recopy && { recopy }),
           ...(maintenanceUntil > now && { maintenanceUntil }),

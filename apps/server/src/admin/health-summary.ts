@@ -17,6 +17,9 @@ export function unfitSentences({ node, unfitReasons = [], isSilent }: Member): s
   return [`Node ${node} is unfit: ${reasons.join(', and ')}.`]
 }
 
+export const warmupSentences = ({ node, isWarming }: Member): string[] =>
+  isWarming === true ? [`Node ${node} is warming up after its start.`] : []
+
 export function clockSentences({ node, state, clockOffsetMs = 0, isClockCorrected }: Member): string[] {
   if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
   const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`

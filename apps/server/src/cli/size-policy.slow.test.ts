@@ -1,5 +1,6 @@
-import { rounds, simulatedRewrites } from '@caskade/engine/testing'
+import { rounds, simulatedCompactions, simulatedRewrites } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
+import { mappedBytesFor } from '../config/memory-sizes.js'
 import { memoryOfNode, simulated, simulatedRecordBytes } from './size-policy.js'
 
 test.each(simulated.slice(0, rounds(simulated.length, 6)))(
@@ -8,3 +9,10 @@ test.each(simulated.slice(0, rounds(simulated.length, 6)))(
     expect(simulatedRewrites(records, memoryOfNode(records * simulatedRecordBytes))).toBeCloseTo(rewrites, 0)
   },
 )
+
+test.for([5e6, 1e7, 2e7, 5e7, 3e8])('with the recommended memory, all tables of %i records stay mapped', (records) => {
+  // Their size in the simulation, so that compression leaves no slack.
+  const dataBytes = 82 * records
+  const memoryBytes = memoryOfNode(dataBytes)
+  expect(simulatedCompactions(records, memoryBytes).space * dataBytes).toBeLessThan(mappedBytesFor(memoryBytes))
+})

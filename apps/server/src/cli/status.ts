@@ -37,6 +37,7 @@ interface Status {
     diskBytes: number
     memoryBytes: number
     readOnlyReason?: string
+    details?: Record<string, number>
   }
 }
 
@@ -63,6 +64,7 @@ const tlsText = ({ ports, certificateExpiresAt }: NonNullable<Status['tls']>) =>
   `Redis port ${ports.resp}, HTTP port ${ports.http}, certificate valid until ${timeText(certificateExpiresAt)}`
 
 function nodeText(found: Status): string {
+  const warmupBytesLeft = found.store.details?.['lsm.warmupBytesLeft'] ?? 0
   const table = new Table([{ title: '' }, { title: '' }], Number.POSITIVE_INFINITY)
   return table.rows([
     ['state', found.ready ? 'ready' : `not ready: ${found.notReadyReasons.join('; ')}`],
@@ -77,6 +79,7 @@ function nodeText(found: Status): string {
     ['keys', `about ${countText(found.store.keysEstimate)}`],
     ['writes', countText(found.store.writes ?? found.store.sequence)],
     ['disk', bytesText(found.store.diskBytes)],
+    ...(warmupBytesLeft === 0 ? [] : [['warm-up', `${bytesText(warmupBytesLeft)} left to load`]]),
     ...(found.history === undefined ? [] : [['history', historyText(found.history)]]),
     ...(found.eviction === undefined ? [] : [['eviction', evictionText(found.eviction)]]),
     ['memory', `${bytesText(found.residentMemoryBytes)}, ${bytesText(found.store.memoryBytes)} of it for the store`],

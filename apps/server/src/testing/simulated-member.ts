@@ -13,6 +13,7 @@ import type { Runtime } from '@caskade/engine/internal'
 export interface ProcessHost {
   /** Absent: the run has no health verdicts. */
   readonly clock?: ClusterClock | undefined
+  readonly warmupBytesLeft?: () => number
   now(): Now
   act(task: () => void): void
   after(ms: number, task: () => void): void

@@ -4,6 +4,7 @@ import { decodeCrashes, decodeHealth, encodeCrashes, encodeHealth, type HealthMe
 
 const message: HealthMessage = {
   reasons: ['disk-stalled', 'crash-loop'],
+  isWarming: false,
   starvedShare: 0.5,
   crashes: 3,
   jumps: 2,
@@ -19,6 +20,12 @@ test('version 1 keeps its bytes', () => {
   expect(decodeHealth(version1)).toEqual(message)
   expect([...encodeCrashes(300)]).toEqual([1, 255])
   expect([Uint8Array.of(1, 3), Uint8Array.of(2, 3), undefined].map(decodeCrashes)).toEqual([3, 0, 0])
+})
+
+test('a warming node sets the highest bit of the reasons', () => {
+  const [warming, bytes] = [{ ...message, isWarming: true }, version1.with(1, 0x89)]
+  expect([...encodeHealth(warming)]).toEqual([...bytes])
+  expect(decodeHealth(bytes)).toEqual(warming)
 })
 
 test('other lengths and versions are refused', () => {

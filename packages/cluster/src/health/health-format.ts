@@ -9,10 +9,14 @@ import { type UnfitReason, unfitReasons, type Vitals } from './verdict-policy.js
 export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
 
 const version = 1
+/** It shares a byte with the reasons. */
+const warmingBit = 0x80
 
 /** What a member says about itself. */
 export interface HealthReport extends Vitals {
   readonly reasons: readonly UnfitReason[]
+  /** See warmup-policy.ts. */
+  readonly isWarming: boolean
 }
 
 export interface HealthMessage extends HealthReport {
@@ -29,7 +33,9 @@ export function encodeHealth(message: HealthMessage): Uint8Array {
   const { reasons, starvedShare, crashes, jumps, syncMs, token, machineMs, confirmedMs } = message
   return written((writer) => {
     writer.u8(version)
-    writer.u8(reasons.reduce((bits, reason) => bits | (1 << unfitReasons.indexOf(reason)), 0))
+    writer.u8(
+      reasons.reduce((bits, reason) => bits | (1 << unfitReasons.indexOf(reason)), message.isWarming ? warmingBit : 0),
+    )
     writer.u8(Math.round(100 * starvedShare))
     writer.u8(crashes)
     writer.u32(jumps)
@@ -44,6 +50,7 @@ export function decodeHealth(body: Uint8Array): HealthMessage {
   const bits = reader.u8()
   const message = {
     reasons: unfitReasons.filter((_, bit) => (bits >> bit) & 1),
+    isWarming: (bits & warmingBit) !== 0,
     starvedShare: reader.u8() / 100,
     crashes: reader.u8(),
     jumps: reader.u32(),

@@ -31,6 +31,7 @@ import {
   reasonsOf,
   type UnfitReason,
 } from './verdict-policy.js'
+import { nextProgress, progressAtStart, type WarmupProgress } from './warmup-policy.js'
 
 export interface HealthOptions {
   /** The source of `Now.wallMs`. */
@@ -39,6 +40,8 @@ export interface HealthOptions {
   readonly cpuMs?: () => number
   /** Syncs the node's own state to disk, whatever the durability is. Absent: `ReplicaStore.sync` does that. */
   readonly stateSync?: Omit<SyncSource, 'quietMs'>
+  /** See `Store.warmupBytesLeft`. */
+  readonly warmupBytesLeft?: (() => number) | undefined
   /** For test clusters, whose nodes are killed on purpose. */
   readonly ignoresCrashes?: boolean | undefined
 }
@@ -82,7 +85,8 @@ export class Health implements ColdReceiver, Fitness {
   /** Tokens of recent pings: their monotonic times in microseconds. */
   #pings: number[] = []
   #verdict = fitVerdict
-  #own: HealthReport = { reasons: noReasons, syncMs: 0, starvedShare: 0, crashes: 0 }
+  #own: HealthReport = { reasons: noReasons, isWarming: false, syncMs: 0, starvedShare: 0, crashes: 0 }
+  #warmup: WarmupProgress | undefined = progressAtStart
   #crashes = 0
   #round = 0
   #offsetRounds = 0
@@ -126,6 +130,10 @@ export class Health implements ColdReceiver, Fitness {
 
   isStalled(member: MemberNumber): boolean {
     return this.reasonsOf(member).includes('disk-stalled')
+  }
+
+  isWarming(member: MemberNumber): boolean | undefined {
+    return (member === this.#parts.self ? this.#own : this.#reports.get(member))?.isWarming
   }
 
   /** Such a member counts as dead for re-replication. */
@@ -223,7 +231,8 @@ export class Health implements ColdReceiver, Fitness {
     const isClockWrong = this.clocks.isWrong
     this.#verdict = nextVerdict(this.#verdict, { ...vitals, elapsedMs, uptimeMs, isClockWrong, members, peers })
     const reasons = reasonsOf(this.#verdict)
-    this.#own = { ...vitals, reasons }
+    this.#warmup &&= nextProgress(this.#warmup, this.#parts.warmupBytesLeft?.() ?? 0, uptimeMs)
+    this.#own = { ...vitals, reasons, isWarming: this.#warmup !== undefined }
     this.shouldGiveWay = isAcute(this.#verdict)
     if (reasons.join() === before.reasons.join()) return
     if (reasons.length > 0) event('node-unfit', { reasons: reasons.join() })

@@ -6,6 +6,8 @@ export interface Fitness {
   reasonsOf(member: MemberNumber): readonly string[]
   /** Its disk is stalled, so it can neither vote nor acknowledge. */
   isStalled(member: MemberNumber): boolean
+  /** It has started recently, and still loads its tables. That does not make it unfit. `undefined`: it has not reported. */
+  isWarming(member: MemberNumber): boolean | undefined
   /** It has recently reported that it is fit, and shows no early sign of this node's trouble. */
   mayTakeOver(member: MemberNumber): boolean
   /** This node is unfit and still has the symptom. */

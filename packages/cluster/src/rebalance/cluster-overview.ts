@@ -12,6 +12,8 @@ export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' 
   readonly deadForMs: number | undefined
   /** Why it is unfit. Absent: it is fit. Of a dead member only a crash loop is named. */
   readonly unfitReasons?: readonly string[]
+  /** Absent: it is warm or dead. */
+  readonly isWarming?: boolean
   /** How many partitions it leads. */
   readonly leads: number
   /** Of how many partitions it has a copy. A dead member still has them when it returns. */
@@ -100,6 +102,7 @@ export function clusterOverview(
       state: number === pair?.copy && !copyingTo.has(number) ? 'up' : state,
       deadForMs: alive.deadForMs(number),
       ...unfitReasonsOf(alive, number),
+      ...(isAlive(alive, number) && alive.fitness?.isWarming(number) && { isWarming: true }),
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
     }))

@@ -188,7 +188,8 @@ function restore(layout: Layout, view: RowView, patienceMs: number, handOversMax
     const next = workingOwners(topology.rows[partition]!, view, better)
     if (next === undefined) continue
     const willing = next.filter(canServe)
-    const choice = fittest(view, willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner)))
+    const able = fittest(view, willing.length > 0 ? willing : next.filter((owner) => isAlive(view, owner)))
+    const choice = hasRestarted ? warmerThanSelf(view, able) : able
     const successor = better ?? (choice.includes(leader) ? leader : leastLoaded(wanted[partition]!, choice, counts))
     counts.set(successor, (counts.get(successor) ?? 0) + 1)
     const deadMs = Math.min(...owners.map((owner) => deadForMs(owner) ?? Number.POSITIVE_INFINITY))
@@ -204,6 +205,12 @@ const canStore = (alive: Alive, member: MemberNumber) => isAlive(alive, member) 
 function fittest(view: RowView, members: readonly MemberNumber[]): readonly MemberNumber[] {
   const tiers = [members.filter((each) => isFit(view.fitness, each)), members.filter((each) => canStore(view, each))]
   return tiers.find(({ length }) => length > 0) ?? members
+}
+
+/** For a leader that was back before the others missed it: the members that are warm while it is not. Without any, all. */
+function warmerThanSelf({ self, fitness }: RowView, members: readonly MemberNumber[]): readonly MemberNumber[] {
+  const warm = fitness?.isWarming(self) ? members.filter((each) => fitness.isWarming(each) === false) : []
+  return warm.length > 0 ? warm : members
 }
 
 /** The hand-overs of an unfit leader. It keeps a partition unless a healthier owner can get the promises of a majority. */
@@ -333,11 +340,15 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 
 // Balance
 
+/** Balance alone moves no partition to an unfit member, nor from a warm leader to a warming member. */
+const mayBalanceTo = ({ fitness }: RowView, leader: MemberNumber, to: MemberNumber): boolean =>
+  isFit(fitness, to) && (fitness?.isWarming(to) !== true || fitness.isWarming(leader) === true)
+
 /** By target, which outlasts many topologies. The circle changes only together with it. */
 const preferences = new WeakMap<Topology['target'], readonly MemberNumber[]>()
 
 /**
- * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit or new. Then `even`
+ * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit, warming or new. Then `even`
  * spreads the leaderships. The topology alone decides which rule applies, so members that disagree about who is alive
  * do not hand a partition back and forth.
  */
@@ -352,7 +363,7 @@ function balance(layout: Layout, view: RowView): RowStep[] {
   const isDue = (partition: number): boolean => {
     const [row, to] = [last[partition]!, preferred[partition]!]
     if (to === view.self || !row.settled || !hasOwners(row, wanted[partition]!) || !works(view, row)) return false
-    return isAlive(view, to) && isFit(view.fitness, to) && view.isLevel(partition, to)
+    return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isLevel(partition, to)
   }
   // A preferred leader that gave away its last partition would bring the other rule back.
   return own
@@ -372,7 +383,9 @@ function even(
 ): RowStep[] {
   const own = led.get(view.self)?.length ?? 0
   if (
-    ![...led].some(([member, { length }]) => length < own - 1 && isAlive(view, member) && isFit(view.fitness, member))
+    ![...led].some(
+      ([member, { length }]) => length < own - 1 && isAlive(view, member) && mayBalanceTo(view, view.self, member),
+    )
   )
     return []
   if (last.some((row) => !row.settled && hasMajority(view, row.owners))) return []
@@ -381,7 +394,7 @@ function even(
     // Another leader would have to begin the snapshots for learners again.
     const hasLearners = living.some((member) => !row.owners.includes(member))
     return works(view, row) && !hasLearners
-      ? row.owners.filter((owner) => living.includes(owner) && isFit(view.fitness, owner))
+      ? row.owners.filter((owner) => living.includes(owner) && mayBalanceTo(view, row.leader, owner))
       : []
   })
   const leaders = last.map(({ leader }) => leader)

@@ -433,6 +433,7 @@ export class RunningNode extends NodeRequests {
       health: {
         ...healthSources(this.#stores.stateStore!, sink.failed),
         clock: this.clusterClock,
+        warmupBytesLeft: () => this.#stores.records?.warmupBytesLeft ?? 0,
         ignoresCrashes: this.#options.ignoresCrashes,
       },
       diskUse: () => diskUseOf(this.#options.directory, [this.records, this.#stores.stateStore!]),

@@ -75,6 +75,22 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
     await expectMostlySaved(store)
   })
 
+  test('is found by the warm-up, and costs no more than its block though huge pages are read', async () => {
+    const directory = await withBadSector('.sst', 700, async (path) => {
+      const store = await openStore(path)
+      await store.ingest(keys.map((key) => ({ key, value: randomBytes(4000) })))
+      await store.close()
+      return store
+    })
+    await using store = await openStore(directory, { warmupBytes: 2 ** 30 })
+    const heard: string[] = []
+    store.healing!.onDamage = ({ message }) => heard.push(message) > 0
+    await expect.poll(() => heard, { timeout: 30_000 }).toEqual([expect.stringContaining('EIO')])
+    expect(() => keys.map((key) => store.getSync(key))).toThrow(/is damaged.*EIO/)
+    await store.healing!.discardDamagedBlocks()
+    await expectMostlySaved(store)
+  })
+
   test('ends the load of its block, for which a command would wait', async () => {
     await using store = await openStore(await withBadSector('.sst', 100, filled({})))
     const heard: string[] = []

@@ -142,6 +142,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',
   ],
   [
+    /^warmup-failed$/,
+    'A table could not be loaded and verified in the background. Reads verify its blocks themselves.',
+    'The log has the reason. If the table is damaged, a member of a cluster heals it, and a node alone needs a repair.',
+  ],
+  [
     /^node-unfit$/,
     'This node is unfit, and hands its leadership to the others.',
     '"caskade status" names the reason. Stop no other node meanwhile.',
