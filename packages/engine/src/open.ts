@@ -13,7 +13,7 @@ import { answerJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
 import { type KeyRing, keyRingOf } from './key-ring.js'
 import type { StoreRunners } from './log/log-store.js'
-import { memtableBytesMaxFor } from './lsm/compaction/growth-policy.js'
+import { memtableBytesMaxFor, policyFor } from './lsm/compaction/growth-policy.js'
 import { LsmStore, lsmDefaults } from './lsm/lsm-store.js'
 import { currentName } from './manifest/manifest-format.js'
 import { readManifest } from './manifest/manifest-log.js'
@@ -69,9 +69,11 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
   if (options.store === 'bitcask') return openBitcask(directory, options, mmap, runners)
   const storage = storageFor(directory, mmap, keys)
   const refusal = options.isMember === true ? undefined : memberRefusal(storage, resolve(directory))
+  const memtableBytes = options.memtableBytes ?? sizeForMemory(lsmDefaults.memtableBytes)
   const whole = {
     ...lsmDefaults,
-    memtableBytes: sizeForMemory(lsmDefaults.memtableBytes),
+    memtableBytes,
+    policy: policyFor(memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),

@@ -1,4 +1,4 @@
-import type { PolicyOptions } from './compaction-policy.js'
+import { defaultPolicy, type PolicyOptions } from './compaction-policy.js'
 
 export interface GrowthOptions {
   readonly memtableBytes: number
@@ -9,6 +9,12 @@ export interface GrowthOptions {
 
 /** The default of `memtableBytesMax`. Up to three memtables are in memory while writers keep their full speed. */
 export const memtableBytesMaxFor = (memoryBytes: number): number => Math.min(256 << 20, Math.floor(memoryBytes / 32))
+
+/** With a small memtable, runs begin earlier: as soon as the last level is larger than a full level 0. */
+export const policyFor = (memtableBytes: number): PolicyOptions => ({
+  ...defaultPolicy,
+  baseBytes: Math.min(defaultPolicy.baseBytes, defaultPolicy.level0Tables * memtableBytes),
+})
 
 /**
  * The memtable grows with the store, and `baseBytes` with it. Memtables four times as large cause a quarter of the
