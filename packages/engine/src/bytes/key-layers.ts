@@ -131,7 +131,7 @@ export class KeyLayers {
     return this.#heads.byteLength + this.#words.byteLength + this.#groups.byteLength + this.#links.byteLength
   }
 
-  /** For `touch`: the position of the group of words that `find` searches in the first layer. */
+  /** The position of the group of words that `find` searches in the first layer. */
   groupOf(source: Uint8Array, start: number, end: number): number {
     const heads = this.#heads
     const word = wordOf(source, start + heads[prefixLengthAt]!, end)
@@ -153,8 +153,8 @@ export class KeyLayers {
     return read ^ pairs[2 * links[2 * group]!]! ^ pairs[2 * links[2 * middle]!]! ^ pairs[2 * links[2 * last]!]!
   }
 
-  /** How many keys are surely less than `source[start, end)`. Those after the `tied` ones are greater. */
-  find(source: Uint8Array, start: number, end: number): number {
+  /** How many keys are surely less than `source[start, end)`. Those after the `tied` ones are greater. `group`: from `groupOf`. */
+  find(source: Uint8Array, start: number, end: number, group = -1): number {
     const heads = this.#heads
     const words = this.#words
     const links = this.#links
@@ -171,7 +171,9 @@ export class KeyLayers {
       const wordCount = heads[head + wordCountAt]!
       const firstGroup = heads[head + firstGroupAt]!
       const passed =
-        (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
+        head === 0 && group >= 0
+          ? group
+          : (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
       let place = lastBelow(words, firstWord + passed, Math.min(1 << groupShift, wordCount - passed), word)
       place += +(words[place]! < word)
       // If each key has its own word, that saves a cache miss.

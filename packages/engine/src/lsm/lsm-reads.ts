@@ -38,6 +38,9 @@ const fetchesMax = 256
 /** Tables are prefetched while at least one of this many announced keys is then read from them. */
 const creditPerRead = 3
 const creditMax = 256
+/** The hit score rises while the tables have more than three of four keys. */
+const missPenalty = 3
+const hitScoreMax = 32
 
 /**
  * The reads of an LSM store: first from the memtables, then from the version. With a snapshot, they skip records that
@@ -60,6 +63,7 @@ export class LsmReads {
   readonly #tablePrefetch = new TablePrefetch()
   /** Reads of tables raise it, and announced keys lower it. A caller may serve those from a cache of its own. */
   #prefetchCredit = creditMax
+  #hitScore = 0
 
   /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
   constructor(log: MemtableLog, tree: Tree, sequences: SnapshotSequences, clock: StoreClock, onRelease: () => void) {
@@ -92,12 +96,19 @@ export class LsmReads {
       return
     }
     this.#log.prefetch(keys)
-    if (keys.count < 2 || this.#prefetchCredit <= 0) return
-    const { version } = this.#tree
-    // Touching an evicted block would wait for the disk.
-    if (version.anyUnmapped && this.residency.isEvicting) return
+    if (keys.count < 2 || this.#prefetchCredit <= 0 || this.#isEvicting) return
     this.#prefetchCredit -= keys.count
-    this.#tablePrefetch.run(version, keys, source, bounds)
+    this.#tablePrefetch.run(this.#tree.version, keys, source, bounds, this.#skipsOldestFilter)
+  }
+
+  /** Then a block that the loader has not checked may have to come from the disk. */
+  get #isEvicting(): boolean {
+    return this.residency.isEvicting && this.#tree.version.anyUnmapped
+  }
+
+  /** While most keys exist, the filter of the oldest candidate table is only one more cache miss. */
+  get #skipsOldestFilter(): boolean {
+    return 2 * this.#hitScore > hitScoreMax && !this.#isEvicting
   }
 
   getManySync(keys: readonly Uint8Array[], options: ReadOptions | undefined): (Uint8Array | undefined)[] {
@@ -190,8 +201,14 @@ export class LsmReads {
     checkKeyLength(end - start)
     const hash = hashKey(source, start, end)
     const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#found)
-    const found = inMemory ? this.#found : this.#findInTables(hash, source, start, end, sequenceMax)
+    const found = inMemory ? this.#found : this.#findInTables(hash | 0, source, start, end, sequenceMax)
+    if (!inMemory) this.#countTableRead(found !== undefined)
     return found !== undefined && this.isVisible(found, inMemory, sequenceMax) ? found : undefined
+  }
+
+  #countTableRead(isHit: boolean): void {
+    if (this.#prefetchCredit < creditMax) this.#prefetchCredit += creditPerRead
+    this.#hitScore = isHit ? Math.min(hitScoreMax, this.#hitScore + 1) : Math.max(0, this.#hitScore - missPenalty)
   }
 
   /** False if the record is deleted or has expired. */
@@ -213,11 +230,11 @@ export class LsmReads {
     sequenceMax: number,
   ): FoundRecord | undefined {
     const { version } = this.#tree
-    if (this.#prefetchCredit < creditMax) this.#prefetchCredit += creditPerRead
     const taken = reads.arePlain ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax) : undefined
     if (taken !== undefined) return taken
     try {
-      return version.find(hash, source, start, end, sequenceMax, this.#found) ? this.#found : undefined
+      const skips = reads.arePlain && this.#skipsOldestFilter
+      return version.find(hash, source, start, end, sequenceMax, this.#found, skips) ? this.#found : undefined
     } catch (error) {
       const noneDeleted = version.ranges.isEmpty && this.#log.ranges.isEmpty
       if (noneDeleted || !(error instanceof CorruptionError)) throw error

@@ -1,13 +1,12 @@
 import { sameSlices } from '../bytes/bytes.js'
 import { FoundRecord } from '../log/record.js'
 import { recordWithFingerprint } from './table/block-layout.js'
-import { newPlace } from './table/block-memory.js'
+import { newPlace, touchLines } from './table/block-memory.js'
 import { filterLine } from './table/bloom-filter.js'
 import type { TableReader } from './table/table-reader.js'
 import type { Version } from './version/version.js'
 
 const keysMax = 64
-const lineBytes = 64
 /** Of the hash table that finds a key's lookup. Of two keys in one slot, the first is searched again by its read. */
 const slotCount = 1024
 const filterLinesMax = 16 * keysMax
@@ -51,13 +50,17 @@ export class TablePrefetch {
   #count = 0
   /** It is not retained: the records are only used while it is the present one. */
   #version: Version | undefined
-  /** While most keys exist, the filter of the oldest candidate would only be one more cache miss. */
-  #skipsOldestFilter = false
   /** The touched bytes are stored, or else the compiler would remove the reads. */
   #read = 0
 
   /** `bounds` has the start and end of all keys in `source`. */
-  run(version: Version, { count, hashes, numbers }: PrefetchedKeys, source: Uint8Array, bounds: Int32Array): void {
+  run(
+    version: Version,
+    { count, hashes, numbers }: PrefetchedKeys,
+    source: Uint8Array,
+    bounds: Int32Array,
+    skipsOldestFilter: boolean,
+  ): void {
     const lookups = this.#lookups
     while (lookups.length < count) lookups.push(new Lookup())
     for (let i = 0; i < count; i++) {
@@ -69,17 +72,17 @@ export class TablePrefetch {
     }
     this.#version = version
     this.#count = count
-    this.#chooseTables()
+    this.#chooseTables(skipsOldestFilter ? 1 : 0)
     this.#locateBlocks(source)
     this.#touchRecords()
-    this.#skipsOldestFilter = 4 * this.#findRecords(source) >= 3 * count
+    this.#findRecords(source)
   }
 
-  #chooseTables(): void {
+  /** `skipped`: how many of the oldest candidates are chosen without their filter. */
+  #chooseTables(skipped: number): void {
     const lookups = this.#lookups
     const filters = this.#filters
     const offsets = this.#offsets
-    const skipped = this.#skipsOldestFilter ? 1 : 0
     let lines = 0
     for (let i = 0; i < this.#count; i++) {
       const { candidates, hash } = lookups[i]!
@@ -87,7 +90,7 @@ export class TablePrefetch {
         const { filter } = candidates[at]!
         if (filter.length === 0) continue
         filters[lines] = filter
-        offsets[lines++] = filterLine(filter, hash >>> 0)
+        offsets[lines++] = filterLine(filter, hash)
       }
     }
     let read = 0
@@ -97,7 +100,7 @@ export class TablePrefetch {
       const lookup = lookups[i]!
       const { candidates, hash } = lookup
       let at = 0
-      while (at < candidates.length - skipped && !candidates[at]!.mayHave(hash >>> 0)) at++
+      while (at < candidates.length - skipped && !candidates[at]!.mayHave(hash)) at++
       lookup.table = at < candidates.length && candidates[at]!.mapped ? candidates[at] : undefined
     }
   }
@@ -120,7 +123,7 @@ export class TablePrefetch {
       const lookup = lookups[i]!
       const { table } = lookup
       if (table === undefined) continue
-      lookup.block = table.index.locate(source, lookup.start, lookup.end)
+      lookup.block = table.index.locate(source, lookup.start, lookup.end, groups[i]!)
       if (!table.peek(lookup.block, lookup.place)) lookup.table = undefined
     }
   }
@@ -133,38 +136,27 @@ export class TablePrefetch {
     for (let i = 0; i < count; i++) {
       if (lookups[i]!.table === undefined) continue
       const { bytes, start, length } = lookups[i]!.place
-      read ^=
-        bytes[start]! ^ bytes[start + Math.min(lineBytes, length)]! ^ bytes[start + Math.min(2 * lineBytes, length)]!
+      read ^= touchLines(bytes, start, start + length)
     }
     for (let i = 0; i < count; i++) {
       const { table, place, hash } = lookups[i]!
-      if (table !== undefined) offsets[i] = recordWithFingerprint(place, hash >>> 0)
+      if (table !== undefined) offsets[i] = recordWithFingerprint(place, hash)
     }
     for (let i = 0; i < count; i++) {
       if (lookups[i]!.table === undefined) continue
       const { bytes, start, length } = lookups[i]!.place
-      const at = offsets[i]!
-      read ^=
-        bytes[start + at]! ^
-        bytes[start + Math.min(at + lineBytes, length)]! ^
-        bytes[start + Math.min(at + 2 * lineBytes, length)]!
+      read ^= touchLines(bytes, start + offsets[i]!, start + length)
     }
     this.#read ^= read
   }
 
-  /** Returns how many it found. */
-  #findRecords(source: Uint8Array): number {
-    let found = 0
+  #findRecords(source: Uint8Array): void {
     for (let i = 0; i < this.#count; i++) {
       const lookup = this.#lookups[i]!
       const { table, place, hash, start, end, record } = lookup
-      lookup.size =
-        table === undefined ? -1 : table.findInBlock(place, hash >>> 0, source, start, end, Infinity, record)
-      if (lookup.size < 0) continue
-      this.#slots[hash & (slotCount - 1)] = i
-      found++
+      lookup.size = table === undefined ? -1 : table.findInBlock(place, hash, source, start, end, Infinity, record)
+      if (lookup.size >= 0) this.#slots[hash & (slotCount - 1)] = i
     }
-    return found
   }
 
   /**

@@ -41,21 +41,21 @@ export class BlockIndex {
 
   /**
    * Returns the first block that may hold a key >= `source[start, end)`. For keys after the last one it is the last
-   * block.
+   * block. `group`: from `groupOf`, which saves a part of the search.
    */
-  locate(source: Uint8Array, start: number, end: number): number {
+  locate(source: Uint8Array, start: number, end: number, group = -1): number {
     const commonPrefix = this.#commonPrefix
     let at = start
     for (let i = 0; i < commonPrefix.length; i++, at++) {
       const difference = at < end ? source[at]! - commonPrefix[i]! : -1
       if (difference !== 0) return difference < 0 ? 0 : this.blocks - 1
     }
-    const block = this.#layers.find(source, at, end)
+    const block = this.#layers.find(source, at, end, group)
     const { tied } = this.#layers
     return tied === 0 ? block : this.#locateAmong(block, block + tied, source, at, end)
   }
 
-  /** For `touch`: which part of the index `locate` reads for this key. */
+  /** Which part of the index `locate` reads for this key. */
   groupOf(source: Uint8Array, start: number, end: number): number {
     return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
   }

@@ -64,3 +64,8 @@ export class FileWindow {
     return offset - this.#from
   }
 }
+
+/** Reads three cache lines from `at` on, but nothing after `last`, so that their misses overlap. The result means nothing. */
+export function touchLines(bytes: Uint8Array, at: number, last: number): number {
+  return bytes[at]! ^ bytes[Math.min(at + 64, last)]! ^ bytes[Math.min(at + 128, last)]!
+}

@@ -43,14 +43,16 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
 
 /** Returns false if no key with this hash was added. */
 export function filterMayContain(filter: Uint8Array, probes: number, hash: number): boolean {
-  const line = lineOf(hash, filter.length / filterLineBytes)
+  const line = filterLine(filter, hash)
   let places = mix(hash)
+  let all = 1
   for (let probe = 0; probe < probes; probe++) {
     const place = places >>> (32 - placesInLineBits)
-    if ((filter[line + (place >>> 3)]! & (1 << (place & 7))) === 0) return false
+    // An early exit would be mispredicted for most absent keys, which costs more than the other probes.
+    all &= filter[line + (place >>> 3)]! >>> (place & 7)
     places = Math.imul(places, goldenRatio)
   }
-  return true
+  return all !== 0
 }
 
 /** The offset of the line that `filterMayContain` reads for this hash. */
@@ -90,9 +92,9 @@ function lineSum(view: DataView, line: number): number {
   return (sum ^ (sum >>> 16)) & 0xffff
 }
 
-/** Returns the offset of the line's first byte. */
+/** Returns the offset of the line's first byte. The hash may be signed. */
 function lineOf(hash: number, lines: number): number {
-  return Math.floor((hash * lines) / 2 ** 32) * filterLineBytes
+  return Math.floor(((hash >>> 0) * lines) / 2 ** 32) * filterLineBytes
 }
 
 /** Keys of one line have the same high bits. Without this mix they would also have the same first place in the line. */

@@ -11,7 +11,7 @@ import type { BlockCache } from './block-cache.js'
 import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
-import { type BlockPlace, newPlace } from './block-memory.js'
+import { type BlockPlace, newPlace, touchLines } from './block-memory.js'
 import { FilterSums, filterMayContain } from './bloom-filter.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
@@ -46,6 +46,8 @@ export class TableReader {
   readonly #anyContinues: boolean
   /** Every read checks it: once the file is unmapped, the filter would make every key look absent. */
   #closed = false
+  /** Bytes that were read only to overlap cache misses. They are stored, or else the compiler would remove the reads. */
+  #touched = 0
 
   /**
    * Verifies header, footer, properties, filter and index. Data blocks are verified when they are first read. If this
@@ -161,7 +163,41 @@ export class TableReader {
     target: RecordFields,
   ): boolean {
     if (!this.mayHave(hash) && (reads.arePlain || this.#isFilterSound(hash))) return false
-    let block = this.#index.locate(source, start, end)
+    return this.#findFrom(this.#locate(source, start, end), hash, source, start, end, maxSequence, target)
+  }
+
+  /** As `find` in a plain read, for a key that the table probably has. It skips the filter if the block is mapped and checked. */
+  findLikely(
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    maxSequence: number,
+    target: RecordFields,
+  ): boolean {
+    if (this.#closed) throw this.#closedError()
+    const block = this.#locate(source, start, end)
+    if (!this.#blocks.peek(block, this.#place) && !this.mayHave(hash)) return false
+    return this.#findFrom(block, hash, source, start, end, maxSequence, target)
+  }
+
+  #locate(source: Uint8Array, start: number, end: number): number {
+    const index = this.#index
+    const group = index.groupOf(source, start, end)
+    this.#touched ^= index.touch(group) & 0xff
+    return index.locate(source, start, end, group)
+  }
+
+  #findFrom(
+    first: number,
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    maxSequence: number,
+    target: RecordFields,
+  ): boolean {
+    let block = first
     const place = this.#place
     do {
       this.#blocks.read(block, place, reads.arePlain)
@@ -181,7 +217,7 @@ export class TableReader {
 
   /** As `find`, in one block. Returns -1 if it has no such record, and otherwise what `decodeRecord` does. */
   findInBlock(
-    { bytes, view, start: blockStart }: BlockPlace,
+    { bytes, view, start: blockStart, length }: BlockPlace,
     hash: number,
     source: Uint8Array,
     start: number,
@@ -189,6 +225,8 @@ export class TableReader {
     maxSequence: number,
     target: RecordFields,
   ): number {
+    const blockEnd = blockStart + length
+    this.#touched ^= touchLines(bytes, blockStart, blockEnd)
     const fingerprint = fingerprintOf(hash)
     const count = bytes[blockStart]! | (bytes[blockStart + 1]! << 8)
     const offsetBytes = bytes[blockStart + 2]!
@@ -201,6 +239,7 @@ export class TableReader {
       entry = findFingerprint(view, fingerprints, count, entry + 1, fingerprint)
     ) {
       const record = blockStart + offsetAt(bytes, offsets, offsetBytes, entry)
+      this.#touched ^= touchLines(bytes, record, blockEnd)
       const size = decodeRecord(bytes, record, baseSequence, this.#baseStamp, target)
       if (target.sequence <= maxSequence && sameSlices(bytes, target.keyStart, target.keyEnd, source, start, end))
         return size

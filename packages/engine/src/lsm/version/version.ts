@@ -123,7 +123,7 @@ export class Version {
 
   /**
    * Finds the newest record of a key, tombstones included: in level 0 from the newest table on, then in one table of
-   * each level. The caller has to look at deleted ranges.
+   * each level. The caller has to look at deleted ranges. `skipsOldestFilter` is for plain reads only.
    */
   find(
     hash: number,
@@ -132,11 +132,12 @@ export class Version {
     end: number,
     sequenceMax: number,
     target: RecordFields,
+    skipsOldestFilter = false,
   ): boolean {
     const tables = this.search.candidates(source, start, end)
-    for (let i = 0; i < tables.length; i++)
-      if (tables[i]!.find(hash, source, start, end, sequenceMax, target)) return true
-    return false
+    const filtered = skipsOldestFilter ? Math.max(0, tables.length - 1) : tables.length
+    for (let i = 0; i < filtered; i++) if (tables[i]!.find(hash, source, start, end, sequenceMax, target)) return true
+    return filtered < tables.length && tables[filtered]!.findLikely(hash, source, start, end, sequenceMax, target)
   }
 
   /** Whether reads of some table may often wait for the disk. */

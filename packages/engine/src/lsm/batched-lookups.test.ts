@@ -1,0 +1,99 @@
+import assert from 'node:assert/strict'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { hashKey } from '../bytes/key-hash.js'
+import { borrowPlain } from '../plain-reads.js'
+import { prefetchAt } from '../prefetch-keys.js'
+import type { Snapshot } from '../store.js'
+import { rounds, SeededRandom } from '../testing/index.js'
+import { InlineStoreDisk } from '../testing/inline-store.js'
+import { lsmDefaults } from './lsm-store.js'
+import { TablePrefetch } from './table-prefetch.js'
+
+type Model = Map<string, { value: string; expiresAt: number }>
+
+const keyCount = 900
+/** Three groups with different prefixes, so that indexes have several layers. */
+const nameOf = (i: number) => `${['a', 'b'.repeat(20), 'c:'][Math.floor(i / 300)] ?? 'd'}${String(i).padStart(4, '0')}`
+const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
+const seeds = Array.from({ length: rounds(60, 4) }, (_, i) => i + 1)
+
+test.each(seeds)('batched and single lookups agree with a model, seed %i', async (seed) => {
+  const random = new SeededRandom(seed)
+  const isMixed = seed % 2 === 0
+  let now = 1000
+  await using store = await new InlineStoreDisk({ mapped: true }).open({
+    clock: () => now,
+    tableBytes: 4 << 10,
+    policy: { level0Tables: 2, baseBytes: 8 << 10, growth: 1 },
+    tables: { ...lsmDefaults.tables, blockBytes: random.pick([64, 256]), bloomBitsPerKey: random.pick([2, 10, 10]) },
+    mappedBytes: isMixed ? 50 << 10 : Infinity,
+  })
+  const take = vi.spyOn(TablePrefetch.prototype, 'take')
+  onTestFinished(() => take.mockRestore())
+  const model: Model = new Map()
+  const snapshots: { snapshot: Snapshot; model: Model }[] = []
+  let writes = 0
+  const put = (i: number) => {
+    const value = `${writes++} `.repeat(random.between(1, 30))
+    const expiresAt = random.chance(0.1) ? now + random.between(1, 300) : 0
+    store.putSync(Buffer.from(nameOf(i)), Buffer.from(value), { expiresAt })
+    model.set(nameOf(i), { value, expiresAt })
+  }
+  const change = (i: number) => {
+    if (random.chance(0.85)) return put(i)
+    const count = random.chance(0.8) ? 1 : random.between(2, 10)
+    if (count === 1) store.deleteSync(Buffer.from(nameOf(i)))
+    else store.deleteRangeSync({ gte: Buffer.from(nameOf(i)), lt: Buffer.from(nameOf(i + count)) })
+    for (let deleted = i; deleted < i + count; deleted++) model.delete(nameOf(deleted))
+  }
+  const expected = (from: Model, key: Buffer) => {
+    const record = from.get(key.toString())
+    return record?.expiresAt && record.expiresAt <= now ? undefined : record?.value
+  }
+
+  for (let i = 0; i < keyCount; i++) put(i)
+  await store.flush()
+  let runsMax = 0
+  for (let step = 0; step < 80; step++) {
+    for (let i = random.between(0, 40); i > 0; i--) change(random.between(0, keyCount))
+    if (random.chance(0.15)) snapshots.push({ snapshot: store.snapshot(), model: new Map(model) })
+    if (snapshots.length > 2) snapshots.shift()!.snapshot.close()
+    // The share of absent keys decides whether the oldest filter is skipped.
+    const absentShare = random.pick([0, 0, 0.1, 0.8])
+    const numbers = Array.from({ length: random.between(2, 80) }, () => random.between(0, keyCount))
+    const keys = numbers.map((i) => Buffer.from(nameOf(i) + (random.chance(absentShare) ? '?' : '')))
+
+    for (const [i, key] of keys.entries()) {
+      prefetchAt(store, keys, i)
+      if (random.chance(0.1)) change(random.pick(numbers))
+      if (random.chance(0.01)) await store.flush()
+      if (random.chance(0.05)) now += 5
+      const record = borrowPlain(store, key, 0, key.length)
+      assert.equal(textOf(record?.bytes.subarray(record.valueStart, record.valueEnd)), expected(model, key))
+    }
+    for (const view of [{ snapshot: undefined, model }, ...snapshots]) {
+      const options = view.snapshot && { snapshot: view.snapshot }
+      const values = keys.map((key) => expected(view.model, key))
+      assert.deepEqual((await store.getMany(keys, options)).map(textOf), values)
+      for (const [i, key] of keys.entries()) {
+        assert.equal(textOf(store.getSync(key, options)), values[i])
+        assert.equal(textOf(store.getEntry(key, options)?.value), values[i])
+      }
+    }
+    const { details } = store.stats()
+    runsMax = Math.max(runsMax, [1, 2, 3, 4, 5].filter((level) => details[`lsm.level${level}.tables`]! > 0).length)
+  }
+  expect(runsMax).toBeGreaterThan(1)
+  expect(take.mock.results.filter(({ value }) => value).length).toBeGreaterThan(200)
+  expect(store.stats().details['lsm.cache.misses']! > 0).toBe(isMixed)
+})
+
+test('a key does not get the prefetched record of another key with the same hash', async () => {
+  const [stored, absent] = ['key76424', 'key215300'].map((name) => Buffer.from(name)) as [Buffer, Buffer]
+  expect(hashKey(stored, 0, stored.length)).toBe(hashKey(absent, 0, absent.length))
+  await using store = await new InlineStoreDisk({ mapped: true }).open()
+  store.putSync(stored, Buffer.from('value'))
+  await store.flush()
+  store.getSync(stored)
+  expect((await store.getMany([absent, stored, stored])).map(textOf)).toEqual([undefined, 'value', 'value'])
+})
