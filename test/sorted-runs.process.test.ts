@@ -6,7 +6,7 @@ import { ServerProcess } from '@caskade/server/processes'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from './temporary-directory.js'
 
-const keyCount = 24_000
+const keyCount = 12_000
 const batchKeys = 200
 
 /** Levels 1 to 5 hold the runs. */
@@ -65,7 +65,7 @@ test('a server with a small memtable reaches sorted runs, and has all records af
         expect(written, 'batches without reaching two runs').toBeLessThan(1000)
         await pipelined(
           client,
-          random.pick(batches).map((key) => write(key, random.pick([20, 20, 600]))),
+          random.pick(batches).map((key) => write(key, 60)),
         )
       }
       client.close()

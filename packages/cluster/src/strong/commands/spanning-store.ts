@@ -86,6 +86,16 @@ export class SpanningStore implements PartitionStore {
     return { ...loader, load }
   }
 
+  /** Only the keys of the home partition are read from this node's store. */
+  prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
+    const home = this.#home
+    const own: number[] = []
+    for (let at = 0; at < 2 * count; at += 2)
+      if (home.partitionOf(source, bounds[at]!, bounds[at + 1]!) === home.partition)
+        own.push(bounds[at]!, bounds[at + 1]!)
+    if (own.length > 2) home.prefetch(source, Int32Array.from(own), own.length / 2)
+  }
+
   postpone(): void {
     this.#home.postpone()
   }
