@@ -112,6 +112,26 @@ function lastBelow(numbers: Float64Array, first: number, count: number, word: nu
   return at
 }
 
+/** `KeyLayers.groupOf` in steps. The searches for several keys take turns, so that their cache misses overlap. */
+export class GroupSearch {
+  groups: Float64Array = new Float64Array(1)
+  word = Number.NaN
+  at = 0
+  left = 0
+
+  /** Halves the range. Returns 0 if the search had ended before. */
+  step(): number {
+    const half = this.left >> 1
+    this.at = (this.at + Math.imul(half, +(this.groups[this.at + half]! < this.word))) | 0
+    this.left -= half
+    return half
+  }
+
+  get group(): number {
+    return this.at << groupShift
+  }
+}
+
 export class KeyLayers {
   /** After `find`: so many keys from its result on may be less, equal or greater. The caller compares them. Mostly none. */
   tied = 0
@@ -119,12 +139,17 @@ export class KeyLayers {
   readonly #words: Float64Array
   readonly #groups: Float64Array
   readonly #links: Int32Array
+  // Of the first layer. Reading them from `#heads` would cost two more cache misses.
+  readonly #prefixLength: number
+  readonly #groupCount: number
 
   constructor({ heads, words, groups, links }: BuiltLayers) {
     this.#heads = heads
     this.#words = words
     this.#groups = groups
     this.#links = links
+    this.#prefixLength = heads[prefixLengthAt]!
+    this.#groupCount = (heads[wordCountAt]! >> groupShift) + 1
   }
 
   get byteLength(): number {
@@ -133,9 +158,15 @@ export class KeyLayers {
 
   /** The position of the group of words that `find` searches in the first layer. */
   groupOf(source: Uint8Array, start: number, end: number): number {
-    const heads = this.#heads
-    const word = wordOf(source, start + heads[prefixLengthAt]!, end)
-    return lastBelow(this.#groups, 0, (heads[wordCountAt]! >> groupShift) + 1, word) << groupShift
+    const word = wordOf(source, start + this.#prefixLength, end)
+    return lastBelow(this.#groups, 0, this.#groupCount, word) << groupShift
+  }
+
+  beginSearch(search: GroupSearch, source: Uint8Array, start: number, end: number): void {
+    search.groups = this.#groups
+    search.word = wordOf(source, start + this.#prefixLength, end)
+    search.at = 0
+    search.left = this.#groupCount
   }
 
   /**

@@ -1,4 +1,5 @@
 import { sameSlices } from '../bytes/bytes.js'
+import { GroupSearch } from '../bytes/key-layers.js'
 import { FoundRecord } from '../log/record.js'
 import { recordWithFingerprint } from './table/block-layout.js'
 import { newPlace, touchLines } from './table/block-memory.js'
@@ -30,6 +31,7 @@ class Lookup {
   candidates: readonly TableReader[] = []
   /** The first candidate that its filter does not exclude. `undefined`: the read has to search by itself. */
   table: TableReader | undefined
+  readonly search = new GroupSearch()
   block = 0
   readonly place = newPlace()
   readonly record = new FoundRecord()
@@ -107,23 +109,26 @@ export class TablePrefetch {
 
   #locateBlocks(source: Uint8Array): void {
     const lookups = this.#lookups
-    const groups = this.#offsets
     const count = this.#count
     for (let i = 0; i < count; i++) {
-      const { table, start, end } = lookups[i]!
-      if (table !== undefined) groups[i] = table.index.groupOf(source, start, end)
+      const { table, search, start, end } = lookups[i]!
+      table?.index.beginSearch(search, source, start, end)
+    }
+    for (let open = 1; open !== 0; ) {
+      open = 0
+      for (let i = 0; i < count; i++) open |= lookups[i]!.search.step()
     }
     let read = 0
     for (let i = 0; i < count; i++) {
-      const { table } = lookups[i]!
-      if (table !== undefined) read ^= table.index.touch(groups[i]!)
+      const { table, search } = lookups[i]!
+      if (table !== undefined) read ^= table.index.touch(search.group)
     }
     this.#read ^= read & 0xff
     for (let i = 0; i < count; i++) {
       const lookup = lookups[i]!
       const { table } = lookup
       if (table === undefined) continue
-      lookup.block = table.index.locate(source, lookup.start, lookup.end, groups[i]!)
+      lookup.block = table.index.locate(source, lookup.start, lookup.end, lookup.search.group)
       if (!table.peek(lookup.block, lookup.place)) lookup.table = undefined
     }
   }

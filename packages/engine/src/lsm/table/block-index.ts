@@ -1,5 +1,5 @@
 import { compareSlices, sameSlices } from '../../bytes/bytes.js'
-import { type BuiltLayers, buildLayers, KeyLayers } from '../../bytes/key-layers.js'
+import { type BuiltLayers, buildLayers, type GroupSearch, KeyLayers } from '../../bytes/key-layers.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
 import { blockEntries, blockOffset, hasFlag } from './block-entries.js'
 import { blockContinues, type IndexColumns } from './index-section.js'
@@ -58,6 +58,11 @@ export class BlockIndex {
   /** Which part of the index `locate` reads for this key. */
   groupOf(source: Uint8Array, start: number, end: number): number {
     return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
+  }
+
+  /** The same in steps. */
+  beginSearch(search: GroupSearch, source: Uint8Array, start: number, end: number): void {
+    this.#layers.beginSearch(search, source, start + this.#commonPrefix.length, end)
   }
 
   /** Brings that part into the processor's cache. The result means nothing. */
