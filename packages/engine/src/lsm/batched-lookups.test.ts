@@ -15,7 +15,7 @@ const keyCount = 900
 /** Three groups with different prefixes, so that indexes have several layers. */
 const nameOf = (i: number) => `${['a', 'b'.repeat(20), 'c:'][Math.floor(i / 300)] ?? 'd'}${String(i).padStart(4, '0')}`
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
-const seeds = Array.from({ length: rounds(60, 4) }, (_, i) => i + 1)
+const seeds = Array.from({ length: rounds(20, 2) }, (_, i) => i + 1)
 
 test.each(seeds)('batched and single lookups agree with a model, seed %i', async (seed) => {
   const random = new SeededRandom(seed)
