@@ -43,7 +43,8 @@ function absentKib(directory: string): number {
 function damage(directory: string): void {
   const path = join(directory, tablesOf(directory)[0]!)
   const bytes = readFileSync(path)
-  writeFileSync(path, bytes.with(3e6, bytes[3e6]! ^ 1))
+  bytes[3e6]! ^= 1
+  writeFileSync(path, bytes)
 }
 
 /** Runs `code` after the open of `store` in another process, and returns its output. */

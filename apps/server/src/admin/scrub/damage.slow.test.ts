@@ -21,13 +21,19 @@ async function fill(node: TestClusterNode, which = keys) {
   expect(new Set(replies)).toEqual(new Set(['+OK']))
 }
 
-/** Its logs are files, which `eventsOf` reads. */
+/** Its logs are files, which `eventsOf` reads. The warm-up is off, so that each test decides what finds the damage. */
 async function filled(nodes = 3, config: TestNodeConfig = {}) {
   const logs = await temporaryDirectory()
   const cluster = await createTestCluster({
     nodes,
     partitions: 8,
-    config: (node) => ({ requestTimeoutMs: 60_000, logLevel: 'info', logFile: join(logs, `${node}`), ...config }),
+    config: (node) => ({
+      requestTimeoutMs: 60_000,
+      logLevel: 'info',
+      logFile: join(logs, `${node}`),
+      warmupBytes: 0,
+      ...config,
+    }),
   })
   await fill(cluster.node(1))
   // A node that starts applies the last entry of each partition again. That must not cover the keys of a damaged block.
@@ -207,6 +213,13 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
     await Promise.all([cluster.kill(1), cluster.kill(3)])
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
   })
+})
+
+test('the warm-up finds damage that no client has read, and the node heals', async () => {
+  await using cluster = await filled(3, { warmupBytes: 2 ** 30 })
+  await damage(cluster, 2)
+  await expect.poll(() => cluster.logOf(2), patiently).toMatch(/warmup-failed.*store-damaged/s)
+  await expectHealed(cluster, 2)
 })
 
 test('two damaged nodes of three heal from the third', async () => {
