@@ -50,7 +50,7 @@ function topologyOf(plan: Plan): Topology {
       resolution: resolutionsOf(plan)[rule],
     }),
   )
-  const topology = createTopology({
+  const { circle = [], ...topology } = createTopology({
     nodes: Array.from({ length: nodes }, (_, index) => ({
       id: nodeIdOf(seed, index),
       host: `host${index}`,
@@ -67,7 +67,9 @@ function topologyOf(plan: Plan): Topology {
     )
   const claim = claimOf(replicas)
   const rows = strong === undefined ? [] : firstRows(claimOf(strong.owners))
-  return { ...topology, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }
+  // The other seeds begin like an upgraded cluster, which gets its circle with the first change of members.
+  const founded = seed % 4 === 0 && { circle }
+  return { ...topology, ...founded, claim, target: claim, rows, ...(strong?.history && { catalog: firstCatalog }) }
 }
 
 /** The real cluster. Its first nodes start with the same topology. */

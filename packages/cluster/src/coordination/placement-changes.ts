@@ -29,7 +29,14 @@ export function placementOf(
   const owners = new Set(topology.target.flat())
   const { circle, target } = nextPlacement(placed, settings.replicas, {
     circle: before,
-    target: topology.target.map(succeeded),
+    // `targetWithHeld` lists the copies that a return makes unnecessary last.
+    target: topology.target.map((wanted) =>
+      succeeded(
+        returning.length > 0
+          ? wanted.filter((owner) => states.get(owner) !== 'leaving').slice(0, settings.replicas)
+          : wanted,
+      ),
+    ),
     held: topology.target.map((_, partition) => holdersOf(topology, partition)),
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
     retired: before.filter((number) => states.get(number) === 'leaving' && !owners.has(number)).length,

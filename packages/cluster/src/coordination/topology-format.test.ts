@@ -158,6 +158,20 @@ test('golden: from protocol 7 on, a member may be out, and has its outages', () 
   expect(decodeTopology(bytes)).toEqual(out)
 })
 
+test('golden: from protocol 8 on, the circle may follow the members', () => {
+  const topology = { ...small, protocol: 8, circle: [2, 1] }
+  const lastAddress = '2e323a37333831'
+  const expected = golden
+    .slice(16)
+    .replace('0300000003', '0300000043')
+    .replace(lastAddress, `${lastAddress}02000200000001000000`)
+  const bytes = encodeTopology(topology)
+  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${expected}0000000008`)
+  expect(decodeTopology(bytes)).toEqual(topology)
+  for (const circle of [[1, 1], [9]])
+    expect(() => decodeTopology(encodeTopology({ ...topology, circle }))).toThrow('the circle')
+})
+
 test('golden: the first topology of ten nodes is the same on every node and in every release', () => {
   const nodes = Array.from({ length: 10 }, (_, i) => ({
     id: `${i}`.repeat(16),
@@ -169,6 +183,8 @@ test('golden: the first topology of ten nodes is the same on every node and in e
   expect(createHash('sha256').update(bytes).digest('hex')).toBe(
     'e0fac39d9dcfe43722762bb5c9431adcda89a2848d970044f65fd2cdf3de15d1',
   )
+  const withCopysets = encodeTopology(createTopology({ nodes, partitions: 1024, protocol: 8, strong: true }))
+  expect(createHash('sha256').update(withCopysets).digest('hex')).toBe('7b665e2d5c7e24a30ca40c4e642c25c68471887dd0f93e25184188c1c802df61')
 })
 
 test('a topology with any flipped bit or cut at any byte is refused', () => {

@@ -1,4 +1,4 @@
-import type { Claim } from '../port/claim.js'
+import { type Claim, copysetKey } from '../port/claim.js'
 import { type Candidate, ClaimBuilder } from './claim-builder.js'
 import { PairCounts } from './pair-counts.js'
 import { loadMax, loadMin } from './quota-policy.js'
@@ -10,6 +10,9 @@ interface Transfer {
   readonly from: Candidate | undefined
   readonly to: Candidate
 }
+
+/** The search for one transfer ends after so many valid choices, which bounds its time in a scattered claim. */
+const choicesMax = 256
 
 const hasRoom = ({ own }: Candidate): boolean => own.load < loadMax(own.share)
 const canGive = ({ own }: Candidate): boolean => own.load > loadMin(own.share)
@@ -37,15 +40,27 @@ export function balanced(members: readonly PlacementMember[], n: number, draft: 
     }
     return cost
   }
+  const keys: (string | undefined)[] = claim.map(() => undefined)
+  /** One partition of each copyset of the member. */
+  const samplesOf = ({ partitions }: Candidate): Iterable<number> => {
+    const samples = new Map<string, number>()
+    for (const partition of partitions) {
+      keys[partition] ??= copysetKey(claim[partition]!)
+      samples.set(keys[partition], partition)
+    }
+    return samples.values()
+  }
   const cheapest = (givers: readonly (Candidate | undefined)[], takers: readonly Candidate[], gap = 0) => {
     let best: Transfer | undefined
     let least = Number.POSITIVE_INFINITY
+    let choices = 0
     for (const from of givers)
-      for (const partition of from?.partitions ?? [gap])
+      for (const partition of from === undefined ? [gap] : samplesOf(from))
         for (const to of takers) {
           if (!builder.mayTake(partition, to, from)) continue
           const cost = costOf(partition, from, to)
           if (cost < least) [best, least] = [{ partition, from, to }, cost]
+          if (from !== undefined && ++choices === choicesMax) return best
         }
     return best
   }
@@ -55,10 +70,14 @@ export function balanced(members: readonly PlacementMember[], n: number, draft: 
     pairs.add(claim[partition]!, -1)
     claim[partition] = [...claim[partition]!.filter((owner) => owner !== from?.member.number), to.member.number]
     pairs.add(claim[partition], 1)
+    keys[partition] = undefined
   }
   /** Makes the cheapest transfer, and repeats it in the same copyset while the reasons for it last. */
   const shift = (givers: readonly Candidate[], takers: readonly Candidate[]): boolean => {
-    const best = cheapest(givers, takers)
+    const best = cheapest(
+      givers.toSorted((a, b) => excess(b) - excess(a)),
+      takers,
+    )
     if (best?.from === undefined) return false
     const { from, to } = best
     const owners = claim[best.partition]!

@@ -61,10 +61,13 @@ export function interleaved(circle: readonly PlacementMember[], tracks: readonly
 
 /**
  * The copysets in their order around the circle, at most one per member. Each point of the circle belongs to the
- * `width` nearest members of each track.
+ * `width` nearest members of each track. `circle` must be `interleaved`.
  */
 export function copysetsOf(circle: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
-  const lanes = tracks.map((track) => {
+  const copies = tracks.reduce((sum, { width }) => sum + width, 0)
+  // With equal shares, any run of `copies` members has the right number from each track.
+  const areEqual = tracks.every(({ members, width }) => members.size * copies === circle.length * width)
+  const lanes = (areEqual ? [{ members: new Set(circle), width: copies }] : tracks).map((track) => {
     const { order, start } = spaced(circle, track)
     return { order, width: track.width, firstCut: start + (track.width / 2 - 1) / order.length }
   })

@@ -6,8 +6,8 @@ import { loadMax } from './quota-policy.js'
 import { buildRing, inRingOrder, membersFrom, type PlacementMember, pointOf, type Ring } from './ring.js'
 
 /**
- * The placement of clusters before protocol 8, which ignores copysets. Its results must not change: founders that run
- * different releases each compute the first claim. Later protocols use copyset-policy.ts.
+ * The placement of clusters before protocol 8, which ignores copysets. Its results must not change: programs of two
+ * releases may each compute the first claim of one cluster. Later protocols use copyset-policy.ts.
  *
  * Assigns `n` owners to each partition (all members, if there are fewer than `n`):
  *

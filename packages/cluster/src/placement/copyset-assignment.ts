@@ -70,7 +70,9 @@ function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): v
   }
   /** Returns what the change costs. */
   const resize = (bin: Bin, by: number): number => {
-    let cost = Math.min(bin.size, bin.present) - Math.min(bin.size + by, bin.present)
+    // A bin that gives partitions away at either size has no preference.
+    const present = bin.present < bin.exact + 1 ? bin.present : 0
+    let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
     for (const owner of bin.owners) {
       cost -= penalty(owner)
@@ -95,7 +97,7 @@ function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): v
   let total = 0
   for (const bin of bins) {
     exact += bin.exact
-    const nearest = bin.present > bin.exact ? Math.ceil(bin.exact - 1e-6) : Math.floor(bin.exact + 1e-6)
+    const nearest = bin.present === Math.ceil(bin.exact - 1e-6) ? bin.present : Math.floor(bin.exact + 1e-6)
     resize(bin, isNew ? Math.floor(exact) - total : nearest)
     total += bin.size
   }
@@ -131,11 +133,16 @@ function match(items: readonly Item[], copies: number): void {
     for (const [bin, kept] of item.kept) {
       if (item.price + bin.price !== kept || visited.has(bin)) continue
       visited.add(bin)
-      for (const other of bin.items)
+      let left = bin.items.size
+      for (const other of bin.items) {
         if (augment(other)) {
           visited.delete(bin)
           return put(item, bin)
         }
+        if (--left === 0) break
+        // To the end of the bin, so that the next search does not begin with the same failures.
+        put(other, bin)
+      }
     }
     return false
   }

@@ -1,4 +1,4 @@
-import { type Claim, loadsOf } from '../port/claim.js'
+import { type Claim, copysetKey, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { balanced } from './balance-policy.js'
 import { copysetsOf, tracksOf } from './circle-layout.js'
@@ -84,17 +84,16 @@ function nextTarget(
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
-  if (allowed > 0 && movesBetween(held, target) > 0) {
-    // Changes that overlap count as one, such as the joins of all nodes of a machine.
-    const whole = plan(held)
-    if (movesBetween(held, whole.ideal) <= whole.allowed) return whole.ideal
-  }
+  // Changes that overlap count as one, such as the joins of all nodes of a machine.
+  const whole = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
+  const fitsWhole = (claim: Claim): boolean => whole === undefined || movesBetween(held, claim) <= whole.allowed
+  if (whole !== undefined && fitsWhole(whole.ideal)) return whole.ideal
   const steps = stepsTowards(kept, ideal, shares, allowed)
   for (let dropped = 0; ; dropped = 2 * dropped + Math.ceil(steps.length / 16)) {
     const taken = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
     const draft = kept.map((owners, partition) => (taken.has(partition) ? ideal[partition]! : owners))
     const claim = balanced(members, n, draft)
-    if (taken.size === 0 || movesBetween(target, claim) <= allowed) return claim
+    if (taken.size === 0 || (movesBetween(target, claim) <= allowed && fitsWhole(claim))) return claim
   }
 }
 
@@ -124,7 +123,7 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
   }
   for (const member of shares.keys()) count(member, 1)
   const differing = [...from.keys()].filter((partition) => gained(from[partition]!, ideal[partition]!).length > 0)
-  const groups = groupsBy(differing, (partition) => from[partition]!.toSorted((a, b) => a - b).join())
+  const groups = groupsBy(differing, (partition) => copysetKey(from[partition]!))
   const open = new Set(groups.sort((a, b) => a.length - b.length).flat())
   const steps: number[] = []
   let gaps = from.reduce((sum, owners, partition) => sum + ideal[partition]!.length - owners.length, 0)

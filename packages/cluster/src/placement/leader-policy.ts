@@ -72,3 +72,15 @@ export function countLeaders(leaders: readonly MemberNumber[]): Map<MemberNumber
   for (const leader of leaders) counts.set(leader, (counts.get(leader) ?? 0) + 1)
   return counts
 }
+
+/** The successor among `members` that leads the fewest partitions. Members that remain owners are preferred. */
+export function leastLoaded(
+  wanted: readonly MemberNumber[],
+  members: readonly MemberNumber[],
+  counts: ReadonlyMap<MemberNumber, number>,
+): MemberNumber {
+  const staying = members.filter((member) => wanted.includes(member))
+  return (staying.length > 0 ? staying : members).reduce((best, each) =>
+    (counts.get(each) ?? 0) < (counts.get(best) ?? 0) ? each : best,
+  )
+}

@@ -1,5 +1,5 @@
 import { slotOfKey } from '@caskade/engine'
-import { claimPartitions } from './claim-policy.js'
+import { firstPlacement, nextPlacement } from './copyset-policy.js'
 import { partitionOfSlot } from './partition.js'
 import { preferenceList } from './preference-list.js'
 import { buildRing, type PlacementMember } from './ring.js'
@@ -13,12 +13,12 @@ const members: PlacementMember[] = Array.from({ length: 10 }, (_, i) => ({
 
 export const cases = {
   'ring: key to owners': () => {
-    const claim = claimPartitions(members, 1024, 3)
+    const claim = firstPlacement(members, 1024, 3).target
     const key = Buffer.from('user:0123456789:name')
     return () => claim[partitionOfSlot(slotOfKey(key, 0, key.length), 1024)]
   },
   'ring: owners and fallbacks of a partition': () => {
-    const claim = claimPartitions(members, 1024, 3)
+    const claim = firstPlacement(members, 1024, 3).target
     const ring = buildRing(members)
     let partition = 0
     return () => {
@@ -27,8 +27,8 @@ export const cases = {
     }
   },
   'claim: eleventh member joins, 1024 partitions': () => {
-    const claim = claimPartitions(members, 1024, 3)
+    const before = firstPlacement(members, 1024, 3)
     const joined = [...members, { number: 11, id: '00000000deadbeef', host: 'h11', zone: 'z1' }]
-    return () => claimPartitions(joined, 1024, 3, claim)
+    return () => nextPlacement(joined, 3, { ...before, joining: [11] })
   },
 }

@@ -1,10 +1,13 @@
-import { type Claim, loadsOf } from '../port/claim.js'
+import { type Claim, copysetKey, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { hasAll, holdersOf, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { hostOf, spreadOf } from './quota-policy.js'
 
 /** There is no living machine without a copy, or none in a zone that may have one more. */
 export type NoPlace = 'machines' | 'zones'
+
+/** More takers would share the copies more evenly, but each is one more peer for the surviving owners. */
+const takersPerCopyset = 4
 
 /**
  * The target without the member `gone`. Each of its copies goes to the member with the fewest that is not `avoided`, and no other copy moves.
@@ -23,6 +26,7 @@ export function targetWithout(
   const { perZone } = spreadOf(placed, topology.settings.replicas)
   const loads = loadsOf(topology.target)
   const target = [...topology.target]
+  const takersOf = new Map<string, Set<Member>>()
   for (const [partition, owners] of target.entries()) {
     if (!owners.includes(gone)) continue
     const others = owners.filter((owner) => owner !== gone).map((owner) => byNumber.get(owner)!)
@@ -31,7 +35,13 @@ export function targetWithout(
     if (allowed.length === 0) return apart.length === 0 ? 'machines' : 'zones'
     const holders = holdersOf(topology, partition)
     const cost = ({ number }: Member) => (holders.includes(number) ? -1 : (loads.get(number) ?? 0))
-    const { number } = allowed.reduce((best, each) => (cost(each) < cost(best) ? each : best))
+    const copyset = copysetKey(owners)
+    const chosen = takersOf.get(copyset) ?? new Set()
+    const taker = allowed
+      .filter((each) => chosen.size < takersPerCopyset || chosen.has(each) || holders.includes(each.number))
+      .reduce((best, each) => (cost(each) < cost(best) ? each : best))
+    takersOf.set(copyset, chosen.add(taker))
+    const { number } = taker
     loads.set(number, (loads.get(number) ?? 0) + 1)
     target[partition] = owners.with(owners.indexOf(gone), number)
   }
@@ -39,7 +49,7 @@ export function targetWithout(
 }
 
 /**
- * For `claimPartitions`: the target with the members `back` wherever they still have a partition, ahead of those who were to get
+ * For `retarget`: the target with the members `back` wherever they still have a partition, ahead of those who were to get
  * it. So a copy that is no longer needed is not completed.
  */
 export function targetWithHeld(topology: Topology, back: readonly MemberNumber[]): Claim {

@@ -6,6 +6,9 @@ import type { MemberNumber } from './identity.js'
  */
 export type Claim = readonly (readonly MemberNumber[])[]
 
+/** Equal for the same owners in any order. */
+export const copysetKey = (owners: readonly MemberNumber[]): string => owners.toSorted((a, b) => a - b).join()
+
 /** How many partitions each member owns; members that own none are absent. */
 export function loadsOf(claim: Claim): Map<MemberNumber, number> {
   const loads = new Map<MemberNumber, number>()

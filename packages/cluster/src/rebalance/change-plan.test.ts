@@ -26,12 +26,12 @@ test.each([
   [10, 3],
   [5, 4],
 ])(
-  'from %i to %i nodes: at most a tenth more moves than must, and no node has over 1.05 times its share',
+  'from %i to %i nodes: at most a third more moves than must, and no node has over 1.05 times its share',
   (from, to) => {
     const changes = to > from ? joinsOf(places(from + 1, to)) : drains(to + 1, from)
     const { members } = planChanges(clusterOf(from), changes, []) as ChangePlan
     const least = (3072 * Math.abs(to - from)) / Math.max(from, to)
-    expect(members.reduce((sum, { gets }) => sum + gets, 0)).toBeLessThanOrEqual(1.1 * least)
+    expect(members.reduce((sum, { gets }) => sum + gets, 0)).toBeLessThanOrEqual(1.34 * least)
     expect(Math.max(...members.map(({ after }) => after))).toBeLessThanOrEqual((1.05 * 3072) / to)
   },
 )

@@ -202,7 +202,8 @@ test('the new owner is added before the dead one goes, so that no single owner c
   const [no, yes] = [() => false, () => true]
   const deadForMs = (member: number) => (member === 5 ? 0 : undefined)
   const view = {
-    self: 2,
+    // A neighbour of the dead node.
+    self: 4,
     deadForMs,
     isSettled: yes,
     isLevel: yes,
@@ -216,7 +217,9 @@ test('the new owner is added before the dead one goes, so that no single owner c
 
 test('partitions with the fewest copies go first', () => {
   const joined = changed(five, { type: 'join', node: { id: hex(6), host: 'f', zone: '', address: '' }, life: hex(6) })
-  const out = decided(joined, [5])
+  // Node 1 leads all that it owns, so that it has partitions with and without the dead node.
+  const rows = joined.rows.map(([row]) => [row!.owners.includes(1) ? { ...row!, leader: 1 } : row!])
+  const out = decided({ ...joined, rows }, [5])
   const lacking = heldBy(out, 5)
   const view = { self: 1, deadForMs: (member: number) => (member === 5 ? 1 : undefined), refuses: () => false }
   const postponed = [...postponedBy(out, view)]

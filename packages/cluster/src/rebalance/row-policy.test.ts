@@ -7,6 +7,8 @@ import { changeTopology, type TopologyChange } from '../coordination/topology-ch
 import { decodeTopology, encodeTopology } from '../coordination/topology-format.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
 import { countLeaders } from '../placement/leader-policy.js'
+import { preferredLeaders } from '../placement/preferred-leaders.js'
+import { takeoverFactor } from '../placement/takeover.js'
 import { majorityOf, type Row } from '../port/row.js'
 import { defaultSettings, type Topology } from '../port/topology.js'
 import { canWait, learnersOf, nextRows, type RowView } from './row-policy.js'
@@ -22,6 +24,7 @@ interface WorldOptions {
   readonly members: number
   readonly partitions: number
   readonly replicas?: number
+  readonly hosts?: number
 }
 
 /** Members that follow the policy. Nodes take office, learn and restart as `StrongNode` does, but in no time. */
@@ -42,10 +45,10 @@ class World {
   #known: Topology[]
   #nowMs = 0
 
-  constructor({ seed, members, partitions, replicas = 3 }: WorldOptions) {
+  constructor({ seed, members, partitions, replicas = 3, hosts = members }: WorldOptions) {
     this.#random = new SeededRandom(seed)
     this.topology = createTopology({
-      nodes: Array.from({ length: members }, (_, i) => node(i + 1)),
+      nodes: Array.from({ length: members }, (_, i) => ({ ...node(i + 1), host: `host${(i % hosts) + 1}` })),
       partitions,
       settings: { ...defaultSettings, replicas },
       strong: true,
@@ -241,6 +244,51 @@ test('members lead equally many partitions, also after one has died, and after i
   world.start(2)
   world.settle()
   expect(unevenness(world)).toBeLessThanOrEqual(2)
+})
+
+const leadersOf = (world: World) => world.last.map(({ leader }) => leader)
+const mostLed = (world: World) => Math.max(...countLeaders(leadersOf(world)).values())
+
+test.for([
+  [3, 2],
+  [5, 3],
+  [10, 1],
+] as const)('%i machines of %i nodes take over as predicted, and the leaders return', ([hosts, nodes]) => {
+  const world = new World({ seed: 1, members: hosts * nodes, hosts, partitions: 256 })
+  const first = leadersOf(world)
+  const mean = 256 / (hosts * nodes)
+  const { atFailover, balanced } = takeoverFactor(hosts, nodes, 256)
+  const dead = Array.from({ length: nodes }, (_, i) => 1 + i * hosts)
+  world.settle()
+  for (const member of dead) world.end(member)
+  world.look()
+  expect(mostLed(world)).toBeCloseTo(atFailover * mean)
+  world.settle()
+  expect(mostLed(world)).toBeLessThanOrEqual(Math.round(balanced * mean) + 1)
+  expect(balanced).toBeLessThan((1.1 * hosts) / (hosts - 1))
+  for (const member of dead) world.start(member)
+  world.settle()
+  expect(leadersOf(world)).toEqual(first)
+})
+
+test('the neighbours of a living member that cannot lead pass leaderships on', () => {
+  const world = new World({ seed: 1, members: 10, partitions: 256 })
+  world.settle()
+  world.refusing.add(4)
+  world.settle()
+  expect(mostLed(world)).toBeLessThanOrEqual(256 / 9 + 2)
+})
+
+test('after a join and after a removal, the preferred leaders lead', () => {
+  const world = new World({ seed: 1, members: 7, partitions: 64 })
+  for (const change of [
+    { type: 'join', node: node(8), life: hex(0) },
+    { type: 'leave', member: 3 },
+  ] as const) {
+    world.change(change)
+    world.settle()
+    expect(leadersOf(world)).toEqual(preferredLeaders(world.topology.target, world.topology.circle!))
+  }
 })
 
 test('a member whose disk refuses writes leads nothing while others can, and leads again later', () => {

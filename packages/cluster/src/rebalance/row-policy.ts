@@ -1,6 +1,6 @@
-import type { RowStep } from '../coordination/row-changes.js'
+import type { Appoint, RowStep } from '../coordination/row-changes.js'
 import { wantedOwners } from '../coordination/two-nodes.js'
-import { evenLeaders } from '../placement/leader-policy.js'
+import { evenLeaders, leastLoaded } from '../placement/leader-policy.js'
 import { hasPreferredLeaders, preferredLeaders } from '../placement/preferred-leaders.js'
 import { type Fitness, isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -252,18 +252,6 @@ function workingOwners(rows: Rows, alive: Alive, needed?: MemberNumber): readonl
   )
 }
 
-/** Members that remain owners are preferred. */
-function leastLoaded(
-  wanted: readonly MemberNumber[],
-  members: readonly MemberNumber[],
-  counts: ReadonlyMap<MemberNumber, number>,
-): MemberNumber {
-  const staying = members.filter((member) => wanted.includes(member))
-  return (staying.length > 0 ? staying : members).reduce((best, each) =>
-    (counts.get(each) ?? 0) < (counts.get(best) ?? 0) ? each : best,
-  )
-}
-
 // Partitions that this member leads
 
 function settle({ last, led }: Layout, { self, isSettled }: RowView): RowStep[] {
@@ -358,7 +346,12 @@ function balance(layout: Layout, view: RowView): RowStep[] {
   if (!hasPreferredLeaders(wanted, circle)) return even(layout, view, view.formerLeaders)
   if (!preferences.has(target)) preferences.set(target, preferredLeaders(target, circle))
   const preferred = preferences.get(target)!
-  if (preferred.some((member) => !led.get(member)?.length)) return even(layout, view, preferred)
+  const leads = (member: MemberNumber): boolean => Boolean(led.get(member)?.length)
+  if (!preferred.every(leads)) {
+    // A member that leads nothing may be unable to for long, so the others do not count on it to relieve its neighbours.
+    const first = even(layout, view, preferred).filter(({ leader }) => !leads(leader))
+    return first.length > 0 ? first : even(layout, view, preferred, leads)
+  }
   const own = led.get(view.self) ?? []
   const isDue = (partition: number): boolean => {
     const [row, to] = [last[partition]!, preferred[partition]!]
@@ -380,11 +373,13 @@ function even(
   { last, wanted, led }: Layout,
   view: RowView,
   firstChoices: readonly MemberNumber[] | undefined,
-): RowStep[] {
+  mayTake: (member: MemberNumber) => boolean = () => true,
+): Appoint[] {
   const own = led.get(view.self)?.length ?? 0
   if (
     ![...led].some(
-      ([member, { length }]) => length < own - 1 && isAlive(view, member) && mayBalanceTo(view, view.self, member),
+      ([member, { length }]) =>
+        length < own - 1 && mayTake(member) && isAlive(view, member) && mayBalanceTo(view, view.self, member),
     )
   )
     return []
@@ -394,7 +389,7 @@ function even(
     // Another leader would have to begin the snapshots for learners again.
     const hasLearners = living.some((member) => !row.owners.includes(member))
     return works(view, row) && !hasLearners
-      ? row.owners.filter((owner) => living.includes(owner) && mayBalanceTo(view, row.leader, owner))
+      ? row.owners.filter((owner) => living.includes(owner) && mayTake(owner) && mayBalanceTo(view, row.leader, owner))
       : []
   })
   const leaders = last.map(({ leader }) => leader)

@@ -1,0 +1,54 @@
+import type { Claim } from '../port/claim.js'
+import type { MemberNumber } from '../port/identity.js'
+import { firstPlacement } from './copyset-policy.js'
+import { countLeaders, evenLeaders, leastLoaded } from './leader-policy.js'
+import { preferredLeaders } from './preferred-leaders.js'
+
+export interface Takeover<T> {
+  /** When the partitions of the dead members have new leaders. */
+  readonly atFailover: T
+  /** When those leaders have passed some of their own partitions on. This lasts for the rest of the outage. */
+  readonly balanced: T
+}
+
+/** Predicts the leaders that `nextRows` chooses. Every partition must have a living owner. */
+export function leadersWithout(
+  claim: Claim,
+  leaders: readonly MemberNumber[],
+  dead: readonly MemberNumber[],
+): Takeover<MemberNumber[]> {
+  const living = claim.map((owners) => owners.filter((owner) => !dead.includes(owner)).sort((a, b) => a - b))
+  const counts = countLeaders(leaders)
+  const atFailover = leaders.map((leader, partition) => {
+    if (!dead.includes(leader)) return leader
+    const successor = leastLoaded(claim[partition]!, living[partition]!, counts)
+    counts.set(successor, (counts.get(successor) ?? 0) + 1)
+    return successor
+  })
+  const balanced = [...atFailover]
+  for (;;) {
+    const handOvers = evenLeaders(balanced, living, leaders)
+    if (handOvers.length === 0) return { atFailover, balanced }
+    for (const { partition, to } of handOvers) balanced[partition] = to
+  }
+}
+
+/**
+ * The leaderships of the busiest surviving node with one machine dead, as a multiple of the average before. For equal
+ * machines without zones, and three replicas. Fewer than three machines do not survive the loss of one: the factor is 1.
+ */
+export function takeoverFactor(machines: number, nodesPerMachine: number, partitions = 1024): Takeover<number> {
+  if (machines < 3) return { atFailover: 1, balanced: 1 }
+  const members = Array.from({ length: machines * nodesPerMachine }, (_, i) => ({
+    number: i + 1,
+    id: `${i}`,
+    host: `${i % machines}`,
+    zone: '',
+  }))
+  const { circle, target } = firstPlacement(members, partitions, 3)
+  const dead = members.filter(({ host }) => host === '0').map(({ number }) => number)
+  const { atFailover, balanced } = leadersWithout(target, preferredLeaders(target, circle), dead)
+  const factorOf = (leaders: readonly MemberNumber[]): number =>
+    (Math.max(...countLeaders(leaders).values()) * members.length) / partitions
+  return { atFailover: factorOf(atFailover), balanced: factorOf(balanced) }
+}
