@@ -1,0 +1,36 @@
+import { createHash } from 'node:crypto'
+import { claimPartitions } from '@caskade/cluster'
+import { createTopology, firstRows, type Topology } from '@caskade/cluster/testing'
+import type { Placement } from './loss-model.js'
+
+const partitions = 1024
+
+/** Caskade's placements and the alternatives, with one node on each machine. The first owner of a partition leads it. */
+export function placementsOf(machines: number): Record<string, Placement> {
+  const nodes = Array.from({ length: machines }, (_, i) => {
+    const id = createHash('sha256').update(`${i}`).digest('hex').slice(0, 16)
+    return { number: i + 1, id, host: id, zone: '', address: '' }
+  })
+  let grown: Placement = []
+  for (let count = 1; count <= machines; count++) grown = claimPartitions(nodes.slice(0, count), partitions, 3, grown)
+  return {
+    caskade: fromRows(createTopology({ nodes, partitions, strong: true }).rows),
+    ...(machines % 2 === 0 && { '3 peers': withPeers(machines, [1, -1, machines / 2]) }),
+    ...(machines > 4 && { '4 peers': withPeers(machines, [1, -1, 2, -2]) }),
+    ...(machines > 6 && { '6 peers': withPeers(machines, [1, -1, 2, -2, 3, -3]) }),
+    '0.2.0, grown': fromRows(firstRows(grown)),
+    '0.2.0, founded': fromRows(firstRows(claimPartitions(nodes, partitions, 3))),
+  }
+}
+
+const fromRows = (rows: Topology['rows']): Placement =>
+  rows.map(([row]) => [...new Set([row!.leader, ...row!.owners])].map((number) => number - 1))
+
+/** A leader's followers are at these distances on a circle, taken two at a time. */
+function withPeers(machines: number, distances: readonly number[]): Placement {
+  return Array.from({ length: partitions }, (_, partition) => {
+    const turn = 2 * Math.floor(partition / machines)
+    const steps = [0, distances[turn % distances.length]!, distances[(turn + 1) % distances.length]!]
+    return steps.map((step) => (partition + step + machines) % machines)
+  })
+}
