@@ -389,6 +389,9 @@ importers:
       '@caskade/loadgen':
         specifier: workspace:^
         version: link:../apps/loadgen
+      '@caskade/mmap':
+        specifier: workspace:^
+        version: link:../packages/mmap
       '@caskade/server':
         specifier: workspace:^
         version: link:../apps/server

@@ -7,25 +7,34 @@ import type { NodeConfig } from '@caskade/server'
 import { caskadePath, nodeFlags, Program } from '@caskade/server/processes'
 import { sum, temporaryDirectory } from '../runner/index.js'
 import { HttpClient, RespClient } from './cluster-load.js'
-import { allKeys, fill, leadersAt, type MeasuredCluster } from './measured-cluster.js'
+import { allKeys, fill, leadersAt, type MeasuredCluster, type Usage } from './measured-cluster.js'
 import type { NodeFacts, Order } from './node-process-main.js'
 
 const entry = fileURLToPath(new URL('./node-process-main.js', import.meta.url))
-const ownProgram = dirname(dirname(caskadePath))
+
+/** The compiled server of a checkout, by default of this one. */
+export const programOf = (checkout?: string): string =>
+  checkout === undefined ? dirname(dirname(caskadePath)) : join(checkout, 'apps/server/dist')
 
 export class NodeProcess {
-  readonly directory: string = temporaryDirectory().path
+  readonly directory: string
   ports = { resp: 0, clusterClient: 0, http: 0, peers: 0 }
   readonly #args: readonly string[]
   #program!: Program
 
-  constructor(program: string, options: Partial<NodeConfig>) {
-    this.#args = [program, JSON.stringify({ ...options, dataDir: this.directory })]
+  /** `flags`: further flags for Node. */
+  constructor(program: string, options: Partial<NodeConfig>, flags: readonly string[] = []) {
+    this.directory = options.dataDir ?? temporaryDirectory().path
+    this.#args = [...flags, entry, program, JSON.stringify({ ...options, dataDir: this.directory })]
+  }
+
+  get pid(): number {
+    return this.#program.pid
   }
 
   /** Also after `stop`. */
   async start(): Promise<this> {
-    const command = [process.execPath, ...nodeFlags, entry, ...this.#args, `${this.ports.peers}`]
+    const command = [process.execPath, ...nodeFlags, ...this.#args, `${this.ports.peers}`]
     this.#program = new Program(command, { hasChannel: true })
     this.ports = await this.#program.message()
     return this
@@ -39,6 +48,12 @@ export class NodeProcess {
   order(order: Order): Promise<NodeFacts> {
     this.#program.child.send(order)
     return this.#program.message()
+  }
+
+  /** Closes the store, and ends the process. */
+  async close(): Promise<void> {
+    this.#program.child.send({ close: true } satisfies Order)
+    await this.#program.ended
   }
 
   /** Sends JSON to a path below /api/v1. */
@@ -83,6 +98,14 @@ export async function checkCluster({ processes }: CaskadeCluster): Promise<numbe
   }
 }
 
+export const usageOfNodes = (found: readonly NodeFacts[]): Usage => ({
+  cpuUs: sum(found.map(({ cpuUs }) => cpuUs)),
+  mainUs: sum(found.map(({ mainThreadUs }) => mainThreadUs)),
+  compactions: Math.min(...found.map(({ compactions }) => compactions)),
+  rssBytes: Math.max(...found.map(({ rssBytes }) => rssBytes)),
+  frames: sum(found.map(({ framesSent }) => framesSent)),
+})
+
 export type BucketKind = 'strong' | 'multi-master'
 
 /** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */
@@ -91,7 +114,7 @@ export async function startCaskadeCluster(
   keys: number,
   { kind = 'strong', checkout, ...options }: { kind?: BucketKind; checkout?: string } & Partial<NodeConfig> = {},
 ): Promise<CaskadeCluster> {
-  const program = checkout === undefined ? ownProgram : join(checkout, 'apps/server/dist')
+  const program = programOf(checkout)
   const start = (i: number, ...join: string[]) =>
     new NodeProcess(program, { ...options, join, machine: `n${i}` }).start()
   const first = await start(1)
@@ -124,16 +147,7 @@ export async function startCaskadeCluster(
       await toggle()
       return paths.map((each) => JSON.parse(readFileSync(each, 'utf8')))
     },
-    async usage() {
-      const found = await facts()
-      return {
-        cpuUs: sum(found.map(({ cpuUs }) => cpuUs)),
-        mainUs: sum(found.map(({ mainThreadUs }) => mainThreadUs)),
-        compactions: Math.min(...found.map(({ compactions }) => compactions)),
-        rssBytes: Math.max(...found.map(({ rssBytes }) => rssBytes)),
-        frames: sum(found.map(({ framesSent }) => framesSent)),
-      }
-    },
+    usage: async () => usageOfNodes(await facts()),
     [Symbol.asyncDispose]: async () => void (await Promise.all(processes.map((node) => node.stop()))),
   }
 }

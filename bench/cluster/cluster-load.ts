@@ -26,7 +26,7 @@ function writeNoise(out: Buffer, valueStart: number): void {
 }
 
 /** Over zeros that end at `end`. */
-function writeDigits(out: Buffer, end: number, number: number): void {
+export function writeDigits(out: Uint8Array, end: number, number: number): void {
   for (let place = end - 1, rest = number; rest > 0; rest = Math.floor(rest / 10)) out[place--] = 48 + (rest % 10)
 }
 
@@ -56,6 +56,8 @@ export interface Load {
   isTogether?: boolean
   /** To the HTTP port of the node, without pipelines. */
   isHttp?: boolean
+  /** Gets the times of each pipeline, on the clock of `performance.now()`. */
+  onAnswer?: ((dueMs: number, sentMs: number, answeredMs: number) => void) | undefined
 }
 
 /** A client sends each pipeline when it is due. Only a `RespClient` can have more than one under way. */
@@ -66,6 +68,8 @@ export abstract class LoadClient {
   readonly lateness: number[] = []
   done = 0
   written = 0
+  /** Reads that found no value. */
+  absent = 0
   failure = ''
   /** Called after each pipeline. */
   onFree = () => {}
@@ -88,7 +92,10 @@ export abstract class LoadClient {
   }
 
   protected answered(): void {
-    this.latencies.push((performance.now() - this.#dueMs.shift()!) * 1000)
+    const dueMs = this.#dueMs.shift()!
+    const nowMs = performance.now()
+    this.load.onAnswer?.(dueMs, dueMs + this.lateness[this.latencies.length]! / 1000, nowMs)
+    this.latencies.push((nowMs - dueMs) * 1000)
     this.done += this.load.pipeline
     this.onFree()
   }
@@ -167,6 +174,7 @@ export class RespClient extends LoadClient {
       if (end > length) break
       if (bytes[at] === 0x2d) this.failure = bytes.toString('latin1', at, lineEnd - 2)
       if (bytes[at] === 0x3a && bytes[at + 1] === 0x30) this.failure = 'no replica has a write after a second'
+      if (bytes[at] === 0x24 && end === lineEnd) this.absent++
       at = end
       if (--this.#missing[0]! > 0) continue
       this.#missing.shift()
@@ -225,19 +233,15 @@ export class HttpClient extends LoadClient {
 }
 
 /**
- * Lets pipelines be due at a constant rate, on one client after the other, however fast the servers are. They are sent once
- * a millisecond, so that the sender sleeps in between. Returns what ends it.
+ * Lets pipelines be due at random times (Poisson arrivals), on one client after the other, however fast the servers are. They
+ * are sent once a millisecond, so that the sender sleeps in between. Returns what ends it.
  */
 export function openLoop(clients: readonly LoadClient[], pipelinesPerSecond: number): () => void {
-  const startMs = performance.now()
+  let dueMs = performance.now()
   let count = 0
+  const gapMs = (): number => (-1000 * Math.log(1 - Math.random())) / pipelinesPerSecond
   const poll = () => {
-    const now = performance.now()
-    for (;;) {
-      const dueMs = startMs + (count * 1000) / pipelinesPerSecond
-      if (dueMs > now) return
-      clients[count++ % clients.length]!.due(dueMs)
-    }
+    for (const now = performance.now(); dueMs <= now; dueMs += gapMs()) clients[count++ % clients.length]!.due(dueMs)
   }
   const timer = setInterval(poll, 1)
   return () => {

@@ -4,6 +4,7 @@ import { Session } from 'node:inspector/promises'
 import { pathToFileURL } from 'node:url'
 import { residentBytes } from '../runner/usage.js'
 import type { DirectWrites } from './direct-writes.js'
+import { type FirstTopology, type FounderFacts, fixLeaders } from './fixed-cluster.js'
 
 // `program`: the directory of the compiled server, which may be that of another release.
 const [program, options, peerPort] = process.argv.slice(2)
@@ -32,6 +33,8 @@ export interface NodeFacts {
   bytesSent: number
   damagedPartitions: number
   member: number
+  /** Present until the node has a topology. */
+  founder: FounderFacts | undefined
   /** By partition: the member that leads it. */
   leaders: readonly number[]
   /** Partitions whose commands it runs now. */
@@ -39,6 +42,8 @@ export interface NodeFacts {
   /** Rises by one with each record that its store writes. */
   sequence: number
   compactions: number
+  /** Tables and the capacity of the memtables. */
+  diskBytes: number
   /** Of the statistics of its store. */
   details: Readonly<Record<string, number>>
 }
@@ -55,6 +60,9 @@ export interface Order {
   flush?: boolean
   /** Verifies the files of the store, up to the first damaged one. */
   findDamage?: boolean
+  /** Makes a founder a member of this cluster, whose leaders never change. */
+  begin?: FirstTopology
+  close?: boolean
 }
 
 let session: Session | undefined
@@ -76,7 +84,7 @@ async function toggleProfile(path: string): Promise<void> {
 function facts(): NodeFacts {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
-  const { sequence, details } = node.store.stats()
+  const { sequence, details, diskBytes } = node.store.stats()
   const isSettled = topology?.rows.every(([row, later], partition) => {
     const { settled, owners } = row!
     return (
@@ -94,9 +102,11 @@ function facts(): NodeFacts {
     damagedPartitions: node.partitions?.node.files?.damage.partitions ?? 0,
     leads: topology?.rows.filter((_, partition) => node.partitions!.node.strong?.status(partition)?.leads).length ?? 0,
     member: node.partitions?.node.strong?.self ?? 0,
+    founder: topology === undefined ? node.partitions?.node.founder : undefined,
     leaders: topology?.rows.map((rows) => rows.at(-1)!.leader) ?? [],
     sequence,
     details,
+    diskBytes,
     compactions: details['lsm.compactions']!,
   }
 }
@@ -104,7 +114,7 @@ function facts(): NodeFacts {
 async function fillStore(keys: number, version: number): Promise<void> {
   const { ownedRecords } = await import('./scale-records.js')
   const { member } = facts()
-  const isOwned = node.partitions!.node.topology!.target.map((owners) => owners.includes(member))
+  const isOwned = node.partitions?.node.topology?.target.map((owners) => owners.includes(member)) ?? [true]
   await node.store.ingest(ownedRecords(keys, isOwned, version))
 }
 
@@ -113,7 +123,9 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, write, remove, compact, flush, findDamage }: Order) => {
+process.on('message', async ({ profile, fill, write, remove, compact, flush, findDamage, begin, close }: Order) => {
+  if (close) await node.close().then(() => process.exit())
+  if (begin !== undefined) await fixLeaders(program!).then(() => node.partitions!.node.founder.begin(...begin))
   if (flush) await node.store.flush()
   if (findDamage) for await (const { damage } of node.store.healing!.checkFiles()) if (damage !== undefined) break
   if (compact) void node.store.flush().then(() => node.store.compactRange())

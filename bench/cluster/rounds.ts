@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { inTurns, rounded, sum } from '../runner/index.js'
-import { chooseFrom, closedLoop, type Distribution, type LoadClient, openLoop } from './cluster-load.js'
+import { chooseFrom, closedLoop, type Distribution, type Load, type LoadClient, openLoop } from './cluster-load.js'
 import { type MachineUse, watchMachine } from './machine-use.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 
@@ -23,6 +23,7 @@ export interface Way {
   readonly reads?: number
   readonly isTogether?: boolean
   readonly isHttp?: boolean
+  readonly onAnswer?: Load['onAnswer']
 }
 
 /** One row of the results. */
@@ -39,7 +40,14 @@ export async function load(cluster: MeasuredCluster, way: Way, during: () => Pro
   const next = targets.map((target) => chooseFrom(target.keys, distribution))
   const clients = Array.from({ length: way.connections }, (_, i) => {
     const place = i % targets.length
-    return cluster.connect(targets[place]!.port, { pipeline, next: next[place]!, reads, isTogether, isHttp })
+    return cluster.connect(targets[place]!.port, {
+      pipeline,
+      next: next[place]!,
+      reads,
+      isTogether,
+      isHttp,
+      onAnswer: way.onAnswer,
+    })
   })
   const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline)
   await during()
@@ -56,6 +64,8 @@ export const forSeconds = (seconds: number) => (): Promise<void> => delay(second
 export interface Round {
   readonly n: number
   readonly writes: number
+  /** Reads that found no value. */
+  readonly absent: number
   readonly opsPerSec: number
   readonly percentilesUs: readonly [p50: number, p99: number, p999: number]
   readonly maxUs: number
@@ -84,6 +94,7 @@ export async function runRound(cluster: MeasuredCluster, way: Way, during: () =>
   return {
     n,
     writes: sum(clients.map(({ written }) => written)),
+    absent: sum(clients.map(({ absent }) => absent)),
     opsPerSec: (n / tookMs) * 1000,
     percentilesUs: [percentile(0.5), percentile(0.99), percentile(0.999)],
     maxUs: Math.round(latencies.at(-1)!),

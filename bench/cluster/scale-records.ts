@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { partitionOfSlot } from '@caskade/cluster'
-import { type IngestRecord, slotOfKey } from '@caskade/engine'
+import { type IngestRecord, slotCount, slotOfKey } from '@caskade/engine'
 import { keyOf, valueBytes } from './cluster-load.js'
 
 const blockKeys = 10_000
@@ -45,4 +45,13 @@ export function* ownedRecords(keys: number, isOwned: readonly boolean[], version
       yield record
     }
   }
+}
+
+/** Of the first `keys` key numbers, those in the wanted partitions. */
+export function keysIn(keys: number, isWanted: readonly boolean[]): Int32Array {
+  const ofSlot = Uint8Array.from({ length: slotCount }, (_, slot) => +isWanted[partitionOfSlot(slot, isWanted.length)]!)
+  const found = new Int32Array(keys)
+  let count = 0
+  for (let number = 0; number < keys; number++) if (ofSlot[slotOfNumber(number)] === 1) found[count++] = number
+  return found.slice(0, count)
 }

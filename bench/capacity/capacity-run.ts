@@ -1,0 +1,118 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { forSeconds, latencyFigures, type Round, runRound, type Way } from '../cluster/rounds.js'
+import type { SteadyRun } from '../cluster/steady-run.js'
+import { rounded } from '../runner/index.js'
+import { traceCore } from './core-trace.js'
+import { pin } from './cores.js'
+import { residentPercent } from './large-store.js'
+import type { NodeSubject, Subject } from './subjects.js'
+import { delaysOf, latencyMsMax, type Request, tailCauses } from './tail-causes.js'
+
+/** Records that a member stores for an operation of its own clients: 30 % writes, three copies. */
+export const recordsPerOp = 0.9
+
+/** Gives the subject a core of its own while `run` runs. */
+async function pinned<T>({ pids, standInsPid }: Subject, run: () => Promise<T>): Promise<T> {
+  const others = [process.pid, standInsPid ?? []].flat()
+  for (const pid of pids) pin(pid, 'measured')
+  for (const pid of others) pin(pid, 'others')
+  const result = await run()
+  for (const pid of [...pids, ...others]) pin(pid, 'all')
+  return result
+}
+
+async function checkedRound(subject: Subject, way: Way, during: () => Promise<unknown>): Promise<Round> {
+  const round = await runRound(subject, way, during)
+  if (round.absent > 0) throw new Error(`${round.absent} reads of ${subject.name} have found no value`)
+  return round
+}
+
+/** A closed loop. Without pipelines, more connections are needed to saturate the core. */
+export const atFullSpeed = (subject: Subject, seconds: number, pipeline = 16): Promise<Round> =>
+  pinned(subject, () => checkedRound(subject, { pipeline, connections: pipeline === 1 ? 64 : 16 }, forSeconds(seconds)))
+
+export async function untilWarm({ node }: NodeSubject): Promise<void> {
+  while ((await node.ask()).details['lsm.warmupBytesLeft']) await delay(100)
+}
+
+export interface LatencyTrial {
+  readonly perSecond: number
+  readonly seconds: number
+  /** Also finds the causes of slow requests. Otherwise the trial ends as soon as it cannot pass. */
+  readonly traces?: boolean
+}
+
+export interface LatencyResult {
+  readonly hasPassed: boolean
+  readonly figures: Record<string, number>
+  readonly causes: object[]
+}
+
+/** An open loop. It passes if p99 is below `latencyMsMax`. */
+export function measureLatency(subject: Subject, { perSecond, seconds, traces }: LatencyTrial): Promise<LatencyResult> {
+  const way = { pipeline: 16, connections: 48, perSecond }
+  const slowMax = traces ? Number.POSITIVE_INFINITY : (0.01 * seconds * perSecond) / way.pipeline
+  const failure = new AbortController()
+  // Plain numbers, so that garbage collections do not delay the sender.
+  const times: number[] = []
+  let slow = 0
+  function onAnswer(dueMs: number, sentMs: number, answeredMs: number): void {
+    if (traces) times.push(dueMs, sentMs, answeredMs)
+    if (answeredMs - dueMs > latencyMsMax && ++slow > slowMax) failure.abort()
+  }
+  return pinned(subject, async () => {
+    let round!: Round
+    const run = async (): Promise<void> => {
+      round = await checkedRound(subject, { ...way, onAnswer }, () => delay(1000 * seconds, 0, failure).catch(() => {}))
+    }
+    const delays = delaysOf(traces ? await traceCore(subject.pids[0]!, run) : ((await run()) ?? []))
+    const requests = Array.from(
+      { length: times.length / 3 },
+      (_, i): Request => ({ dueMs: times[3 * i]!, sentMs: times[3 * i + 1]!, answeredMs: times[3 * i + 2]! }),
+    )
+    const percentOf = (count: number): number => rounded((100 * count * way.pipeline) / round.n)
+    return {
+      hasPassed: !failure.signal.aborted && round.percentilesUs[1] < 1000 * latencyMsMax,
+      figures: {
+        ...latencyFigures(round),
+        seconds: rounded(round.n / round.opsPerSec, 1),
+        slowPercent: percentOf(slow),
+        mainUsPerOp: rounded(round.mainUs),
+      },
+      causes: tailCauses(requests, delays).map(({ cause, requests, places }) => ({
+        cause,
+        slowPercent: percentOf(requests),
+        places: places.slice(0, 8).join('; '),
+      })),
+    }
+  })
+}
+
+/** As `measureLatency`. Early in the trial the memtable is flushed, which begins a compaction of level 0. */
+export async function measureNodeLatency(
+  subject: NodeSubject,
+  run: SteadyRun,
+  trial: LatencyTrial,
+): Promise<LatencyResult> {
+  const { node } = subject
+  const { perSecond, seconds } = trial
+  await run.approachCompaction((recordsPerOp * perSecond * seconds) / 6)
+  // V8 has compiled the write path for the direct writes meanwhile.
+  await pinned(subject, () =>
+    checkedRound(subject, { pipeline: 16, connections: 48, perSecond }, forSeconds(seconds / 12)),
+  )
+  const before = (await node.ask()).details
+  const result = await measureLatency(subject, trial)
+  const after = (await node.ask()).details
+  for (const name of ['flushes', 'compactions', 'recordsCompacted'])
+    result.figures[name] = after[`lsm.${name}`]! - before[`lsm.${name}`]!
+  result.figures.residentPercent = residentPercent(node.directory)
+  return result
+}
+
+/** Bisects between 0 and 1. Returns the highest share that has passed, or 0. */
+export async function highestShare(trials: number, passes: (share: number) => Promise<boolean>): Promise<number> {
+  let highest = 0
+  for (let i = 1; i <= trials; i++) if (await passes(highest + 2 ** -i)) highest += 2 ** -i
+  return highest
+}
