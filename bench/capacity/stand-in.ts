@@ -26,6 +26,8 @@ export class StandIn {
   readonly outbox: StrongMessage[] = []
   /** The stand-in that sends a block for each one that arrives here. */
   mirror: StandIn = this
+  /** It reports that it has no writes on disk, so the measured node keeps them in its backlog, as for a dead peer. */
+  isBehind = false
   readonly #options: StandInOptions
   readonly #nextKey: NextKey
   readonly #cursor: BlockCursor
@@ -52,6 +54,8 @@ export class StandIn {
       const { partition, term, before, entries, commit } = message
       const has = before + entries.length
       this.outbox.push({ kind: 'appended', partition, term, has, applied: Math.min(has, commit) })
+    } else if (message.kind === 'positionsRequest' && !this.isBehind) {
+      this.outbox.push({ kind: 'positions', applied: this.#options.lastEntries.map(() => 2 ** 30) })
     } else return false
     return true
   }

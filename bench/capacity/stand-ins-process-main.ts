@@ -1,5 +1,6 @@
 // All peers of the measured node: real nodes with sockets, heartbeats and gossip, whose replication a `StandIn` replaces.
-// It sends its parent the first topology, and a second message when the load may begin.
+// It sends its parent the first topology, and a second message when the load may begin. A message from the parent
+// makes one stand-in fall behind.
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { StrongMessage } from '@caskade/cluster/testing'
@@ -94,4 +95,7 @@ queues.flush = function (): boolean {
   for (const message of current.outbox.splice(0)) this.add(measured, message)
   return flush.call(this)
 }
+process.on('message', () => {
+  standIns[followers[0]!]!.isBehind = true
+})
 process.send!({ peers: peersIn([...followers, ...leaders]).length })

@@ -26,6 +26,8 @@ export interface NodeSubject extends Subject {
   readonly node: NodeProcess
   /** Nodes with which it exchanges blocks. */
   readonly peers: number
+  /** See `StandIn.isBehind`. */
+  readonly beginBacklog?: () => void
 }
 
 export interface NodeSetup {
@@ -84,6 +86,7 @@ export async function startMember(setup: NodeSetup, nodes: number): Promise<Node
     ...subject,
     peers,
     standInsPid: standIns.pid,
+    beginBacklog: () => standIns.child.send({}),
     leaders: [{ port: node.ports.resp, keys: keysIn(keys, isLed) }],
     [Symbol.asyncDispose]: () => standIns.signal('SIGKILL').then(subject[Symbol.asyncDispose]),
   }
