@@ -6,7 +6,14 @@ import { ReplicaPositions } from './replica-positions.js'
 import type { StrongParts } from './strong-parts.js'
 
 /** A message has about so many chunks. */
-const chunksPerMessage = 16
+const chunksPerMessage = 32
+/** The copying is spread over this share of the writes between two checkpoints, so it keeps up with any rate of writes. */
+const checkpointShare = 0.6
+/** A turn copies at most the bytes of so many messages. */
+const messagesPerTurn = 8
+/** With few writes, a chunk is copied after this time. */
+const chunkEveryMs = 10
+const never = Number.POSITIVE_INFINITY
 
 /** The consecutive chunks of one partition. */
 interface Chain {
@@ -31,9 +38,12 @@ export class Backlog {
   #isLoading: boolean
   /** The partitions that `keep` has yet to copy, with the last entry that the journal will forget. */
   #copying: { readonly owner: Owner; readonly last: number }[] | undefined
-  #isBusy = false
-  /** `JournalStorage.written` at the last step of copying. */
-  #written = 0
+  #wakeAtMs = never
+  /** The next chunk is due at this time, or when `JournalStorage.written` has reached this. */
+  #dueAtMs = 0
+  #dueAtWritten = 0
+  /** What each copied entry adds to `#dueAtWritten`. */
+  #writtenPerEntry = 0
   #releasesAtMs = 0
 
   constructor(parts: StrongParts, owners: readonly (Owner | undefined)[], storage: BacklogStorage | undefined) {
@@ -58,9 +68,9 @@ export class Backlog {
     return false
   }
 
-  /** `keep` can go on at once. */
-  get isBusy(): boolean {
-    return this.#isBusy
+  /** When `keep` can go on without any input. */
+  get wakeAtMs(): number {
+    return this.#wakeAtMs
   }
 
   #add({ partition, before, last, place }: StoredChunk): void {
@@ -119,7 +129,7 @@ export class Backlog {
   /** Call it when a checkpoint begins. */
   prepare(): void {
     this.#copying = undefined
-    this.#isBusy = false
+    this.#wakeAtMs = never
     if (this.isOn && this.#storage !== undefined) this.positions.ask()
   }
 
@@ -129,12 +139,14 @@ export class Backlog {
    */
   keep(place: number): boolean {
     const storage = this.#storage
-    this.#isBusy = false
+    this.#wakeAtMs = never
     if (!this.isOn || storage === undefined) return true
     if (this.isLoading || (this.#copying === undefined && this.positions.isWaiting)) return false
     if (this.#copying === undefined) {
-      this.#written = this.#parts.storage.written
+      this.#dueAtWritten = this.#parts.storage.written
       this.#copying = this.#owners.flatMap((owner) => (owner ? { owner, last: owner.journal.lastBefore(place) } : []))
+      const entries = this.#copying.reduce((sum, { owner, last }) => sum + last - owner.journal.base, 1)
+      this.#writtenPerEntry = (checkpointShare * this.#parts.config.checkpointBytes) / entries
     }
     let isDone = true
     try {
@@ -150,29 +162,38 @@ export class Backlog {
     return isDone
   }
 
-  /** A step copies more than the journal has grown since the last one, so that it keeps up with any rate of writes. */
+  /** Copies the chunks that are due. At full speed, the copying would delay clients for a second at each checkpoint. */
   #copy(storage: BacklogStorage): boolean {
-    const { config, storage: journals } = this.#parts
+    const { config, now } = this.#parts
+    const { written } = this.#parts.storage
     const chunkBytes = config.messageBytes / chunksPerMessage
-    let budget = 2 * (chunkBytes + Math.min(journals.written - this.#written, 4 * config.messageBytes))
-    this.#written = journals.written
+    let bytesLeft = messagesPerTurn * config.messageBytes
+    if (now.monotonicMs >= this.#dueAtMs) this.#dueAtWritten = Math.min(this.#dueAtWritten, written)
     for (const copying = this.#copying!; copying.length > 0; copying.pop()) {
       const { owner, last } = copying.at(-1)!
       const { journal, partition } = owner
       const end = Math.min(last, owner.commit)
       let number = Math.max(this.#chainOf(owner)?.last.number ?? journal.base, this.positions.lowest(owner).number)
       while (number < end) {
+        if (written < this.#dueAtWritten || bytesLeft <= 0) {
+          this.#wakeAtMs = this.#dueAtMs
+          return false
+        }
         if (!this.#hasRoom()) this.#giveUp(owner, noRoom)
         if (this.positions.lowest(owner).number >= end) break
-        if (!storage.open()) return false
-        this.#isBusy = budget <= 0
-        if (this.#isBusy) return false
+        if (!storage.open()) {
+          this.#dueAtWritten = written
+          return false
+        }
         const before = { number, term: journal.termAt(number)! }
         const entries = journal.after(number, chunkBytes, end)
         number += entries.length
         const chunk = { partition, before, last: { number, term: entries.at(-1)!.term }, entries }
         this.#add({ ...chunk, place: storage.append(chunk) })
-        for (const entry of entries) budget -= entryBytes(entry)
+        const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
+        bytesLeft -= bytes
+        this.#dueAtWritten += entries.length * this.#writtenPerEntry
+        this.#dueAtMs = now.monotonicMs + chunkEveryMs * Math.min(1, bytes / chunkBytes)
       }
     }
     return true
@@ -232,7 +253,7 @@ export class Backlog {
   #clear(): void {
     this.#chains.clear()
     this.#copying = undefined
-    this.#isBusy = false
+    this.#wakeAtMs = never
     this.#storage?.clear()
   }
 }

@@ -61,11 +61,13 @@ function setU53(view: DataView, at: number, value: number): void {
 }
 
 /** Reads a record of the journal with this type, after that byte and up to its writes. `commit`: `undefined` if not known. */
-export function readEntryHeader(reader: ByteReader): Omit<EntryHeader, 'start' | 'end'> & { commit?: number } {
+export function readEntryHeader(reader: ByteReader): Omit<EntryHeader, 'start' | 'end'> & { commit: number | undefined } {
   reader.u8()
   const lag = reader.u16()
-  const header = { partition: reader.u16(), term: reader.u32(), number: reader.u53(), time: reader.u53() }
-  return lag === lagUnknown ? header : { ...header, commit: header.number - 1 - lag }
+  const partition = reader.u16()
+  const term = reader.u32()
+  const number = reader.u53()
+  return { partition, term, number, time: reader.u53(), commit: lag === lagUnknown ? undefined : number - 1 - lag }
 }
 
 /** Goes through the entries of a block. It allocates nothing, but a view for other memory than the last time. */

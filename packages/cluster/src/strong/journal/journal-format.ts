@@ -1,4 +1,4 @@
-import { NewerFormatError } from '@caskade/engine'
+import { NewerFormatError, ownedCopy } from '@caskade/engine'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
@@ -152,7 +152,10 @@ export function readEntry(reader: ByteReader): Entry {
   if (type !== recordType.entry && type !== blockEntryType)
     throw new MalformedFrameError(reader.position, 'not an entry of the journal')
   const { term, time } = type === blockEntryType ? readEntryHeader(reader) : readTermAndTime(reader)
-  return { term, time, writes: Uint8Array.prototype.slice.call(reader.bytes(reader.remaining)) }
+  const writes = reader.bytes(reader.remaining)
+  // Short copies share their memory: a buffer for each would cost more than the read.
+  const { buffer, byteOffset } = ownedCopy(writes, 0, writes.length)
+  return { term, time, writes: new Uint8Array(buffer, byteOffset, writes.length) }
 }
 
 function readTermAndTime(reader: ByteReader): Omit<Entry, 'writes'> {

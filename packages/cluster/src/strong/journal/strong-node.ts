@@ -587,14 +587,14 @@ export class StrongNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     const { leaseMs } = this.#parts.config
-    if (this.#turns.hasInput || this.backlog.isBusy) return 0
+    if (this.#turns.hasInput) return 0
     const passAtMs =
       this.refusals.isPausing || this.isHealing
         ? Number.POSITIVE_INFINITY
         : Math.min(this.#pass.wakeAtMs, this.repair.wakeAtMs)
     const { looksAtMs } = this.#turns
     if (this.#owners.length === 0) return looksAtMs
-    return Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4, this.#leadingBlocks.wakeAtMs)
+    return Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4, this.#leadingBlocks.wakeAtMs, this.backlog.wakeAtMs)
   }
 
   /** `now` must be read after the messages have arrived: a lease is granted from then on. */
