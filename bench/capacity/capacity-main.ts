@@ -144,20 +144,15 @@ async function measureFrames(): Promise<void> {
 type Measure = (trial: LatencyTrial) => Promise<LatencyResult>
 
 async function searchRate(subject: string, highestPerSec: number, measure: Measure): Promise<void> {
+  let best = {}
   const share = await highestShare(trials, async (share) => {
     progress(`${subject} at ${share} of its highest rate`)
     const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec, seconds })
     report({ bench: 'capacity-trial', subject, share, ...figures })
+    if (hasPassed) best = figures
     return hasPassed
   })
-  if (trials > 0)
-    report({
-      bench: 'capacity-below-10-ms',
-      subject,
-      highestPerSec,
-      share,
-      opsPerSec: Math.round(share * highestPerSec),
-    })
+  if (trials > 0) report({ bench: 'capacity-below-10-ms', subject, highestPerSec, share, opsPerSec: 0, ...best })
 }
 
 async function traceTail(subject: NodeSubject, rounds: readonly Round[]): Promise<void> {
@@ -190,6 +185,8 @@ async function measureMember(): Promise<void> {
   for (const pipeline of [16, 64, 1]) found.set(pipeline, (await roundsOf([member], pipeline))[0]!)
   await searchRate('caskade', rateOf(found.get(16)!), (trial) => measureNodeLatency(member, run, trial))
   await traceTail(member, found.get(16)!)
+  member.beginBacklog!()
+  await searchRate('caskade-backlog', rateOf(found.get(16)!), (trial) => measureNodeLatency(member, run, trial))
 
   const after = await run.settle()
   const threadsUs = after.cpuUs - after.mainThreadUs - (before.cpuUs - before.mainThreadUs)

@@ -135,7 +135,6 @@ export async function startCaskadeCluster(
   return {
     leaders,
     anywhere,
-    compactors: processes.map((node) => () => node.order({ compact: true })),
     connect,
     facts,
     processes,

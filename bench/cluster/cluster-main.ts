@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
 import { startBareHttp } from './bare-http.js'
 import { type BucketKind, type CaskadeCluster, startCaskadeCluster } from './caskade-cluster.js'
@@ -12,10 +11,8 @@ import { startRedisCluster } from './redis-cluster.js'
 import {
   cpuUsOfRound,
   forSeconds,
-  latencyFigures,
   load,
   type Round,
-  runRound,
   runTrials,
   type Subject,
   type Trial,
@@ -24,7 +21,7 @@ import {
 
 const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(
-    ['leaders', 'any', 'open', 'transaction', 'latency', 'fixed-rate', 'cluster-http', 'http'],
+    ['leaders', 'any', 'transaction', 'cluster-http', 'http'],
     'see above',
   ),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
@@ -37,9 +34,6 @@ const { options, report, progress, save } = startBench('cluster', {
   connections: option.count(16, 'for each node'),
   distributions: option.someOf(['uniform', 'zipfian'], 'of the keys; with zipfian, most operations are for few'),
   kinds: option.someOf(['strong', 'multi-master'], 'of buckets; multi-master has R=W=2, and the latest write wins'),
-  rate: option.amount(10_000, 'operations a second of fixed-rate, and of latency without batches'),
-  batchRate: option.amount(50_000, 'operations a second of latency in batches of 16'),
-  rateSeconds: option.amount(60, 'of each row of latency and fixed-rate'),
   peers: option.someOf<string>(['redis-cluster', 'etcd', 'node-http'], 'to compare with'),
   alone: option.flag('without peers'),
   against: option.checkout('which takes turns too'),
@@ -47,7 +41,7 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, rate, rateSeconds, against } =
+const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } =
   options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
@@ -61,7 +55,7 @@ const wants = (...some: typeof rows) => some.some((row) => rows.includes(row))
 const isOwn = ({ name }: Subject) => name === 'caskade'
 const isRelease = (subject: Subject) => isOwn(subject) || subject.name === 'against'
 
-function reportRound({ bench, subject, way }: Trial, round: Round): void {
+function reportRound({ bench, subject }: Trial, round: Round): void {
   const [p50Us, p99Us, p999Us] = round.percentilesUs
   report({
     bench,
@@ -74,7 +68,6 @@ function reportRound({ bench, subject, way }: Trial, round: Round): void {
     cpuUsPerOp: rounded(cpuUsOfRound(round)),
     mainUsPerOp: rounded(round.mainUs),
     rssBytes: round.rssBytes,
-    ...(way.perSecond !== undefined && latencyFigures(round)),
     // Each write goes to two more nodes.
     ...(round.frames > 0 && { recordsPerFrame: rounded((2 * round.writes) / round.frames) }),
   })
@@ -96,11 +89,8 @@ async function reportSplit({ bench, subject, way }: Trial, { mainUs, threadsUs }
   report({ bench, subject: 'caskade', ...Object.fromEntries(parts), threadsUs: rounded(threadsUs) })
 }
 
-/**
- * Runs the trials in turns. Each of ours is compared with the others of its bench, and with our first one. Returns the
- * median round of that.
- */
-async function compare(trials: readonly Trial[]): Promise<Round> {
+/** Runs the trials in turns. Each of ours is compared with the others of its bench, and with our first one. */
+async function compare(trials: readonly Trial[]): Promise<void> {
   progress(trials[0]!.bench)
   const found = await runTrials(trials, rounds, seconds)
   const medianOf = (trial: Trial) => medianBy(found.get(trial)!, cpuUsOfRound)
@@ -117,7 +107,6 @@ async function compare(trials: readonly Trial[]): Promise<Round> {
         )
     if (options.split) await reportSplit(ours, medianOf(ours))
   }
-  return medianOf(own[0]!)
 }
 
 async function warmUp(subjects: readonly Subject[], way: Way): Promise<void> {
@@ -134,7 +123,7 @@ async function measureLongRun(bench: string, subjects: readonly Subject[]): Prom
   const way = { pipeline: 64, connections, reads: 0 }
   /** The writes of our nodes up to each compaction. */
   const wanted: number[] = []
-  for (const subject of compactions === 0 ? [] : subjects.filter(({ cluster }) => cluster.compactors !== undefined)) {
+  for (const subject of compactions === 0 ? [] : subjects.filter(({ name }) => name !== 'etcd')) {
     const { cluster, name } = subject
     let n = keys
     let start = { n: 0, us: 0 }
@@ -161,11 +150,7 @@ async function measureStrong(subjects: readonly Subject[]): Promise<void> {
         const able = subjects.filter(({ cluster }) => !isAnywhere || cluster.anywhere.length > 0)
         return able.map((subject) => ({ bench, subject, way: { pipeline, connections, distribution, isAnywhere } }))
       }
-      const { opsPerSec } = await compare([...trialsOf(false), ...(wants('any') ? trialsOf(true) : [])])
-      if (!wants('open') || distribution !== 'uniform') continue
-      const way = { pipeline, connections, perSecond: 0.7 * opsPerSec }
-      const open = { bench: `cluster-open-p${pipeline}`, subject: subjects[0]!, way }
-      reportRound(open, await runRound(open.subject.cluster, way, forSeconds(seconds * rounds)))
+      await compare([...trialsOf(false), ...(wants('any') ? trialsOf(true) : [])])
     }
 }
 
@@ -177,34 +162,6 @@ async function measureTransaction(subject: Subject): Promise<void> {
   ]
   for (const { way } of trials) await warmUp([subject], way)
   await compare(trials)
-}
-
-async function measureLatency(subjects: readonly Subject[]): Promise<void> {
-  for (const [pipeline, perSecond] of [[1, rate] as const, [16, options.batchRate] as const])
-    for (const subject of subjects.filter(({ name }) => name !== 'etcd')) {
-      const trial = { bench: `cluster-latency-p${pipeline}`, subject, way: { pipeline, connections, perSecond } }
-      progress(`${trial.bench}: ${subject.name}`)
-      await load(subject.cluster, trial.way, forSeconds(Math.max(seconds, options.warmUp / 2)))
-      reportRound(trial, await runRound(subject.cluster, trial.way, forSeconds(rateSeconds)))
-    }
-}
-
-/** A minute at this rate would not fill one memtable. So the servers are told to compact, one after the other. */
-async function measureFixedRate(subjects: readonly Subject[]): Promise<void> {
-  for (const subject of subjects) {
-    const { cluster } = subject
-    if (cluster.compactors === undefined) continue
-    const { compactors } = cluster
-    const trial = { bench: 'cluster-fixed-rate', subject, way: { pipeline: 1, connections, perSecond: rate } }
-    await load(cluster, trial.way, forSeconds(seconds))
-    const gapMs = (rateSeconds * 1000) / (compactors.length + 1)
-    const compactAll = () =>
-      Promise.all([
-        delay(rateSeconds * 1000),
-        ...compactors.map((compact, i) => delay((i + 0.5) * gapMs).then(compact)),
-      ])
-    reportRound(trial, await runRound(cluster, trial.way, compactAll))
-  }
 }
 
 /** `prefix`: of the names of the rows. */
@@ -251,7 +208,7 @@ class Subjects implements AsyncDisposable {
   }
 }
 
-const hasRespRows = wants('leaders', 'any', 'open')
+const hasRespRows = wants('leaders', 'any')
 await using bare = new Subjects()
 if (
   kinds.includes('strong') &&
@@ -267,7 +224,7 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   const redisSetup = '3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes'
   if (
     nodes === 3 &&
-    (hasRespRows || wants('latency', 'fixed-rate')) &&
+    hasRespRows &&
     hasPeer('redis-cluster', 'redis-server', redisSetup)
   )
     await subjects.add('redis-cluster', startRedisCluster(keys))
@@ -276,8 +233,6 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   await measureLongRun('cluster-long-run', subjects.all)
   await warmUp(releases, { pipeline: 16, connections })
   if (hasRespRows) await measureStrong(subjects.all)
-  if (wants('latency')) await measureLatency(subjects.all)
-  if (wants('fixed-rate')) await measureFixedRate(subjects.all)
   if (wants('transaction')) await measureTransaction(releases[0]!)
   if (wants('cluster-http')) await measureHttp('cluster-http', releases, bare.all)
 }
@@ -304,5 +259,5 @@ if (kinds.includes('strong') && wants('http')) {
   await measureHttp('http', subjects.all, bare.all)
 }
 
-const part = ['http', 'latency'].find((name) => rows.every((row) => row.endsWith(name)))
-save(settings, nodes > 3 ? `${nodes}` : (part ?? (!kinds.includes('strong') && 'multi-master')))
+const part = rows.every((row) => row.endsWith('http')) ? 'http' : !kinds.includes('strong') && 'multi-master'
+save(settings, nodes > 3 ? `${nodes}` : part)

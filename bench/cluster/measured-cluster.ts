@@ -31,8 +31,6 @@ export interface MeasuredCluster extends AsyncDisposable {
   readonly anywhere: readonly Target[]
   connect(port: number, load: Load): LoadClient
   usage(): Promise<Usage>
-  /** For each server, what makes it begin to rewrite its files. */
-  readonly compactors?: readonly (() => Promise<unknown>)[]
 }
 
 export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage> => ({

@@ -55,8 +55,6 @@ export interface Order {
   write?: DirectWrites
   /** A member that is dead. */
   remove?: number
-  /** Begins a flush, and then a compaction of all tables. */
-  compact?: boolean
   flush?: boolean
   /** Verifies the files of the store, up to the first damaged one. */
   findDamage?: boolean
@@ -123,12 +121,11 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, write, remove, compact, flush, findDamage, begin, close }: Order) => {
+process.on('message', async ({ profile, fill, write, remove, flush, findDamage, begin, close }: Order) => {
   if (close) await node.close().then(() => process.exit())
   if (begin !== undefined) await fixLeaders(program!).then(() => node.partitions!.node.founder.begin(...begin))
   if (flush) await node.store.flush()
   if (findDamage) for await (const { damage } of node.store.healing!.checkFiles()) if (damage !== undefined) break
-  if (compact) void node.store.flush().then(() => node.store.compactRange())
   if (fill !== undefined) await fillStore(fill.keys, fill.version)
   if (write !== undefined) await (await import('./direct-writes.js')).writeDirectly(node.store, write)
   if (remove !== undefined) await removeMember(remove)

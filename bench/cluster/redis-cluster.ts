@@ -28,7 +28,6 @@ export async function startRedisCluster(keys: number): Promise<MeasuredCluster> 
     anywhere: [],
     connect,
     usage: () => usageOf(servers),
-    compactors: servers.map((server) => () => ask(server.port, 'BGREWRITEAOF')),
     [Symbol.asyncDispose]: async () => void (await Promise.all(servers.map((server) => server[Symbol.asyncDispose]()))),
   }
 }

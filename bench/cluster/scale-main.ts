@@ -7,7 +7,6 @@ import {
   connectionsPerNode,
   measureCopying,
   measureFill,
-  measureLatency,
   measureLoad,
   measureRestart,
 } from './scale-run.js'
@@ -16,11 +15,10 @@ const { options, report, progress, save } = startBench('scale', {
   nodes: option.count(10, 'of the cluster', 4),
   keys: option.count(10_000_000, 'each needs 350 bytes of disk', 1000, keysMax),
   seconds: option.amount(10, 'of each load, and of the warm-up before it'),
-  rate: option.amount(10_000, 'operations a second for the latency, in batches of 16'),
   loadsOnly: option.flag('without the restart and the copying'),
   copySeconds: option.amount(45, 'the copying is watched for at most so long'),
 })
-const { nodes, keys, seconds, rate, copySeconds } = options
+const { nodes, keys, seconds, copySeconds } = options
 const fewKeys = Math.min(100_000, keys)
 const { bavail, bsize } = statfsSync(tmpdir())
 const neededBytes = keys * 350 + nodes * 300e6
@@ -47,16 +45,13 @@ await add('scale-fill', () => measureFill(cluster, keys))
 for (const pipeline of [64, 1, 16])
   await add(`scale-all-keys-p${pipeline}`, () => measureLoad(cluster, keys, pipeline, seconds))
 const later = {
-  'scale-latency-p16': () => measureLatency(cluster, keys, rate, seconds),
-  ...(!options.loadsOnly && {
     'scale-restart': () => measureRestart(cluster, keys),
     'scale-after-restart': () => measureLoad(cluster, keys, 16, seconds),
     'scale-copying': () => measureCopying(cluster, keys, copySeconds),
-  }),
 }
 // After each step, so that a failure loses little.
 save(settings, `${nodes}`)
-for (const [bench, measure] of Object.entries(later)) {
+for (const [bench, measure] of options.loadsOnly ? [] : Object.entries(later)) {
   await add(bench, measure)
   save(settings, `${nodes}`)
 }

@@ -7,7 +7,6 @@ import { type CaskadeCluster, type NodeProcess, settled } from './caskade-cluste
 import { chooseFrom, closedLoop, keyOf } from './cluster-load.js'
 import type { Target } from './measured-cluster.js'
 import type { NodeFacts } from './node-process-main.js'
-import { forSeconds, latencyFigures, runRound } from './rounds.js'
 import { slotOfNumber } from './scale-records.js'
 
 export const connectionsPerNode = 8
@@ -34,17 +33,6 @@ async function leadersOf({ processes, facts }: CaskadeCluster, keys: number): Pr
   return led.flatMap((numbers, i) =>
     numbers.length === 0 ? [] : { port: processes[i]!.ports.resp, keys: Int32Array.from(numbers) },
   )
-}
-
-export async function measureLatency(
-  cluster: CaskadeCluster,
-  keys: number,
-  perSecond: number,
-  seconds: number,
-): Promise<object> {
-  const leaders = await leadersOf(cluster, keys)
-  const way = { pipeline: 16, connections: connectionsPerNode * leaders.length, perSecond }
-  return latencyFigures(await runRound({ ...cluster, leaders }, way, forSeconds(seconds)))
 }
 
 /** Each client goes to one node, with random keys that are led there. A load of the same length warms up. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { option, rounded, startBench, timed } from '../runner/index.js'
 import { startCaskadeCluster } from './caskade-cluster.js'
 import { allKeys } from './measured-cluster.js'
-import { forSeconds, latencyFigures, load, runRound } from './rounds.js'
+import { forSeconds, load, runRound } from './rounds.js'
 import { keysMax } from './scale-records.js'
 import { type Cycle, isSteady, rewritesPerWrite, totalOf } from './steady-cycles.js'
 import { SteadyRun } from './steady-run.js'
@@ -13,11 +13,9 @@ const { options, report, progress, save, refuse } = startBench('steady', {
   memtableMib: option.count(256, 'the size to which the memtable may grow', 1, 1024),
   writeSeconds: option.amount(240, 'no cycle of writes begins after this time, even if compactions are not steady'),
   mixSeconds: option.amount(150, 'the mix lasts for one cycle, or at most so long'),
-  rate: option.amount(50_000, 'operations a second for the latency, in batches of 16'),
-  rateSeconds: option.amount(40, 'of that; the load on few keys takes a quarter of it'),
   checkout: option.checkout('to measure instead of this one'),
 })
-const { keys, memtableMib, writeSeconds, mixSeconds, rate, rateSeconds, checkout } = options
+const { keys, memtableMib, writeSeconds, mixSeconds, checkout } = options
 const memtableBytes = memtableMib * 2 ** 20
 const fewKeys = Math.min(100_000, Math.floor(keys / 10))
 const way = { pipeline: 16, connections: 16 }
@@ -35,8 +33,8 @@ const config = {
 {
   progress('few keys')
   await using small = await startCaskadeCluster(1, fewKeys, config)
-  await load(small, way, forSeconds(rateSeconds / 8))
-  const { opsPerSec, mainUs } = await runRound(small, way, forSeconds(rateSeconds / 8))
+  await load(small, way, forSeconds(Math.min(5, mixSeconds)))
+  const { opsPerSec, mainUs } = await runRound(small, way, forSeconds(Math.min(5, mixSeconds)))
   report({
     bench: 'steady-few-keys',
     subject,
@@ -89,11 +87,6 @@ report({
   tableBytes: last.at(-1)!.tableBytes,
   ...run.peaks,
 })
-
-progress('latency')
-await run.writeMemtables(1)
-const open = await runRound(cluster, { ...way, perSecond: rate }, forSeconds(rateSeconds))
-report({ bench: 'steady-latency-p16', subject, ...latencyFigures(open) })
 
 const settings = {
   caskade: 'a node alone, defaults (durability os)',

@@ -19,17 +19,6 @@ const costs: Table = { bench: '', subject: '', cpuUs: 'processor time', bestPeer
 const rate: Table = { bench: '', opsPerSec: 'a second' }
 /** For a run without any peer. */
 export const rates: Table = { subject: '', ...rate }
-const latency: Table = {
-  ...rates,
-  p50Us: 'p50',
-  p99Us: 'p99',
-  p999Us: 'p99.9',
-  lateP99Us: 'sender late, p99',
-  serverCores: 'cores: servers',
-  senderCores: 'sender',
-  busyCores: 'all',
-  stolenPercent: '% stolen',
-}
 
 /** By the name of a result. A variant such as `cluster-10` that has no entry has the tables of its benchmark. */
 export const tables: Record<string, Table[]> = {
@@ -83,7 +72,32 @@ export const tables: Record<string, Table[]> = {
   cluster: [
     { subject: '', ...rate, cpuUsPerOp: 'processor time', mainUsPerOp: 'main threads', p50Us: 'p50', p99Us: 'p99' },
     { bench: '', bestPeer: 'against', cpuRatio: 'ratio by processor time', ratio: 'by rate' },
-    latency,
+  ],
+  capacity: [
+    { subject: '', ...rate, keys: 'records', mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
+    { only: /alone|p16/, subject: '', bench: '', residentPercent: '% of the tables resident' },
+    { bench: '', peers: 'peers', framesPerOp: 'frames for an operation' },
+    { bench: '', bestPeer: 'against', ratio: 'ratio' },
+    { subject: '', highestPerSec: 'highest rate', opsPerSec: 'with p99 below 10 ms', share: 'share' },
+    {
+      only: /trial/,
+      subject: 'trial',
+      opsPerSec: 'a second',
+      seconds: 'seconds',
+      p50Us: 'p50',
+      p99Us: 'p99',
+      lateP99Us: 'sender late, p99',
+      stolenPercent: '% stolen',
+    },
+    {
+      only: /below/,
+      subject: 'best trial',
+      flushes: 'flushes',
+      compactions: 'compactions',
+      recordsCompacted: 'records compacted',
+      residentPercent: '% of the tables resident',
+    },
+    { subject: '', cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
   steady: [
     { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
@@ -100,12 +114,10 @@ export const tables: Record<string, Table[]> = {
       tableBytes: 'tables',
       diskBytes: 'disk, at most',
     },
-    latency,
   ],
   scale: [
     { bench: '', keys: 'keys', cpuUsPerOp: 'processor time', networkBytesPerOp: 'network', rssBytes: 'largest node' },
     { ...rate, mainUsPerOp: 'main threads' },
-    latency,
     { n: 'keys', tableBytesPerKey: 'tables for a key, all copies' },
     { n: 'keys of the restarted node', answersSeconds: 'until it answers' },
     { only: /copying/, n: 'records copied', opsPerSec: 'a second', cpuUsPerOp: 'processor time' },

@@ -18,26 +18,20 @@ async function run(folder: string, line: string, ...more: string[]): Promise<{ l
   return { lines, page: withFigures(`<!-- result ${name} --><!-- end -->`, { [name!]: { ...thisRun(line), lines } }) }
 }
 
-test('bench:steady gives its figures to the page and to `caskade size`', async () => {
-  const times = '--write-seconds 1 --mix-seconds 0.3 --rate-seconds 0.5'
-  const steady = await run('cluster', `steady --keys 20000 --memtable-mib 1 --rate 2000 ${times}`)
-  expect(steady.page).toMatch(/rewrites.*disk.*stolen/s)
-  expect(Object.keys(sizeFiguresOf({ steady }))).toEqual(['tenfoldUs', 'recordUs'])
+test('bench:steady gives its figures to the page', async () => {
+  const { page } = await run('cluster', 'steady --keys 20000 --memtable-mib 1 --write-seconds 1 --mix-seconds 0.3')
+  expect(page).toMatch(/rewrites.*disk/s)
 })
 
-test('bench:scale gives its figures to the page and to `caskade size`', async () => {
-  const scale = await run('cluster', 'scale --nodes 4 --keys 2000 --seconds 0.2 --rate 1000 --loads-only')
-  expect(scale.page).toMatch(/main threads.*stolen/s)
-  expect(Object.keys(sizeFiguresOf({ 'scale-10': scale }))).toHaveLength(4)
+test('bench:scale gives its figures to the page', async () => {
+  const { page } = await run('cluster', 'scale --nodes 4 --keys 2000 --seconds 0.2 --loads-only')
+  expect(page).toMatch(/network.*main threads/s)
 }, 400_000)
 
-test('bench:cluster shows latencies with the state of the sender and the machine', async () => {
-  const rates = '--rate 500 --batch-rate 2000 --rate-seconds 0.5 --seconds 0.1'
-  const { page } = await run(
-    'cluster',
-    `cluster --rows latency --alone --keys 1000 --compactions 0 --warm-up 0 ${rates}`,
-  )
-  expect(page).toMatch(/late.*stolen.*latency, pipeline 1 .*latency, pipeline 16 /s)
+test('bench:cluster gives its figures to the page', async () => {
+  const load = '--kinds strong --distributions uniform --pipelines 16 --rounds 1 --seconds 0.1'
+  const { page } = await run('cluster', `cluster --rows leaders --alone --keys 1000 --compactions 0 --warm-up 0 ${load}`)
+  expect(page).toMatch(/main threads.*strong, pipeline 16 /s)
 })
 
 test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
@@ -55,6 +49,18 @@ test('bench:compaction compares flushes, compactions and opens with another chec
 })
 
 const lacksRedis = ['redis-server', 'redis-benchmark'].some((name) => spawnSync(name, ['--version']).status !== 0)
+
+test.skipIf(lacksRedis)(
+  'bench capacity gives its figures to the page and to `caskade size`',
+  async () => {
+    const sizes = '--keys 20000 --nodes 6 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'
+    const capacity = await run('capacity', `capacity ${sizes}`)
+    expect(capacity.page).toMatch(/main thread.*\| redis \|.*resident.*frames.*below 10 ms.*stolen/s)
+    expect(capacity.lines.flatMap(({ peers }) => peers ?? [])).toEqual([2, 2])
+    expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(7)
+  },
+  400_000,
+)
 
 test.skipIf(lacksRedis)(
   'bench:redis gives the geometric mean of 14 loads over collections',
