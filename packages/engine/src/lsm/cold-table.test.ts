@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { openStore, type Store } from '../index.js'
 import { prefetchAt } from '../prefetch-keys.js'
 import { SlowDisk } from '../testing/slow-disk.js'
+import type { LsmLoader } from './lsm-loader.js'
 import { TableReader } from './table/table-reader.js'
 
 const keysOf = (prefix: string) => Array.from({ length: 640 }, (_, i) => Buffer.from(`${prefix}${1000 + i}`))
@@ -14,9 +15,9 @@ const coldKeys = keysOf('cold')
 const load = (store: Store, key: Buffer) => store.loader!.load(key, 0, key.length)
 
 /** A mapped table, and a newer one that is too large to be mapped. */
-async function mixedStore() {
+async function mixedStore(mappedBytes = 100_000) {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-cold-table-'))
-  const store = await openStore(directory, { mmap: 'on', mappedBytes: 100_000, blockBytes: 64, compression: 'none' })
+  const store = await openStore(directory, { mmap: 'on', mappedBytes, blockBytes: 64, compression: 'none' })
   onTestFinished(() => store.close().then(() => rmSync(directory, { recursive: true })))
   for (const key of warmKeys) store.putSync(key, key)
   await store.flush()
@@ -62,3 +63,24 @@ test('once a sample finds an evicted block, every load asks the system and no bl
   mincore.mockRestore()
   await Promise.all(loads)
 })
+
+test.for([
+  [1e6, true],
+  [1e8, false],
+] as const)(
+  'with all tables within %i mapped bytes, the search for evictions finds them: %s',
+  async ([bytes, finds]) => {
+    const { store, mincore } = await mixedStore(bytes)
+    const loader = store.loader as LsmLoader
+    for (const key of coldKeys) store.getSync(key)
+    expect(loader.isNeeded).toBe(false)
+    loader.lookForEvictions()
+    expect(loader.isNeeded).toBe(false)
+    mincore.mockReturnValue({ residentPages: 0, pages: 1 })
+    loader.lookForEvictions()
+    const loading = load(store, warmKeys[5]!)
+    expect([loader.isNeeded, loading !== undefined]).toEqual([finds, finds])
+    mincore.mockRestore()
+    await loading
+  },
+)

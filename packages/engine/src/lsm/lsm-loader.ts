@@ -8,6 +8,9 @@ import { BlockLoads } from './table/block-loads.js'
 import { newPlace } from './table/block-memory.js'
 import type { Tree } from './tree.js'
 
+/** Blocks that `lookForEvictions` samples. */
+const sampledBlocks = 32
+
 /** See `RecordLoader`. */
 export class LsmLoader implements RecordLoader {
   readonly #log: MemtableLog
@@ -18,6 +21,8 @@ export class LsmLoader implements RecordLoader {
   readonly loads = new BlockLoads()
   readonly isIndexed: RecordLoader['isIndexed']
   isClosed = false
+  #samples = 0
+  #isUsed = false
 
   constructor(log: MemtableLog, tree: Tree, residency: ResidencyPolicy, isIndexed: RecordLoader['isIndexed']) {
     this.isIndexed = isIndexed
@@ -27,13 +32,30 @@ export class LsmLoader implements RecordLoader {
   }
 
   get isNeeded(): boolean {
-    return this.#tree.version.anyCold
+    this.#isUsed = true
+    return this.#tree.version.anyCold || this.#residency.isEvicting
+  }
+
+  /** Call it each second. Loads alone miss evictions: they skip a warm store, and a prefetch faults its blocks in before them. */
+  lookForEvictions(): void {
+    if (!this.#isUsed || !this.#tree.isLarge) return
+    const tables = [...this.#tree.version.tables()]
+    for (let i = 0; i < sampledBlocks; i++) {
+      // Multiples of an irrational number spread evenly. The fraction of `place` chooses the block.
+      const place = ((++this.#samples * Math.SQRT2) % 1) * tables.length
+      const { blocks, index } = tables[Math.floor(place)]!.reader.contents
+      if (index.blocks > 0 && blocks.isEvicted(Math.floor((place % 1) * index.blocks))) this.#residency.noteEviction()
+    }
+  }
+
+  get #isMemoryShort(): boolean {
+    return this.#tree.version.anyUnmapped || this.#residency.isEvicting
   }
 
   load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     if (this.isClosed || !this.isNeeded) return undefined
     const { version } = this.#tree
-    const checksWarm = version.anyUnmapped && this.#residency.shouldCheck()
+    const checksWarm = this.#isMemoryShort && this.#residency.shouldCheck()
     try {
       return checksWarm || version.mayBeCold(source, start, end) ? this.#load(source, start, end) : undefined
     } catch (error) {
@@ -47,13 +69,14 @@ export class LsmLoader implements RecordLoader {
   #load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     const hash = hashKey(source, start, end)
     if (this.#log.find(hash, source, start, end, Infinity, this.#found)) return undefined
-    const { search, anyUnmapped } = this.#tree.version
+    const { search } = this.#tree.version
+    const isMemoryShort = this.#isMemoryShort
     for (const table of search.candidates(source, start, end)) {
-      const found = table.load(hash, source, start, end, this.loads, anyUnmapped)
+      const found = table.load(hash, source, start, end, this.loads, isMemoryShort)
       if (found === true) break
       if (found === false) continue
       const seemedResident = !table.anyCold || table.peek(table.index.locate(source, start, end), this.#place)
-      if (anyUnmapped && seemedResident) this.#residency.noteEviction()
+      if (isMemoryShort && seemedResident) this.#residency.noteEviction()
       return found
     }
     return undefined

@@ -96,19 +96,14 @@ export class LsmReads {
       return
     }
     this.#log.prefetch(keys)
-    if (keys.count < 2 || this.#prefetchCredit <= 0 || this.#isEvicting) return
+    if (keys.count < 2 || this.#prefetchCredit <= 0 || this.residency.isEvicting) return
     this.#prefetchCredit -= keys.count
     this.#tablePrefetch.run(this.#tree.version, keys, source, bounds, this.#skipsOldestFilter)
   }
 
-  /** Then a block that the loader has not checked may have to come from the disk. */
-  get #isEvicting(): boolean {
-    return this.residency.isEvicting && this.#tree.version.anyUnmapped
-  }
-
   /** While most keys exist, the filter of the oldest candidate table is only one more cache miss. */
   get #skipsOldestFilter(): boolean {
-    return 2 * this.#hitScore > hitScoreMax && !this.#isEvicting
+    return 2 * this.#hitScore > hitScoreMax && !this.residency.isEvicting
   }
 
   getManySync(keys: readonly Uint8Array[], options: ReadOptions | undefined): (Uint8Array | undefined)[] {

@@ -144,6 +144,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   /** Only while the store has a catalog of its own. */
   #commits: CommitHook | undefined
   readonly loader: LsmLoader
+  readonly #stopLooking: () => void
 
   private constructor(
     storage: Storage,
@@ -236,6 +237,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       onEvent: options.onEvent,
     })
     this.catalog.open()
+    this.#stopLooking = storage.everySecond(() => this.loader.lookForEvictions())
   }
 
   get bareCatalog(): Store['bareCatalog'] {
@@ -693,6 +695,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected override closeFiles(): void {
     this.#reads.close()
     this.loader.isClosed = true
+    this.#stopLooking()
     for (const memtable of [...this.log.sealed, this.log.active]) memtable.release()
     this.#tree.close()
   }

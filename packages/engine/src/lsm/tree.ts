@@ -40,8 +40,8 @@ const bytesOf = (tables: readonly TableMeta[]): number => tables.reduce((sum, { 
 /** The tables of the store: those that the manifest lists are in `version`, which reads use. */
 export class Tree {
   readonly cache: BlockCache
-  /** Gets the tables with a new reader, once they are in `version`. */
-  onOpened: ((tables: readonly LiveTable[]) => void) | undefined
+  /** Called when `version` has changed. */
+  onVersion: (() => void) | undefined
   readonly #storage: Storage
   readonly #directory: string
   readonly #live: LiveFiles
@@ -91,6 +91,11 @@ export class Tree {
   /** The size of all tables. */
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** The tables take more than half of what may be mapped, so the system may have to evict some of their pages. */
+  get isLarge(): boolean {
+    return !this.#mapping.fits(2 * this.#bytes)
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
@@ -188,19 +193,18 @@ export class Tree {
       this.#tables.delete(number)
       this.cache.drop(number)
     }
-    if (change.addTables !== undefined || change.dropTables !== undefined)
-      this.#publish(opened.flatMap(({ meta, reader }) => (reader === undefined ? [] : [meta.number])))
+    if (change.addTables !== undefined || change.dropTables !== undefined) this.#publish()
     this.closeSome()
     this.#prepared.delete(prepared)
     this.#mapLater()
   }
 
-  #publish(opened: readonly number[]): void {
+  #publish(): void {
     const old = this.#version
     this.#version = new Version(this.#tables.values(), this.#snapshots.distinct)
     this.#bytes = bytesOf(Array.from(this.#tables.values(), ({ meta }) => meta))
     old.release()
-    this.onOpened?.(opened.map((number) => this.#tables.get(number)!))
+    this.onVersion?.()
   }
 
   /** Once the store fits again, maps the tables that were opened while it did not: one in each turn. */
@@ -232,7 +236,7 @@ export class Tree {
       if (error instanceof CorruptionError) this.cache.onDamage?.(error)
       return
     }
-    this.#publish([meta.number])
+    this.#publish()
   }
 
   /** Closes dropped tables that no read needs. The rest follows in later turns. */

@@ -93,6 +93,14 @@ describe.skipIf(!mmap.available())('the warm-up', () => {
     expect([figure(store, 'warmupBytesLeft'), store.loader!.isNeeded]).toEqual([0, true])
   })
 
+  test('is made up for when a store that was too large has shrunk', async () => {
+    await using store = await openStore(await stored({ tableBytes: 1 << 20 }), { warmupBytes: 4e6 })
+    const range = { gte: keys[2000]! }
+    await store.deleteRange(range)
+    await store.compactRange(range)
+    await expect.poll(() => store.loader!.isNeeded, patience).toBe(false)
+  })
+
   test('reports damage as a read does', async () => {
     const directory = await stored()
     damage(directory)

@@ -30,6 +30,8 @@ export class Warmup {
   readonly #runner: JobRunner
   readonly #options: WarmupOptions
   readonly #queue: QueuedTable[] = []
+  /** The readers of all tables that were ever queued. */
+  readonly #seen = new WeakSet<LiveTable['reader']>()
   #isRunning = false
   #isStopped = false
   /** Set during the warm-up that follows the open. */
@@ -44,9 +46,8 @@ export class Warmup {
 
   start(): void {
     if (this.#options.warmupBytes === 0) return
-    this.#tree.onOpened = (tables) => this.#add(tables)
-    // The upper levels come first. They get the most reads for each byte.
-    this.#add(this.#tree.version.tables())
+    this.#tree.onVersion = () => this.#addNewTables()
+    this.#addNewTables()
     if (this.bytesLeft === 0) return
     this.#startedAtMs = performance.now()
     this.#options.onEvent({ level: 'info', name: 'warmup-started', details: { bytes: this.bytesLeft } })
@@ -57,11 +58,13 @@ export class Warmup {
     return this.#runner.stop()
   }
 
-  #add(tables: Iterable<LiveTable>): void {
+  #addNewTables(): void {
     // In a store that is larger than memory, the warm-up would evict what clients read.
     if (this.#tree.bytes > this.#options.warmupBytes) return
-    for (const { meta, reader } of tables) {
-      if (!reader.mapped) continue
+    // The upper levels come first. They get the most reads for each byte.
+    for (const { meta, reader } of this.#tree.version.tables()) {
+      if (!reader.mapped || this.#seen.has(reader)) continue
+      this.#seen.add(reader)
       const { number, digest, fileBytes: bytes } = meta
       const { blocks } = reader.contents
       const path = tablePath(this.#directory, number)
@@ -93,6 +96,8 @@ export class Warmup {
       this.#isRunning = false
       if (this.#isStopped) return
       if (error !== undefined && this.#tree.has(table.job.number)) this.#report(table, error)
+      // A page could not be loaded. A trusted read of it would raise SIGBUS.
+      if (isSound === false) table.blocks.distrust()
       this.#end(table, isSound === true)
       this.#runNext()
     })

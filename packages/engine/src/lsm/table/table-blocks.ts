@@ -160,6 +160,16 @@ export class TableBlocks {
     return loads.begin(number, () => this.#untilResident(block))
   }
 
+  /** Whether reads trust this mapped block although it is no longer in memory. */
+  isEvicted(block: number): boolean {
+    return (
+      this.#mapping !== undefined &&
+      !this.#isWarming &&
+      hasFlag(this.#entries, block, checked) &&
+      !this.#isResident(block)
+    )
+  }
+
   #isResident(block: number): boolean {
     return this.#file.isResident?.(this.offsetOf(block), this.storedBytes(block) + checksumBytes) ?? true
   }
