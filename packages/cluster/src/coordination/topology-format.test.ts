@@ -184,7 +184,9 @@ test('golden: the first topology of ten nodes is the same on every node and in e
     'e0fac39d9dcfe43722762bb5c9431adcda89a2848d970044f65fd2cdf3de15d1',
   )
   const withCopysets = encodeTopology(createTopology({ nodes, partitions: 1024, protocol: 8, strong: true }))
-  expect(createHash('sha256').update(withCopysets).digest('hex')).toBe('7b665e2d5c7e24a30ca40c4e642c25c68471887dd0f93e25184188c1c802df61')
+  expect(createHash('sha256').update(withCopysets).digest('hex')).toBe(
+    '7b665e2d5c7e24a30ca40c4e642c25c68471887dd0f93e25184188c1c802df61',
+  )
 })
 
 test('a topology with any flipped bit or cut at any byte is refused', () => {

@@ -332,8 +332,8 @@ const without = (owners: readonly MemberNumber[], gone: MemberNumber) => owners.
 const mayBalanceTo = ({ fitness }: RowView, leader: MemberNumber, to: MemberNumber): boolean =>
   isFit(fitness, to) && (fitness?.isWarming(to) !== true || fitness.isWarming(leader) === true)
 
-/** By target, which outlasts many topologies. The circle changes only together with it. */
-const preferences = new WeakMap<Topology['target'], readonly MemberNumber[]>()
+/** By target, which outlasts many topologies. The circle may change without it. */
+const preferences = new WeakMap<Topology['target'], { circle: string; leaders: readonly MemberNumber[] }>()
 
 /**
  * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit, warming or new. Then `even`
@@ -344,8 +344,9 @@ function balance(layout: Layout, view: RowView): RowStep[] {
   const { topology, last, wanted, led } = layout
   const { target, circle = [] } = topology
   if (!hasPreferredLeaders(wanted, circle)) return even(layout, view, view.formerLeaders)
-  if (!preferences.has(target)) preferences.set(target, preferredLeaders(target, circle))
-  const preferred = preferences.get(target)!
+  if (preferences.get(target)?.circle !== circle.join())
+    preferences.set(target, { circle: circle.join(), leaders: preferredLeaders(target, circle) })
+  const preferred = preferences.get(target)!.leaders
   const leads = (member: MemberNumber): boolean => Boolean(led.get(member)?.length)
   if (!preferred.every(leads)) {
     // A member that leads nothing may be unable to for long, so the others do not count on it to relieve its neighbours.
@@ -358,10 +359,11 @@ function balance(layout: Layout, view: RowView): RowStep[] {
     if (to === view.self || !row.settled || !hasOwners(row, wanted[partition]!) || !works(view, row)) return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isLevel(partition, to)
   }
-  // A preferred leader that gave away its last partition would bring the other rule back.
+  // A preferred leader that gave away its last partition would bring the other rule back. A warming one should.
+  const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
   return own
     .filter(isDue)
-    .slice(0, own.length - Number(preferred.includes(view.self)))
+    .slice(0, own.length - Number(keepsOne))
     .map((partition) => ({ partition, term: last[partition]!.term, leader: preferred[partition]! }))
 }
 
