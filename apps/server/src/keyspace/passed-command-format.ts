@@ -60,7 +60,7 @@ export function encodeRedisCommand(
 }
 
 const encoded = { bytes: new Uint8Array() as Uint8Array, start: 0, end: 0 }
-const commandMemory = new OwnedMemory(32 << 10)
+const commandMemory = new OwnedMemory(120 << 10)
 const copier = new SliceCopier()
 
 /** As `encodeRedisCommand`, without a view of the bytes. Returns the same object each time. */

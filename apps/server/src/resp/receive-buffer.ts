@@ -47,7 +47,8 @@ export class ReceiveBuffer {
   }
 
   #own(start: number, capacity: number): void {
-    const own = Buffer.allocUnsafeSlow(capacity)
+    // Small ones come from Node's pool: during a full collection, V8 marks for up to 10 ms at each new buffer.
+    const own = Buffer.allocUnsafe(capacity)
     this.bytes.copy(own, 0, start, this.end)
     this.bytes = own
     this.capacity = capacity

@@ -1,6 +1,7 @@
 import type { RecordLog } from '@caskade/engine'
 import { partHeaderBytes } from '../strong/journal/block-format.js'
 import { blockHeaderBytes, isBlock, partEnd, sealPart, writeBlockHeader } from '../strong/journal/journal-format.js'
+import { PlaceList } from '../strong/journal/place-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 
@@ -25,7 +26,7 @@ export class JournalRecords {
   readonly #blockWriter = new ByteWriter()
   readonly #reader = new ByteReader()
   /** For each block its place, and the place after its last part. */
-  readonly #blocks: number[] = []
+  readonly #blocks = new PlaceList()
   /** The last record of the log is a block that this process has begun. */
   #hasBlock = false
 
@@ -42,7 +43,8 @@ export class JournalRecords {
         take(reader, place)
         continue
       }
-      this.#blocks.push(place, placeAfter(place, end - start))
+      this.#blocks.push(place)
+      this.#blocks.push(placeAfter(place, end - start))
       for (let at = start + blockHeaderBytes; at < end; ) {
         reader.reset(bytes, at, end)
         const next = partEnd(reader)
@@ -77,8 +79,8 @@ export class JournalRecords {
   appendParts(bytes: Uint8Array, start: number, end: number): number {
     const blocks = this.#blocks
     if (!this.#hasBlock || !this.#log.extend(bytes, start, end)) this.#beginBlock(bytes, start, end)
-    const place = blocks[blocks.length - 1]!
-    blocks[blocks.length - 1] = placeAfter(place, end - start)
+    const place = blocks.at(blocks.length - 1)!
+    blocks.set(blocks.length - 1, placeAfter(place, end - start))
     this.written += end - start
     return place
   }
@@ -89,14 +91,15 @@ export class JournalRecords {
     writeBlockHeader(writer)
     writer.slice(bytes, start, end)
     const place = this.#log.append(writer.buffer, 0, writer.length)
-    this.#blocks.push(place, placeAfter(place, blockHeaderBytes))
+    this.#blocks.push(place)
+    this.#blocks.push(placeAfter(place, blockHeaderBytes))
     this.#hasBlock = true
   }
 
   /** Valid until the next call. */
   read(place: number): ByteReader {
     const reader = this.#reader
-    const block = this.#blocks[this.#firstEndingAfter(place)]
+    const block = this.#blocks.at(this.#firstEndingAfter(place))
     if (block === undefined || block >= place) {
       const { bytes, start, end } = this.#log.read(place)
       reader.reset(bytes, start, end)
@@ -116,7 +119,7 @@ export class JournalRecords {
     let low = 0
     for (let high = blocks.length / 2; low < high; ) {
       const middle = (low + high) >>> 1
-      if (blocks[2 * middle + 1]! <= place) low = middle + 1
+      if (blocks.at(2 * middle + 1)! <= place) low = middle + 1
       else high = middle
     }
     return 2 * low
@@ -126,6 +129,6 @@ export class JournalRecords {
   dropBefore(place: number): void {
     this.#log.dropBefore(place)
     // The last block may still get more parts.
-    this.#blocks.splice(0, Math.min(this.#firstEndingAfter(place), this.#blocks.length - 2))
+    this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(place), this.#blocks.length - 2))
   }
 }

@@ -20,6 +20,8 @@ const closedLaterBytesMin = 16 << 20
 const hugeBytes = 2 << 20
 /** What the next huge page will be is decided so many bytes before it: few records are longer. */
 const decidedBefore = 64 << 10
+/** A server uses huge pages only while it fills one in this time. On a virtual machine, the fault of one takes up to 10 ms. */
+const hugeFillMsMax = 100
 
 /** `map` maps segments, if it is present. `fallocate` allocates disk space without writing zeros. */
 interface SegmentMeans {
@@ -166,6 +168,7 @@ class NodeSegmentFile implements SegmentFile {
   /** The decision on the page that is being written, and whether the file has been synced since. */
   #isHuge = false
   #isSynced = false
+  #decidedAtMs = performance.now()
 
   constructor(
     file: Descriptor,
@@ -253,7 +256,10 @@ class NodeSegmentFile implements SegmentFile {
   #beginHuge(written: number): void {
     const start = Math.max(this.#nextHuge, Math.ceil(written / hugeBytes) * hugeBytes)
     this.#nextHuge = start + hugeBytes
-    this.#isHuge = this.#mapping !== undefined && !this.#isSynced && this.#nextHuge <= this.allocated
+    const nowMs = performance.now()
+    const isWorthIt = !isProcessDedicated() || nowMs - this.#decidedAtMs < hugeFillMsMax
+    this.#decidedAtMs = nowMs
+    this.#isHuge = isWorthIt && this.#mapping !== undefined && !this.#isSynced && this.#nextHuge <= this.allocated
     if (this.#isHuge) this.#mapping!.advise('huge-pages', start, hugeBytes)
     this.#isSynced = false
   }

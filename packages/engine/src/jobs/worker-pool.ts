@@ -15,6 +15,8 @@ export interface ThreadStart {
   /** Where a thread without a file of its own finds koffi. */
   url: string
   lane: Lane
+  /** See `dedicateProcess`. */
+  isDedicated: boolean
 }
 
 /** A job as it is posted to a thread. */
@@ -145,7 +147,13 @@ export class WorkerPool {
   #start(lane: Lane): Thread {
     const { port1, port2 } = new MessageChannel()
     // A program bundled as CommonJS has no `import.meta.url`.
-    const workerData: ThreadStart = { port: port2, done: this.#done, url: import.meta.url ?? __filename, lane }
+    const workerData: ThreadStart = {
+      port: port2,
+      done: this.#done,
+      url: import.meta.url ?? __filename,
+      lane,
+      isDedicated: isProcessDedicated(),
+    }
     const worker = new Worker(this.#script, {
       eval: typeof this.#script === 'string',
       workerData,

@@ -1,3 +1,4 @@
+import { giveWay } from '../jobs/give-way.js'
 import type { Kernel } from '../kernel/kernel.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import type { SegmentBytes } from './segment-record.js'
@@ -62,6 +63,7 @@ export function areFramesValid(kernel: Kernel, segment: SegmentBytes, salt: numb
   const windows = new FrameWindows(kernel, segment, salt, limit)
   let position = framesStart
   while (position !== 0 && position < limit) {
+    giveWay()
     if (windows.isValid(position)) position = windows.end
     else if (windows.frames > 0) return false
     else position = align8(frameEnd(segment.view, segment.bytes, salt, position))

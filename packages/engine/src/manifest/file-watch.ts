@@ -6,7 +6,7 @@ import { currentName } from './manifest-format.js'
 import type { ManifestState } from './manifest-state.js'
 
 /** So many finished files are looked for at a time: each takes some microseconds. */
-const filesPerLook = 256
+const filesPerLook = 64
 
 /**
  * Notices that the files of an open store are no longer those in its directory. The kernel tells no writer about it:

@@ -128,16 +128,20 @@ export class Backlog {
 
   /** Call it when a checkpoint begins. */
   prepare(): void {
+    if (this.isOn && this.#storage !== undefined) this.positions.ask()
+  }
+
+  /** Call it instead of `keep` if the journal will not forget its entries after all. */
+  abandon(): void {
     this.#copying = undefined
     this.#wakeAtMs = never
-    if (this.isOn && this.#storage !== undefined) this.positions.ask()
   }
 
   /**
    * The journal is about to forget its entries before `place`. Call it in each turn until it returns true: then those
-   * that a replica lacks are synced here.
+   * that a replica lacks are synced here. `isUrgent`: each turn copies a chunk.
    */
-  keep(place: number): boolean {
+  keep(place: number, isUrgent: boolean): boolean {
     const storage = this.#storage
     this.#wakeAtMs = never
     if (!this.isOn || storage === undefined) return true
@@ -150,7 +154,7 @@ export class Backlog {
     }
     let isDone = true
     try {
-      isDone = this.#copy(storage) && storage.sync()
+      isDone = this.#copy(storage, isUrgent ? 0 : chunkEveryMs) && storage.sync()
     } catch (error) {
       const failure = storeErrorCode(error)
       // Rule 34 deals with an unreadable entry of the journal.
@@ -163,7 +167,7 @@ export class Backlog {
   }
 
   /** Copies the chunks that are due. At full speed, the copying would delay clients for a second at each checkpoint. */
-  #copy(storage: BacklogStorage): boolean {
+  #copy(storage: BacklogStorage, everyMs: number): boolean {
     const { config, now } = this.#parts
     const { written } = this.#parts.storage
     const chunkBytes = config.messageBytes / chunksPerMessage
@@ -193,7 +197,7 @@ export class Backlog {
         const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
         bytesLeft -= bytes
         this.#dueAtWritten += entries.length * this.#writtenPerEntry
-        this.#dueAtMs = now.monotonicMs + chunkEveryMs * Math.min(1, bytes / chunkBytes)
+        this.#dueAtMs = now.monotonicMs + everyMs * Math.min(1, bytes / chunkBytes)
       }
     }
     return true
@@ -252,8 +256,7 @@ export class Backlog {
 
   #clear(): void {
     this.#chains.clear()
-    this.#copying = undefined
-    this.#wakeAtMs = never
+    this.abandon()
     this.#storage?.clear()
   }
 }

@@ -61,7 +61,9 @@ function setU53(view: DataView, at: number, value: number): void {
 }
 
 /** Reads a record of the journal with this type, after that byte and up to its writes. `commit`: `undefined` if not known. */
-export function readEntryHeader(reader: ByteReader): Omit<EntryHeader, 'start' | 'end'> & { commit: number | undefined } {
+export function readEntryHeader(
+  reader: ByteReader,
+): Omit<EntryHeader, 'start' | 'end'> & { commit: number | undefined } {
   reader.u8()
   const lag = reader.u16()
   const partition = reader.u16()

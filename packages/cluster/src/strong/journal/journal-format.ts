@@ -1,4 +1,4 @@
-import { NewerFormatError, ownedCopy } from '@caskade/engine'
+import { NewerFormatError, OwnedMemory } from '@caskade/engine'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
@@ -153,10 +153,12 @@ export function readEntry(reader: ByteReader): Entry {
     throw new MalformedFrameError(reader.position, 'not an entry of the journal')
   const { term, time } = type === blockEntryType ? readEntryHeader(reader) : readTermAndTime(reader)
   const writes = reader.bytes(reader.remaining)
-  // Short copies share their memory: a buffer for each would cost more than the read.
-  const { buffer, byteOffset } = ownedCopy(writes, 0, writes.length)
+  const { buffer, byteOffset } = entryMemory.copy(writes, 0, writes.length)
   return { term, time, writes: new Uint8Array(buffer, byteOffset, writes.length) }
 }
+
+/** Short entries that are read share this memory: a buffer for each would cost more than the read. */
+const entryMemory = new OwnedMemory(64 << 10)
 
 function readTermAndTime(reader: ByteReader): Omit<Entry, 'writes'> {
   // Partition, the entry before, commit.

@@ -470,7 +470,8 @@ export class OwnerData {
   }
 
   #forget(place: number): void {
-    if (!this.#isDropDue && !this.#backlog.keep(place)) return
+    if (this.#isDropDue) this.#backlog.abandon()
+    else if (!this.#backlog.keep(place, this.#isDropping)) return
     this.#forgetsBefore = undefined
     // The store may not have synced an entry that was dropped as unreadable. Until it has, a start must find the damage.
     if (this.#isDropDue) return

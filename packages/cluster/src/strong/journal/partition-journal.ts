@@ -1,6 +1,7 @@
 import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { JournalStorage } from './journal-storage.js'
 import { column, PartitionTable } from './partition-table.js'
+import { PlaceList } from './place-list.js'
 
 /**
  * Which entries of one partition an owner has, numbered from 1, and where they are in its log. Entries up to `base` can
@@ -53,7 +54,7 @@ export class PartitionJournal {
     this.#table.numbers[this.#line + column.last] = number
   }
 
-  get #places(): number[] {
+  get #places(): PlaceList {
     return this.#table.placesOf(this.#partition)
   }
 
@@ -65,7 +66,7 @@ export class PartitionJournal {
   entry(number: number): Entry | undefined {
     const recent = number - this.#recentEnd + this.#recent.length - 1
     if (recent >= 0 && number <= this.#recentEnd) return this.#recent[recent]
-    const place = this.#places[number - this.#base - 1]
+    const place = this.#places.at(number - this.#base - 1)
     if (place === undefined) return undefined
     try {
       return this.#storage.read(place)
@@ -88,7 +89,7 @@ export class PartitionJournal {
 
   /** Where the entry is in the log. */
   placeOf(number: number): number {
-    return this.#places[number - this.#base - 1]!
+    return this.#places.at(number - this.#base - 1)!
   }
 
   /** The first place in the log that is needed to read the entries after `number`. `undefined`: there are none. */
@@ -96,13 +97,13 @@ export class PartitionJournal {
     const places = this.#places
     let first: number | undefined
     for (let i = Math.max(number - this.#base, 0); i < places.length; i++)
-      if (first === undefined || places[i]! < first) first = places[i]!
+      if (first === undefined || places.at(i)! < first) first = places.at(i)!
     return first
   }
 
   /** The entry has been written to the log once more. */
   move(number: number, place: number): void {
-    this.#places[number - this.#base - 1] = place
+    this.#places.set(number - this.#base - 1, place)
   }
 
   /** Entries that follow `number`, up to `end`: at least one, if there is any, and about `bytesMax`. */
@@ -176,14 +177,14 @@ export class PartitionJournal {
   lastBefore(place: number): number {
     const places = this.#places
     let count = 0
-    while (count < places.length && places[count]! < place) count++
+    while (count < places.length && places.at(count)! < place) count++
     return this.#base + count
   }
 
   trimUpTo(number: number): void {
     if (number <= this.#base) return
     this.#baseTerm = this.termAt(number)!
-    this.#table.setPlaces(this.#partition, this.#places.slice(number - this.#base))
+    this.#places.dropFirst(number - this.#base)
     this.#base = number
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
@@ -193,7 +194,7 @@ export class PartitionJournal {
     this.#base = base.number
     this.#baseTerm = base.term
     this.#last = base.number
-    this.#table.setPlaces(this.#partition, [])
+    this.#table.setPlaces(this.#partition, new PlaceList())
     this.#terms = []
     this.#recent.length = 0
     this.#findLastTerm()

@@ -1,4 +1,5 @@
 import { EntryRing } from './entry-ring.js'
+import { PlaceList } from './place-list.js'
 
 /** The numbers in a line of a `PartitionTable`. `Owner` and `PartitionJournal` say what they mean. */
 export const column = {
@@ -35,7 +36,7 @@ export class PartitionTable {
   numbers = new Float64Array(0)
   readonly ring: EntryRing = new EntryRing()
   /** By partition: where its entries are in the log. */
-  readonly #places: number[][] = []
+  readonly #places: PlaceList[] = []
   /** Pairs of a partition and a place. Adding many at once misses the cache once for each partition, not for each entry. */
   #unlisted = new Float64Array(2)
   #unlistedLength = 0
@@ -50,7 +51,7 @@ export class PartitionTable {
       this.numbers = larger
     }
     this.numbers.fill(0, line, line + lineLength)
-    this.setPlaces(partition, [])
+    this.setPlaces(partition, new PlaceList())
     return line
   }
 
@@ -72,23 +73,19 @@ export class PartitionTable {
   }
 
   /** The caller may change the list. */
-  placesOf(partition: number): number[] {
+  placesOf(partition: number): PlaceList {
     if (this.#unlistedLength > 0) this.#list()
     return this.#places[partition]!
   }
 
-  setPlaces(partition: number, places: number[]): void {
+  setPlaces(partition: number, places: PlaceList): void {
     this.#list()
     this.#places[partition] = places
   }
 
   #list(): void {
     const unlisted = this.#unlisted
-    for (let i = 0; i < this.#unlistedLength; i += 2) {
-      const places = this.#places[unlisted[i]! | 0]!
-      // `push` would make an object for the number.
-      places[places.length] = unlisted[i + 1]!
-    }
+    for (let i = 0; i < this.#unlistedLength; i += 2) this.#places[unlisted[i]! | 0]!.push(unlisted[i + 1]!)
     this.#unlistedLength = 0
   }
 }

@@ -594,7 +594,13 @@ export class StrongNode {
         : Math.min(this.#pass.wakeAtMs, this.repair.wakeAtMs)
     const { looksAtMs } = this.#turns
     if (this.#owners.length === 0) return looksAtMs
-    return Math.min(passAtMs, looksAtMs, this.#beatenAtMs + leaseMs / 4, this.#leadingBlocks.wakeAtMs, this.backlog.wakeAtMs)
+    return Math.min(
+      passAtMs,
+      looksAtMs,
+      this.#beatenAtMs + leaseMs / 4,
+      this.#leadingBlocks.wakeAtMs,
+      this.backlog.wakeAtMs,
+    )
   }
 
   /** `now` must be read after the messages have arrived: a lease is granted from then on. */

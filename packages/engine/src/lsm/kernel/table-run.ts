@@ -1,4 +1,5 @@
 import { CorruptionError } from '../../errors.js'
+import { giveWay } from '../../jobs/give-way.js'
 import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
 import { FoundRecord } from '../../log/record.js'
 import type { Merge } from '../compaction/compaction-run.js'
@@ -37,6 +38,7 @@ export function checkInKernel(
 ): void {
   const scratch = new BlockScratch('random')
   for (let block = 0; block < table.index.blocks; ) {
+    giveWay()
     beforeRead?.(table.blocks.offsetOf(block + 1) + windowBytes)
     const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)
     if (end > block) block = end
@@ -77,6 +79,7 @@ export class TableRun {
 
   readBlocks(): boolean {
     this.#merge.throwIfAborted()
+    giveWay()
     while (this.#end < (this.#table?.index.blocks ?? 0) || this.#enterNextTable()) {
       const table = this.#table!
       this.#first = this.#end

@@ -3,14 +3,12 @@ import { CorruptionError } from '../../errors.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../../log/segment-record.js'
 import type { SegmentWriter } from '../../log/segment-writer.js'
+import { RecordSums } from './record-sums.js'
 
 /** The records of a memtable. With `check`, each one is verified before it is used. */
 export interface MemtableBytes extends SegmentBytes {
   readonly check?: MemtableCheck | undefined
 }
-
-/** Records begin at least 20 bytes apart, so each has a cell of its own. */
-const cellOf = (offset: number): number => offset >>> 4
 
 /**
  * Verifies the records of a memtable when they are read. A memtable is a mapped file, so it shows what the disk or another program
@@ -23,13 +21,13 @@ export class MemtableCheck {
   readonly #segment: SegmentWriter
   #batches: readonly number[] | undefined
   onDamage: ((error: Error) => void) | undefined
-  /** By `cellOf`. 0: not computed. */
-  #checksums: Uint16Array | undefined
+  readonly checksums: RecordSums
 
   /** `batches`: where the frames with several records begin, ascending. The memtable adds to it. `undefined`: not known. */
   constructor(segment: SegmentWriter, batches: readonly number[] | undefined) {
     this.#segment = segment
     this.#batches = batches
+    this.checksums = new RecordSums(segment.bytes.length)
   }
 
   /** @throws CorruptionError */
@@ -45,7 +43,7 @@ export class MemtableCheck {
     if (offset >= wholeEnd) return
     const end = recordEnd(view, offset)
     if (end <= offset || end > wholeEnd) this.#fail(offset)
-    const known = this.#checksums?.[cellOf(offset)] ?? 0
+    const known = this.checksums.get(offset)
     if (known !== 0) {
       if (known !== this.#checksumOf(offset, end)) this.#fail(offset)
       return
@@ -83,11 +81,10 @@ export class MemtableCheck {
   }
 
   #noteChecksums(frame: number): void {
-    const { view, bytes } = this.#segment
-    this.#checksums ??= new Uint16Array(cellOf(bytes.length) + 1)
+    const { view } = this.#segment
     for (let offset = frame + frameHeaderBytes, last = this.#endOf(frame); offset < last; ) {
       const end = recordEnd(view, offset)
-      this.#checksums[cellOf(offset)] = this.#checksumOf(offset, end)
+      this.checksums.set(offset, this.#checksumOf(offset, end))
       offset = end
     }
   }

@@ -428,6 +428,8 @@ export class Memtable extends SegmentWriter {
 
   /** Call it once for each `retain`, and once by the owner. */
   release(): void {
-    if (--this.#references === 0) this.file.close()
+    if (--this.#references !== 0) return
+    this.check.checksums.clear()
+    this.file.close()
   }
 }

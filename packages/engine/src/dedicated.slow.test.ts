@@ -1,0 +1,38 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { dedicateProcess } from './dedicated-process.js'
+import { beginGivingWay, giveWay } from './jobs/give-way.js'
+import { RecordSums } from './lsm/memtable/record-sums.js'
+
+// These tests change the process into that of a server.
+
+test('a background thread pauses often only while other threads use its pauses', () => {
+  let [nowMs, pauseMs] = [0, 0]
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  const wait = vi.spyOn(Atomics, 'wait').mockImplementation(() => {
+    nowMs += pauseMs
+    return 'timed-out'
+  })
+  /** During a second of work. */
+  function pauses(eachMs: number) {
+    pauseMs = eachMs
+    wait.mockClear()
+    for (let i = 0; i < 4000; i++, nowMs += 0.25) giveWay()
+    return wait.mock.calls.length
+  }
+  expect(pauses(1)).toBe(0)
+  beginGivingWay()
+  expect(pauses(0.06)).toBeLessThan(200)
+  expect(pauses(1)).toBeGreaterThan(1900)
+})
+
+test('a memtable does not see the checksums in the chunks that it reuses', () => {
+  dedicateProcess()
+  const [old, next] = [new RecordSums(1 << 20), new RecordSums(1 << 20)]
+  old.set(4096, 7)
+  old.set(4096 + (1 << 18), 8)
+  expect([old.get(4096), old.get(4116), old.get(4096 + (1 << 18))]).toEqual([7, 0, 8])
+  old.clear()
+  next.set(4116, 9)
+  expect([next.get(4096), next.get(4116), old.get(4116 + (1 << 18))]).toEqual([0, 9, 0])
+})
