@@ -77,9 +77,9 @@ const large = { ...small, keys, store: builder.directory }
 const mainUsOf = ({ mainUs }: Round): number => mainUs
 const framesOf = ({ frames, n }: Round): number => frames / n
 const rateOf = (rounds: readonly Round[]): number => Math.round(median(rounds.map(({ opsPerSec }) => opsPerSec)))
-const warmUp = (subject: Subject): Promise<Round> => atFullSpeed(subject, seconds / 6)
+const warmUp = (subject: Subject): Promise<Round> => atFullSpeed(subject, seconds / 4)
 const roundsOf = (subjects: readonly Subject[], pipeline = 16): Promise<Round[][]> =>
-  inTurns(subjects, { rounds: 5, alternates: true }, (subject) => atFullSpeed(subject, seconds / 40, pipeline))
+  inTurns(subjects, { rounds: 5, alternates: true }, (subject) => atFullSpeed(subject, seconds / 30, pipeline))
 
 function reportRounds(
   bench: string,

@@ -3,19 +3,20 @@ import { forSeconds, latencyFigures, type Round, runRound, type Way } from '../c
 import type { SteadyRun } from '../cluster/steady-run.js'
 import { rounded } from '../runner/index.js'
 import { traceCore } from './core-trace.js'
-import { pin } from './cores.js'
+import { favourMainThread, pin } from './cores.js'
 import { residentPercent } from './large-store.js'
 import type { NodeSubject, Subject } from './subjects.js'
 import { delaysOf, latencyMsMax, type Request, tailCauses } from './tail-causes.js'
 
 /** Records that a member stores for an operation of its own clients: 30 % writes, three copies. */
-export const recordsPerOp = 0.9
+const recordsPerOp = 0.9
 
 /** Gives the subject a core of its own while `run` runs. */
 async function pinned<T>({ pids, standInsPid }: Subject, run: () => Promise<T>): Promise<T> {
   const others = [process.pid, standInsPid ?? []].flat()
   for (const pid of pids) pin(pid, 'measured')
   for (const pid of others) pin(pid, 'others')
+  others.forEach(favourMainThread)
   const result = await run()
   for (const pid of [...pids, ...others]) pin(pid, 'all')
   return result

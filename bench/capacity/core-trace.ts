@@ -14,7 +14,7 @@ export const traceFlags: string[] = [
 ]
 
 /** One event in the output of `perf script`. `originMs`: the monotonic time at which `performance.now()` was 0. */
-export function parseEvent(text: string, nodePid: number, originMs: number): CoreEvent | undefined {
+function parseEvent(text: string, nodePid: number, originMs: number): CoreEvent | undefined {
   const [head, ...frames] = text.trim().split('\n')
   const [, pid, tid, core, seconds, name] = /(-?\d+)\/(-?\d+) +\[(\d+)] +([\d.]+): +(\S+)/.exec(head!) ?? []
   const kind = name?.includes('switch') ? 'sleep' : name?.includes('waking') ? 'wake' : 'sample'
@@ -31,9 +31,10 @@ export function parseEvent(text: string, nodePid: number, originMs: number): Cor
 export async function traceCore(pid: number, run: () => Promise<unknown>): Promise<CoreEvent[]> {
   using directory = temporaryDirectory()
   const file = join(directory.path, 'perf.data')
-  const perf = (...args: string[]) => endWithBench(spawn('perf', args, { stdio: ['ignore', 'pipe', 'inherit'] }))
+  const perf = (...args: string[]) =>
+    endWithBench(spawn('chrt', ['--idle', '0', 'perf', ...args], { stdio: ['ignore', 'pipe', 'inherit'] }))
   const recorder = perf(
-    ...`record -q -N -B --no-bpf-event -a -g -k mono -e cpu-clock/period=${sampleMs * 1e6}/`.split(' '),
+    ...`record -q -N -B --no-bpf-event -m 16M -a -g -k mono -e cpu-clock/period=${sampleMs * 1e6}/`.split(' '),
     ...['-e', 'sched:sched_switch', '--filter', `prev_pid == ${pid} && prev_state & 3`],
     ...['-e', 'sched:sched_waking/max-stack=1/', '--filter', `pid == ${pid}`, '-o', file],
   )

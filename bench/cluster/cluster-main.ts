@@ -8,22 +8,10 @@ import { cpuSplit } from './cpu-split.js'
 import { startEtcdCluster } from './etcd-cluster.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { startRedisCluster } from './redis-cluster.js'
-import {
-  cpuUsOfRound,
-  forSeconds,
-  load,
-  type Round,
-  runTrials,
-  type Subject,
-  type Trial,
-  type Way,
-} from './rounds.js'
+import { cpuUsOfRound, forSeconds, load, type Round, runTrials, type Subject, type Trial, type Way } from './rounds.js'
 
 const { options, report, progress, save } = startBench('cluster', {
-  rows: option.someOf(
-    ['leaders', 'any', 'transaction', 'cluster-http', 'http'],
-    'see above',
-  ),
+  rows: option.someOf(['leaders', 'any', 'transaction', 'cluster-http', 'http'], 'see above'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -41,8 +29,7 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } =
-  options
+const { rows, nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
 const peers = options.alone ? [] : options.peers
@@ -222,11 +209,7 @@ if (kinds.includes('strong') && rows.some((row) => row !== 'http')) {
   await subjects.addReleases(nodes, 'strong')
   const releases = [...subjects.all]
   const redisSetup = '3 masters and 3 replicas, appendfsync everysec, WAIT 1 after writes'
-  if (
-    nodes === 3 &&
-    hasRespRows &&
-    hasPeer('redis-cluster', 'redis-server', redisSetup)
-  )
+  if (nodes === 3 && hasRespRows && hasPeer('redis-cluster', 'redis-server', redisSetup))
     await subjects.add('redis-cluster', startRedisCluster(keys))
   if (nodes === 3 && hasRespRows && hasPeer('etcd', options.etcd, '3 nodes'))
     await subjects.add('etcd', startEtcdCluster(options.etcd, keys))

@@ -49,6 +49,8 @@ export async function load(cluster: MeasuredCluster, way: Way, during: () => Pro
       onAnswer: way.onAnswer,
     })
   })
+  // Connecting is no part of the latency.
+  if (perSecond !== undefined) await delay(50)
   const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline)
   await during()
   end()

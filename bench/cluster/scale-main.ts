@@ -3,13 +3,7 @@ import { tmpdir } from 'node:os'
 import { option, startBench } from '../runner/index.js'
 import { startCaskadeCluster } from './caskade-cluster.js'
 import { keysMax } from './scale-records.js'
-import {
-  connectionsPerNode,
-  measureCopying,
-  measureFill,
-  measureLoad,
-  measureRestart,
-} from './scale-run.js'
+import { connectionsPerNode, measureCopying, measureFill, measureLoad, measureRestart } from './scale-run.js'
 
 const { options, report, progress, save } = startBench('scale', {
   nodes: option.count(10, 'of the cluster', 4),
@@ -45,9 +39,9 @@ await add('scale-fill', () => measureFill(cluster, keys))
 for (const pipeline of [64, 1, 16])
   await add(`scale-all-keys-p${pipeline}`, () => measureLoad(cluster, keys, pipeline, seconds))
 const later = {
-    'scale-restart': () => measureRestart(cluster, keys),
-    'scale-after-restart': () => measureLoad(cluster, keys, 16, seconds),
-    'scale-copying': () => measureCopying(cluster, keys, copySeconds),
+  'scale-restart': () => measureRestart(cluster, keys),
+  'scale-after-restart': () => measureLoad(cluster, keys, 16, seconds),
+  'scale-copying': () => measureCopying(cluster, keys, copySeconds),
 }
 // After each step, so that a failure loses little.
 save(settings, `${nodes}`)

@@ -9,14 +9,28 @@ test('`caskade size` has the figures of the results: `npm run -s bench -- docs` 
   expect(source).toBe(withSizeFigures(source, readResults()))
 })
 
-test('each of its figures follows from a large node or from ten nodes', () => {
-  const loads = [1, 16, 64].map((pipeline) => ({ bench: `scale-all-keys-p${pipeline}`, mainUsPerOp: 6400 / pipeline }))
-  const few = { bench: 'steady-few-keys', keys: 10, mainUsPerOp: 2 }
-  const written = withSizeFigures(source, {
-    'scale-10': { lines: [{ bench: 'scale-fill', n: 1000 }, ...loads] },
-    steady: { lines: [few, { bench: 'steady-mix', keys: 1000, mainUsPerOp: 42, threadsUsPerRecord: 77 }] },
-  })
-  expect(written.match(/\w+: [\d.]+/g)!.join(', ')).toBe(
-    'pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 300, tenfoldUs: 20, recordUs: 77',
+const lines = [
+  ...[1, 16, 64].map((pipeline) => ({
+    bench: `capacity-member-p${pipeline}`,
+    keys: 1000,
+    mainUsPerOp: 6400 / pipeline,
+  })),
+  { bench: 'capacity-member-few-keys', keys: 10, mainUsPerOp: 360 },
+  { bench: 'capacity-background', threadsUsPerRecord: 77 },
+  { bench: 'capacity-below-10-ms', opsPerSec: 900 },
+  { bench: 'capacity-below-10-ms', subject: 'caskade-backlog', opsPerSec: 800 },
+].map((row) => ({ subject: 'caskade', ...row }))
+
+test('each of its figures follows from one node of ten', () => {
+  expect(
+    withSizeFigures(source, { capacity: { lines } })
+      .match(/\w+: [\d.]+/g)!
+      .join(', '),
+  ).toBe(
+    'pipeline1Us: 6400, pipeline16Us: 400, pipeline64Us: 100, nodeRecords: 1000, tenfoldUs: 20, recordUs: 77, below10MsPerSecond: 800',
   )
+})
+
+test('a part of a run changes none of them', () => {
+  expect(withSizeFigures(source, { capacity: { lines: lines.slice(0, 4) } })).toBe(source)
 })

@@ -1,4 +1,4 @@
-// The figures of `caskade size`, from the results of a large node and of ten nodes.
+// The figures of `caskade size`, from the result of `capacity`.
 import { join } from 'node:path'
 import { rounded } from '../runner/turns.js'
 import { type Row, root, sizeFiguresFile } from './results.js'
@@ -7,32 +7,33 @@ export const sizeFiguresPath: string = join(root, sizeFiguresFile)
 
 type Lines = Record<string, { lines: Row[] }>
 
-function figureOf({ lines }: Lines[string], bench: string, field: string): number {
-  const figure = lines.find((row) => row.bench === bench)?.[field]
-  if (typeof figure !== 'number') throw new Error(`the result lacks ${field} of ${bench}`)
-  return figure
-}
-
-/** Only those whose benchmark has a result. */
-export function sizeFiguresOf({ steady, 'scale-10': ten }: Lines): Record<string, number> {
-  const figures: Record<string, number> = {}
-  if (ten !== undefined) {
-    for (const pipeline of [1, 16, 64])
-      figures[`pipeline${pipeline}Us`] = rounded(figureOf(ten, `scale-all-keys-p${pipeline}`, 'mainUsPerOp'), 1)
-    figures.nodeRecords = Math.round((3 * figureOf(ten, 'scale-fill', 'n')) / 10)
+/** None unless the result has all of them: figures of two machines do not fit together. */
+export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
+  const figureOf = (name: string, field: string, subject = 'caskade'): number =>
+    Number(
+      capacity?.lines.find((row) => row.bench === `capacity-${name}` && row.subject === subject && field in row)?.[
+        field
+      ],
+    )
+  const mainUsOf = (name: string): number => rounded(figureOf(`member-${name}`, 'mainUsPerOp'), 1)
+  const nodeRecords = figureOf('member-p16', 'keys')
+  const addedUs = Math.max(0, mainUsOf('p16') - mainUsOf('few-keys'))
+  const figures = {
+    pipeline1Us: mainUsOf('p1'),
+    pipeline16Us: mainUsOf('p16'),
+    pipeline64Us: mainUsOf('p64'),
+    nodeRecords,
+    tenfoldUs: rounded(addedUs / Math.log10(nodeRecords / figureOf('member-few-keys', 'keys'))),
+    recordUs: figureOf('background', 'threadsUsPerRecord'),
+    below10MsPerSecond: figureOf('below-10-ms', 'opsPerSec', 'caskade-backlog'),
   }
-  if (steady !== undefined) {
-    const few = (field: string): number => figureOf(steady, 'steady-few-keys', field)
-    const all = (field: string): number => figureOf(steady, 'steady-mix', field)
-    const addedUs = Math.max(0, all('mainUsPerOp') - few('mainUsPerOp'))
-    figures.tenfoldUs = rounded(addedUs / Math.log10(all('keys') / few('keys')))
-    figures.recordUs = all('threadsUsPerRecord')
-  }
-  return figures
+  return Object.values(figures).some(Number.isNaN) ? {} : figures
 }
 
 /** `source`: the text at `sizeFiguresPath`. */
 export function withSizeFigures(source: string, results: Lines): string {
   const figures = sizeFiguresOf(results)
+  // No trial has passed.
+  if (figures.below10MsPerSecond === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)
 }

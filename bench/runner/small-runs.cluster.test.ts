@@ -1,22 +1,8 @@
-import { execFile, spawnSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { withFigures } from '../report/pages.js'
-import { type Row, root, thisRun } from '../report/results.js'
-import { sizeFiguresOf } from '../report/size-figures.js'
+import { root } from '../report/results.js'
+import { lacksRedis, run } from './small-run.js'
 
 // The long benchmarks, so small that only the form of their results means something.
-
-async function run(folder: string, line: string, ...more: string[]): Promise<{ lines: Row[]; page: string }> {
-  const [name, ...args] = line.split(' ')
-  const path = fileURLToPath(new URL(`../${folder}/${name}-main.js`, import.meta.url))
-  const { stdout } = await promisify(execFile)(process.execPath, [path, ...args, ...more, '--json'])
-  // What JSON makes of NaN and Infinity.
-  expect(stdout).not.toContain('null')
-  const lines: Row[] = JSON.parse(`[${stdout.trim().split('\n')}]`)
-  return { lines, page: withFigures(`<!-- result ${name} --><!-- end -->`, { [name!]: { ...thisRun(line), lines } }) }
-}
 
 test('bench:steady gives its figures to the page', async () => {
   const { page } = await run('cluster', 'steady --keys 20000 --memtable-mib 1 --write-seconds 1 --mix-seconds 0.3')
@@ -30,7 +16,10 @@ test('bench:scale gives its figures to the page', async () => {
 
 test('bench:cluster gives its figures to the page', async () => {
   const load = '--kinds strong --distributions uniform --pipelines 16 --rounds 1 --seconds 0.1'
-  const { page } = await run('cluster', `cluster --rows leaders --alone --keys 1000 --compactions 0 --warm-up 0 ${load}`)
+  const { page } = await run(
+    'cluster',
+    `cluster --rows leaders --alone --keys 1000 --compactions 0 --warm-up 0 ${load}`,
+  )
   expect(page).toMatch(/main threads.*strong, pipeline 16 /s)
 })
 
@@ -47,20 +36,6 @@ test('bench:compaction compares flushes, compactions and opens with another chec
   for (const row of ['flush', 'merge', 'reopen', 'reopen-unflushed'])
     expect(page).toMatch(RegExp(`\\| ${row} \\| against \\| \\*\\*`))
 })
-
-const lacksRedis = ['redis-server', 'redis-benchmark'].some((name) => spawnSync(name, ['--version']).status !== 0)
-
-test.skipIf(lacksRedis)(
-  'bench capacity gives its figures to the page and to `caskade size`',
-  async () => {
-    const sizes = '--keys 20000 --nodes 6 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'
-    const capacity = await run('capacity', `capacity ${sizes}`)
-    expect(capacity.page).toMatch(/main thread.*\| redis \|.*resident.*frames.*below 10 ms.*stolen/s)
-    expect(capacity.lines.flatMap(({ peers }) => peers ?? [])).toEqual([2, 2])
-    expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(7)
-  },
-  400_000,
-)
 
 test.skipIf(lacksRedis)(
   'bench:redis gives the geometric mean of 14 loads over collections',

@@ -1,13 +1,15 @@
-/** Processor time. `--save` of bench:scale with ten nodes, and of bench:steady, writes these numbers. */
+/** Figures of one node of ten on a core of its own. `npm run -s bench -- capacity --save` writes them. */
 export const measured = {
-  /** Of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. */
-  pipeline1Us: 255.6,
-  pipeline16Us: 52.5,
-  pipeline64Us: 32.5,
-  /** What each of those nodes had. */
-  nodeRecords: 300000,
-  /** What ten times as many records on a node add to that. */
-  tenfoldUs: 6.99,
-  /** Of a flush or a compaction for each record that it writes. */
-  recordUs: 1.82,
+  /** CPU time of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. */
+  pipeline1Us: 30,
+  pipeline16Us: 12,
+  pipeline64Us: 10,
+  /** Records of the measured node. */
+  nodeRecords: 50000000,
+  /** CPU time that ten times as many records on a node add. */
+  tenfoldUs: 1.5,
+  /** CPU time of a flush or a compaction for each record that it writes. */
+  recordUs: 1,
+  /** Operations a second with p99 below 10 ms at pipeline 16, while the node keeps a backlog for a dead peer. */
+  below10MsPerSecond: 27000,
 }

@@ -1,13 +1,25 @@
+import { takeoverFactor } from '@caskade/cluster/internal'
 import { expect, test } from 'vitest'
-import { cpuUsPerOp, machinesFor, needsOfMachine, rewritesOf, simulated, simulatedRecordBytes } from './size-policy.js'
+import { measured } from './size-figures.js'
+import {
+  cpuUsPerOp,
+  machinesFor,
+  needsOfMachine,
+  rateOfNode,
+  rewritesOf,
+  simulated,
+  simulatedRecordBytes,
+} from './size-policy.js'
 
 const small = { keys: 1000, opsPerSecond: 10, recordBytes: 100, pipeline: 16 }
 const machine = { cores: 2, memoryBytes: 64e9 }
 
 test('the number of machines is three, or what the processors or the memory need and one more', () => {
   expect(machinesFor(small, machine)).toBe(3)
-  const busyCores = cpuUsPerOp(16, 0)
-  expect(machinesFor({ ...small, opsPerSecond: 1e6 }, machine)).toBe(1 + Math.ceil(busyCores / 0.7 / 2))
+  const machines = machinesFor({ ...small, opsPerSecond: 1e6 }, machine)!
+  const busiestOf = (count: number) => (1e6 / (2 * count)) * takeoverFactor(count, 2).balanced
+  expect(busiestOf(machines)).toBeLessThanOrEqual(rateOfNode(16, 0))
+  expect(busiestOf(machines - 1)).toBeGreaterThan(rateOfNode(16, 0))
   // 360 GB, and a quarter more in runs.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
@@ -41,4 +53,15 @@ test('the disk has room for twice the writes that an absent machine misses, up t
     needsOfMachine({ ...small, backlog: { seconds, bytesMax } }, 3).diskBytes - needsOfMachine(small, 3).diskBytes
   expect(addedBy(600, 1e9)).toBe(2 * 3 * 120 * 600)
   expect(addedBy(Number.POSITIVE_INFINITY, 1e9)).toBe(2e9)
+})
+
+test('three machines like the measured node serve the rate of two with p99 below 10 ms', () => {
+  const coresFor = (nodes: number) =>
+    needsOfMachine({ ...small, keys: measured.nodeRecords, opsPerSecond: nodes * measured.below10MsPerSecond }, 3).cores
+  expect([coresFor(1.99), coresFor(2.01)]).toEqual([1, 2])
+})
+
+test('a neighbour on the circle keeps a fifth of the writes of ten machines for an absent one', () => {
+  const workload = { ...small, opsPerSecond: 1000, backlog: { seconds: 1, bytesMax: 1e9 } }
+  expect(needsOfMachine(workload, 10).backlogDiskBytes).toBe(2 * 60 * 120)
 })

@@ -1,4 +1,5 @@
 // The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
+import { takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
 import { memoryForTables } from '../config/memory-sizes.js'
 import { measured } from './size-figures.js'
@@ -18,7 +19,8 @@ export const simulated: readonly (readonly [records: number, rewrites: number])[
 /** Of those records. */
 export const simulatedRecordBytes = 120
 
-const busyShare = 0.7
+/** Fewer records on a node save no more CPU time. */
+const recordsMin = 300_000
 const writeShare = 0.3
 const copies = 3
 /** In addition to key and value. */
@@ -65,12 +67,17 @@ export function rewritesOf(nodeDataBytes: number): number {
 
 /** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
 export function cpuUsPerOp(pipeline: number, nodeDataBytes: number): number {
-  const smallNodesUs =
+  const measuredUs =
     pipeline < 16 ? measured.pipeline1Us : pipeline < 64 ? measured.pipeline16Us : measured.pipeline64Us
-  const tenfolds = Math.max(0, Math.log10(nodeDataBytes / simulatedRecordBytes / measured.nodeRecords))
-  const us = smallNodesUs + tenfolds * measured.tenfoldUs
+  const tenfolds = Math.log10(Math.max(recordsMin, nodeDataBytes / simulatedRecordBytes) / measured.nodeRecords)
+  const us = measuredUs + tenfolds * measured.tenfoldUs
   return Math.round(10 * (us + writeShare * copies * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
+
+/** Operations a second that a node leads with p99 below 10 ms: the measured rate, scaled by CPU time. */
+export const rateOfNode = (pipeline: number, nodeDataBytes: number): number =>
+  (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) /
+  cpuUsPerOp(pipeline, nodeDataBytes)
 
 /** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
 export function memoryOfNode(nodeDataBytes: number): number {
@@ -86,29 +93,41 @@ const dataBytesOf = ({ keys, recordBytes }: Workload, machines: number): number 
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
   cpuUsPerOp(workload.pipeline, dataBytesOf(workload, machines) / cores)
 
-/** A machine keeps the writes of the partitions that it shares with the absent one. A backlog leaves as much free as it uses. */
+/** A neighbour of the absent machine keeps the writes of the two copysets that they share. A backlog leaves as much free as it uses. */
 function backlogDiskBytesOf({ opsPerSecond, recordBytes, backlog }: Workload, machines: number, cores: number): number {
   if (backlog === undefined || opsPerSecond === 0) return 0
-  const sharedWrites = (opsPerSecond * writeShare * copies * (copies - 1)) / (machines * (machines - 1))
+  const sharedWrites = opsPerSecond * writeShare * (machines === copies ? 1 : 2 / machines)
   return 2 * Math.ceil(Math.min(sharedWrites * (recordBytes + storedBytes) * backlog.seconds, cores * backlog.bytesMax))
 }
+
+/** The fewest nodes on each machine with which the busiest one keeps its latency while a machine is dead. */
+function coresOf(workload: Workload, machines: number, coresMax: number): number {
+  let cores = 1
+  for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
+    const rate = rateOfNode(workload.pipeline, dataBytesOf(workload, machines) / cores)
+    const headroom = (machines * cores * rate) / workload.opsPerSecond
+    // The factor takes long to compute. It is at least this, because partitions are whole.
+    const least = (Math.ceil(nodesMax / ((machines - 1) * cores)) * machines * cores) / nodesMax
+    if (headroom >= least && headroom >= takeoverFactor(machines, cores).balanced) break
+  }
+  return cores
+}
+
+const memoryOfMachine = (workload: Workload, machines: number, cores: number): number =>
+  Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores))
 
 /** What each of so many machines needs, so that the others can take over for one of them. */
 export function needsOfMachine(workload: Workload, machines: number): Needs {
   const { opsPerSecond, recordBytes } = workload
   const working = machines - 1
-  // More nodes are smaller, and mostly compact less.
-  const isEnough = (count: number) =>
-    (opsPerSecond * cpuUsPerOpAt(workload, machines, count)) / 1e6 / busyShare <= count * working
-  let cores = 1
-  while (cores <= nodesMax && !isEnough(cores)) cores++
+  const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
   // A write also leaves one machine, and arrives at another one, for each further copy.
   const transfers = 1 + writeShare * (copies - 1) * 2
   const backlogDiskBytes = backlogDiskBytesOf(workload, machines, cores)
   return {
     cores,
-    memoryBytes: Math.round(cores * memoryOfNode(dataBytes / cores)),
+    memoryBytes: memoryOfMachine(workload, machines, cores),
     diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes + backlogDiskBytes,
     backlogDiskBytes,
     networkBytesPerSecond: Math.ceil((opsPerSecond * transfers * (recordBytes + sentBytes)) / working),
@@ -121,8 +140,11 @@ export const nodesMax = 1024
 /** The fewest machines of this kind that are enough. `undefined`: a cluster cannot have so many. */
 export function machinesFor(workload: Workload, machine: Pick<Needs, 'cores' | 'memoryBytes'>): number | undefined {
   for (let machines = copies; machines <= nodesMax; machines++) {
-    const { cores, memoryBytes } = needsOfMachine(workload, machines)
-    if (cores <= machine.cores && memoryBytes <= machine.memoryBytes) return machines
+    const fits = (cores: number): boolean => memoryOfMachine(workload, machines, cores) <= machine.memoryBytes
+    let coresMax = Math.min(machine.cores, Math.floor(nodesMax / machines))
+    while (coresMax > 0 && !fits(coresMax)) coresMax--
+    const cores = coresOf(workload, machines, coresMax)
+    if (cores <= coresMax && fits(cores)) return machines
   }
   return undefined
 }

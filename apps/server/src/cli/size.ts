@@ -26,7 +26,7 @@ export const size: Command = async ({ config, out }) => {
   const lines = [
     `${countText(machines)} machines, of which one may fail. Each needs:`,
     '',
-    `processor  ${countOf(each.cores, 'core')}, with one node on each`,
+    `processor  ${countOf(each.cores, 'core')}, with one node on each (--nodes auto), for p99 below 10 ms`,
     `memory     ${bytesText(each.memoryBytes)}, so that all its records are cached`,
     `disk       ${bytesText(each.diskBytes)}, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,

@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest'
+import { sizeFiguresOf } from '../report/size-figures.js'
+import { lacksRedis, run } from '../runner/small-run.js'
+
+test.skipIf(lacksRedis)(
+  'bench capacity gives its figures to the page and to `caskade size`',
+  async () => {
+    const sizes = '--keys 20000 --nodes 6 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'
+    const capacity = await run('capacity', `capacity ${sizes}`)
+    expect(capacity.page).toMatch(/main thread.*\| redis \|.*resident.*frames.*below 10 ms.*stolen/s)
+    expect(capacity.lines.flatMap(({ peers }) => peers ?? [])).toEqual([2, 2])
+    expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(7)
+  },
+  400_000,
+)
