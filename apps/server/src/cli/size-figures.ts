@@ -1,15 +1,15 @@
 /** Figures of one node of ten on a core of its own. `npm run -s bench -- capacity --save` writes them. */
 export const measured = {
   /** CPU time of the main threads of all nodes for an operation, with 70 % reads and clients at the leaders. */
-  pipeline1Us: 30,
-  pipeline16Us: 12,
-  pipeline64Us: 10,
+  pipeline1Us: 38.4,
+  pipeline16Us: 10.5,
+  pipeline64Us: 8.3,
   /** Records of the measured node. */
   nodeRecords: 50000000,
   /** CPU time that ten times as many records on a node add. */
-  tenfoldUs: 1.5,
+  tenfoldUs: 1.26,
   /** CPU time of a flush or a compaction for each record that it writes. */
-  recordUs: 1,
+  recordUs: 0.77,
   /** Operations a second with p99 below 10 ms at pipeline 16, while the node keeps a backlog for a dead peer. */
-  below10MsPerSecond: 27000,
+  below10MsPerSecond: 19858,
 }
