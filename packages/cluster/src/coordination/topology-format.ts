@@ -3,7 +3,7 @@ import { slotCount } from '@caskade/engine'
 import { memberNumberMax } from '../multi-master/causality/actor.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
-import { highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
+import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
 import type { Row, Rows } from '../port/row.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, TopologyCatalog } from '../port/topology.js'
@@ -83,15 +83,15 @@ function write(topology: Topology, last: Encoded | undefined): Encoded {
     writer.u32(0)
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
-    writer.u8(
-      topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (topology.circle ? withCircle : 0),
-    )
+    // Readers of an earlier protocol would refuse it.
+    const circle = protocolOf(topology) >= gates.copysets.protocol ? topology.circle : undefined
+    writer.u8(topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (circle ? withCircle : 0))
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
     for (const member of topology.members) writeMember(writer, member, !isVersion1)
-    if (topology.circle) writer.u16(topology.circle.length)
-    for (const number of topology.circle ?? []) writer.u32(number)
+    if (circle) writer.u16(circle.length)
+    for (const number of circle ?? []) writer.u32(number)
     placementStart = writer.length
     if (before === undefined) writePlacement(writer, topology)
     else writer.bytes(before.placement)
