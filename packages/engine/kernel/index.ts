@@ -1,5 +1,6 @@
 // The kernel: AssemblyScript, which `npm run build` compiles to src/kernel/kernel-code.ts. See docs/engine/kernel.md.
 // src/kernel/kernel.ts has the types of these functions.
+export { addBatchRecords } from './batch-records'
 export { isWellFormed } from './block-reader'
 export { crc32 } from './checksum'
 export { buildFilter } from './filter'

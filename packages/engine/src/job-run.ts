@@ -9,8 +9,7 @@ import { packError } from './jobs/job-error.js'
 import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
-import { runBuild } from './lsm/ingest/build-run.js'
-import { compact, flush } from './lsm/kernel/kernel-jobs.js'
+import { build, compact, flush } from './lsm/kernel/kernel-jobs.js'
 import type { LsmJob } from './lsm/lsm-jobs.js'
 import { runSalvage } from './lsm/repair/salvage-run.js'
 import { runVerify } from './lsm/verify-run.js'
@@ -36,7 +35,7 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
     case 'compact':
       return compact(storage, job, stopping)
     case 'build':
-      return runBuild(storage, job)
+      return build(storage, job)
     case 'salvage':
       return runSalvage(storage, job)
     case 'verify':

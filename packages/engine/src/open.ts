@@ -40,6 +40,7 @@ const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | unde
   healer: pool.runner('healing', mmap, keys),
   warmer: pool.runner('warmup', mmap, keys),
   onDemand: pool.runner('background', mmap, keys),
+  builder: pool.runner('background', mmap, keys),
 })
 
 /** Encrypted tables are not mapped: all their blocks are read through the cache. */

@@ -33,7 +33,8 @@ export interface CommitHook extends Pick<PlainWrites, 'deleteRange' | 'atomic'> 
   delete: Store['deleteFrom']
   /** Whether a write of this key reads the old record. */
   isIndexed(source: Uint8Array, start: number, end: number): boolean
-  versioned(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>): AsyncIterable<IngestRecord>
+  /** Returns a function that checks each record of one ingest, and tells its stamp. */
+  beginIngest(): (record: IngestRecord) => number
 }
 
 /** What a backend gives the features. */

@@ -44,6 +44,7 @@ export interface KernelCode {
   tiedGroups(): number
   sortGroups(): number
   addSegmentRecords(start: number, length: number): void
+  addBatchRecords(start: number, length: number): number
 }
 
 /** What the kernel calls. Those that return a number tell how many bytes the table still has room for. */

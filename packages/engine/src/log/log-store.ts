@@ -65,6 +65,8 @@ export interface StoreRunners {
   remover: JobRunner
   /** Does what a caller asked for: verify, copy, ingest. */
   onDemand: JobRunner
+  /** Writes a table of an ingest while `onDemand` is busy. */
+  builder: JobRunner
   /** Finds and removes damage for `StoreHealing`. */
   healer: JobRunner
   /** Loads mapped tables into memory. */
@@ -612,6 +614,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.background.stop(),
       runners.allocator.stop(),
       runners.onDemand.stop(),
+      runners.builder.stop(),
       runners.healer.stop(),
       warmupStopped,
     ])

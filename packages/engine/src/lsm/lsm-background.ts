@@ -4,7 +4,6 @@ import { type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
 import type { StoreRunners } from '../log/log-store.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
-import type { TableMeta } from '../manifest/manifest-state.js'
 import { inNextTurn, setImmediate } from '../real-timers.js'
 import { successor } from '../scan-range.js'
 import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
@@ -17,7 +16,7 @@ import {
   nextExpiry,
   type PolicyOptions,
 } from './compaction/compaction-policy.js'
-import type { CompactionChoice } from './compaction/policy-tables.js'
+import type { CompactionChoice, Levels } from './compaction/policy-tables.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
 import { chooseDropped } from './lsm-changes.js'
@@ -26,7 +25,7 @@ import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
-import type { PreparedChange, Tree, TreeChange } from './tree.js'
+import { openedBytesPerStep, type PreparedChange, type Tree, type TreeChange } from './tree.js'
 
 export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   directory: string
@@ -44,12 +43,6 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   /** See `OpenOptions`. */
   beforeFlush?: (() => Promise<void>) | undefined
 }
-
-/**
- * The new tables of a compaction are opened in steps of so many bytes, one table at least. A table of 32 MiB takes 5 ms
- * if its filter and index have to come from the disk.
- */
-const openedBytesPerStep = 16 << 20
 
 /** The new tables of a compaction, while they are opened step by step. */
 interface Installation {
@@ -174,8 +167,8 @@ export class LsmBackground extends BackgroundWork {
     this.#coveredSequence = Math.max(this.#coveredSequence, sequence)
   }
 
-  get #levels(): TableMeta[][] {
-    return this.#tree.version.levels.map((tables) => tables.map(({ meta }) => meta))
+  get #levels(): Levels {
+    return this.#tree.version.metas
   }
 
   /**

@@ -2,6 +2,7 @@ import {
   checkClear,
   checkDeletedRange,
   checkExpiresAt,
+  checkedStamp,
   checkKeyLength,
   checkRange,
   checkStamp,
@@ -34,6 +35,7 @@ import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { withPlainReads } from '../plain-reads.js'
 import { runQueryStep, type StepEnd, type StepRange, type StepSink } from '../query-step.js'
+import { nextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
 import { tagIs } from '../spaces.js'
 import type {
@@ -55,6 +57,7 @@ import type {
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
 import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
+import type { SpannedTable } from './compaction/table-span.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
 import { buildTables } from './ingest/build-tables.js'
 import { ingestLevel } from './ingest/ingest-policy.js'
@@ -74,7 +77,7 @@ import { type Recovered, recover } from './recovery.js'
 import { LsmHealing } from './repair/lsm-healing.js'
 import { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
-import { Tree } from './tree.js'
+import { openedBytesPerStep, type PreparedChange, Tree } from './tree.js'
 import { Warmup } from './warmup.js'
 
 export interface LsmOptions extends LogStoreOptions {
@@ -557,7 +560,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   async ingest(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>, options?: AbortOptions): Promise<number> {
     this.admitMaintenance('ingest')
-    return this.operations.run(options, (signal) => this.#ingest(this.#commits?.versioned(records) ?? records, signal))
+    return this.operations.run(options, (signal) => this.#ingest(records, signal))
   }
 
   /** Crash windows: one edit of the manifest adds all tables. After a crash before that, the next open removes them. */
@@ -569,13 +572,21 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       const output = { number, path: tablePath(this.directory, number) }
       outputs.push(output)
       const job: BuildJob = { type: 'build', records, output, tables }
-      return resultOf(this.runners.onDemand, job)
+      const { onDemand, builder } = this.runners
+      return resultOf(onDemand.busy ? builder : onDemand, job)
     }
     let sequence: number
+    let prepared: PreparedChange | undefined
     let tellReaders: (() => void) | undefined
     try {
-      const written = await buildTables(records, tableBytes, build, signal)
+      const stampOf = this.#commits?.beginIngest() ?? checkedStamp
+      const written = await buildTables(records, stampOf, tableBytes, build, signal)
       if (written.length === 0) return this.log.sequence
+      prepared = this.#tree.prepare({ addTables: written.map((table) => ({ ...table, level: this.#levelOf(table) })) })
+      while (!this.#tree.openTables(prepared, openedBytesPerStep)) {
+        await nextTurn()
+        signal.throwIfAborted()
+      }
       tellReaders = this.catalog.resetSoon()
       await this.#flushBefore(signal)
       // Call it at least once: the caller's journal may have the ingest itself. Nothing may be written between the last
@@ -584,8 +595,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
       } while (!this.background.covers(this.log.sequence))
-      sequence = this.#installIngested(written)
+      sequence = this.#installIngested(written, prepared)
     } catch (error) {
+      if (prepared !== undefined) this.#tree.abandon(prepared)
       for (const { path } of outputs) this.storage.remove(path)
       throw error
     } finally {
@@ -612,7 +624,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
    * first, so no memtable may have an older record between the ingested ones. And older records must be on disk first:
    * a crash may lose the end of the log, but never leave a hole.
    */
-  #installIngested(written: readonly WrittenTable[]): number {
+  #installIngested(written: readonly WrittenTable[], prepared: PreparedChange): number {
     this.admitWrite()
     // The tables are in key order.
     const { smallestKey } = written[0]!
@@ -636,18 +648,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
     this.catalog.rebuildIndexes(smallestKey, largestKey)
     const sequence = this.log.nextSequence
-    const levels = this.#tree.version.levels.map((tables) => tables.map(({ meta }) => meta))
-    const addTables = written.map((table) => ({
-      ...table,
-      level: ingestLevel(table, levels, this.background.runningCompaction),
-      smallestSequence: sequence,
-      largestSequence: sequence,
-      sequenceShift: sequence,
-    }))
-    this.#tree.apply({ addTables })
+    this.#tree.placeIngested(prepared, sequence, (table) => this.#levelOf(table))
+    this.#tree.install(prepared)
     this.log.takeSequence()
     this.marks?.clear()
     return sequence
+  }
+
+  #levelOf(ingested: SpannedTable): number {
+    return ingestLevel(ingested, this.#tree.version.metas, this.background.runningCompaction)
   }
 
   get warmupBytesLeft(): number {

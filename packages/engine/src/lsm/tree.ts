@@ -32,6 +32,11 @@ export interface PreparedChange {
   readonly opened: { meta: TableMeta; reader: TableReader | undefined }[]
 }
 
+/**
+ * New tables are opened in steps of so many bytes, one table at least. A table of 32 MiB takes 5 ms if its filter and
+ * index have to come from the disk.
+ */
+export const openedBytesPerStep = 16 << 20
 /** Dropped tables are closed in steps of so many bytes, one table at least. To unmap 32 MiB takes some milliseconds. */
 const closedBytesPerStep = 16 << 20
 
@@ -158,14 +163,24 @@ export class Tree {
     }
   }
 
+  /** Gives the open tables of an ingest their sequence and their levels, which are known only just before `install`. */
+  placeIngested({ opened }: PreparedChange, sequence: number, levelOf: (table: TableMeta) => number): void {
+    const sequences = { smallestSequence: sequence, largestSequence: sequence, sequenceShift: sequence }
+    for (const table of opened) {
+      table.meta = { ...table.meta, level: levelOf(table.meta), ...sequences }
+      table.reader!.shiftSequences(sequence)
+    }
+  }
+
+  /** Does nothing if the change is already installed or abandoned. */
   abandon(prepared: PreparedChange): void {
+    if (!this.#prepared.delete(prepared)) return
     const { opened, released } = prepared
     for (const { meta, reader } of opened) {
       reader?.close()
       if (reader !== undefined) this.#mapping.release(meta.number)
     }
     for (const { number, undo } of released) if (this.#tables.has(number)) undo()
-    this.#prepared.delete(prepared)
     this.#mapLater()
   }
 

@@ -446,7 +446,8 @@ export class MemoryBackend implements Store {
     const signal = checkedSignal(options)
     signal?.throwIfAborted()
     const all: [text: string, stored: Stored][] = []
-    for await (const record of this.#commits?.versioned(records) ?? records) {
+    const stampOf = this.#commits?.beginIngest() ?? checkedStamp
+    for await (const record of records) {
       signal?.throwIfAborted()
       checkWriteOptions(record)
       const { key, value, expiresAt = 0, tag = 0 } = record
@@ -454,7 +455,7 @@ export class MemoryBackend implements Store {
       checkValue(value)
       checkExpiresAt(expiresAt)
       checkTag(tag)
-      const stamp = checkedStamp(record)
+      const stamp = stampOf(record)
       const text = toText(key)
       const last = all.at(-1)?.[0]
       if (last !== undefined && last >= text)

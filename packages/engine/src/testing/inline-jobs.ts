@@ -70,5 +70,6 @@ export function inlineRunners(storage: Storage, later?: (run: () => void) => voi
     healer: newRunner(),
     warmer: newRunner(),
     onDemand: newRunner(),
+    builder: newRunner(),
   }
 }

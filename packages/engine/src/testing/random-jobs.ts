@@ -2,7 +2,8 @@ import { hashKey } from '../bytes/key-hash.js'
 import { hiddenPrefix } from '../hidden-key-format.js'
 import type { Storage } from '../io/storage.js'
 import { kindDelete, kindPut } from '../log/record.js'
-import type { CompactJob, FlushJob, InputTable } from '../lsm/lsm-jobs.js'
+import { RecordBatch } from '../lsm/ingest/record-batch.js'
+import type { BuildJob, CompactJob, FlushJob, InputTable } from '../lsm/lsm-jobs.js'
 import { Memtable } from '../lsm/memtable/memtable.js'
 import type { TableOptions } from '../lsm/table/table-format.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
@@ -15,7 +16,7 @@ const now = 1_800_000_000_000
 const edges = [1, 7, 8, 14, 15, 16, 17, 31, 32, 127, 128, 270, 4096, 16_383, 16_384, keyBytesMax]
 const longValueSizes = [65_536, 70_000, 200_000, (1 << 20) - 1, 1 << 20, (2 << 20) + 1]
 
-/** Makes flushes and compactions with all that real stores have. The seed decides how much of each they get. */
+/** Makes flushes, compactions and ingests with all that real stores have. The seed decides how much of each they get. */
 export class RandomJobs {
   readonly random: SeededRandom
   readonly #storage: Storage
@@ -121,14 +122,33 @@ export class RandomJobs {
       memtable.deleteRange(key, upper, this.#sequence, this.#snapshots)
     } else {
       const [kind, size] = random.chance(shares.deletes) ? [kindDelete, 0] : [kindPut, value.length]
-      const expiresAt = random.chance(shares.expiry)
-        ? random.pick([1, now, now + 1, now + random.below(1e9), 2 ** 53 - 1])
-        : 0
-      const stamp = random.chance(shares.stamps) ? random.pick([now, 9e14 + random.below(1e9), 2 ** 53 - 1]) : 0
+      const [expiresAt, stamp] = this.#times()
       const hash = hashKey(key, 0, key.length)
       memtable.put(hash, key, 0, key.length, value, 0, size, kind, expiresAt, random.below(16), stamp, this.#sequence)
     }
     if (random.chance(shares.snapshots)) this.#snapshots.push(this.#sequence)
+  }
+
+  #times(): [expiresAt: number, stamp: number] {
+    const { random } = this
+    const { expiry, stamps } = this.#shares
+    return [
+      random.chance(expiry) ? random.pick([1, now, now + 1, now + random.below(1e9), 2 ** 53 - 1]) : 0,
+      random.chance(stamps) ? random.pick([now, 9e14 + random.below(1e9), 2 ** 53 - 1]) : 0,
+    ]
+  }
+
+  /** An ingest of all keys. */
+  build(): BuildJob {
+    const { random } = this
+    const kinds = [random.below(4), random.below(4)]
+    const keys = this.#keys.toSorted(Buffer.compare)
+    const batch = new RecordBatch()
+    for (const key of keys.filter((each, i) => i === 0 || Buffer.compare(keys[i - 1]!, each) < 0)) {
+      const [expiresAt, stamp] = this.#times()
+      batch.add(key, this.#newValue(random.pick(kinds)), expiresAt, random.below(16), stamp)
+    }
+    return { type: 'build', records: batch.bytes, output: this.#file(), tables: this.#tableOptions() }
   }
 
   compaction(tables: readonly { number: number; sequenceShift?: number }[]): CompactJob {

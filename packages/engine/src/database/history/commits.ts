@@ -1,4 +1,5 @@
 import { applySync } from '../../apply-sync.js'
+import { checkedStamp } from '../../arguments.js'
 import { compareBytes } from '../../bytes/bytes.js'
 import { ownedCopy } from '../../bytes/copy-bytes.js'
 import { versionMin } from '../../bytes/hybrid-time.js'
@@ -116,12 +117,13 @@ export class Commits implements CommitHook {
   }
 
   /** Ingested records without a version would have a lower one than those that they replace. */
-  async *versioned(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>): AsyncGenerator<IngestRecord> {
+  beginIngest(): (record: IngestRecord) => number {
     const time = this.#times.next(this.#clock.now())
     this.#committed(time, 0, 0)
-    for await (const record of records) {
-      if (record?.key?.[0] === 0) refuseDerived(record.key, 0, record.key.length)
-      yield record?.version === undefined ? { ...record, writtenAt: undefined, version: time } : record
+    return (record) => {
+      const { key } = record
+      if (key[0] === 0) refuseDerived(key, 0, key.length)
+      return record.version === undefined ? time : checkedStamp(record)
     }
   }
 

@@ -6,14 +6,19 @@ import { noRanges } from '../range/range-tombstones.js'
 import { batchRecords } from './record-batch.js'
 
 /** Writes a batch of sorted records as one table, durable when this returns. */
-export function runBuild(storage: Storage, { records, output, tables }: BuildJob): WrittenTable[] {
-  const target = new TableOutput(storage, [output], Infinity, tables, noRanges)
+export function runBuild(storage: Storage, job: BuildJob, write: typeof writeBatch = writeBatch): WrittenTable[] {
+  const output = new TableOutput(storage, [job.output], Infinity, job.tables, noRanges)
   try {
-    for (const record of batchRecords(records))
-      target.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
-    return target.finish()
+    write(job, output)
+    return output.finish()
   } catch (error) {
-    target.abandon()
+    output.abandon()
     throw error
   }
+}
+
+/** What the kernel does, in JavaScript. */
+function writeBatch({ records }: BuildJob, output: TableOutput): void {
+  for (const record of batchRecords(records))
+    output.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
 }

@@ -1,4 +1,4 @@
-import { overlap, type SpannedTable, spanOf, type TableSpan } from '../compaction/table-span.js'
+import { overlap, overlapsRun, type SpannedTable, spanOf, type TableSpan } from '../compaction/table-span.js'
 
 /** A running compaction and where its output will be. */
 export interface RunningCompaction {
@@ -19,7 +19,7 @@ export function ingestLevel(
   const span = spanOf(table)
   let deepest = 0
   for (const [level, tables] of levels.entries()) {
-    if (tables.some((other) => overlap(span, spanOf(other)))) break
+    if (level === 0 ? tables.some((other) => overlap(span, spanOf(other))) : overlapsRun(tables, span)) break
     if (running?.outputLevel === level && overlap(span, running.span)) continue
     deepest = level
   }

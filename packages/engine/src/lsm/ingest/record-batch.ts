@@ -1,4 +1,4 @@
-import { compareSlices, viewOf } from '../../bytes/bytes.js'
+import { viewOf } from '../../bytes/bytes.js'
 import { FoundRecord, kindPut } from '../../log/record.js'
 
 /**
@@ -6,61 +6,92 @@ import { FoundRecord, kindPut } from '../../log/record.js'
  * stamp f64, tag u8, key, value, without alignment. It is never stored.
  */
 const headerBytes = 25
-const firstBytes = 64 << 10
+/** V8 copies from and to shared memory byte by byte, unless both addresses are multiples of this. */
+export const sharedAlignment = 8
+/** Records are encoded in private memory of this size, which has room for any key, and are then copied together. */
+const stageBytes = 96 << 10
+/** For fewer bytes, a loop is faster than `set`. */
+const nativeBytesMin = 12
+
+/** The size of the record at an offset. */
+export const batchRecordBytes = (view: DataView, at: number): number =>
+  headerBytes + view.getUint32(at, true) + view.getUint32(at + 4, true)
 
 export class RecordBatch {
-  #bytes = new Uint8Array(new SharedArrayBuffer(firstBytes))
-  #view = viewOf(this.#bytes)
-  #end = 0
-  #lastKeyStart = 0
-  #lastKeyEnd = 0
+  #shared: Uint8Array = new Uint8Array(0)
+  /** The offset of the stage in the batch: a multiple of `sharedAlignment`. */
+  #stageStart = 0
+  readonly #stage = new Uint8Array(stageBytes)
+  readonly #view = viewOf(this.#stage)
+  #staged = 0
 
   get length(): number {
-    return this.#end
+    return this.#stageStart + this.#staged
   }
 
   /** All records so far, in shared memory. */
   get bytes(): Uint8Array {
-    return this.#bytes.subarray(0, this.#end)
-  }
-
-  get lastKey(): Uint8Array {
-    return this.#bytes.subarray(this.#lastKeyStart, this.#lastKeyEnd)
-  }
-
-  /** Whether a key comes after the last one added. */
-  precedes(key: Uint8Array): boolean {
-    return compareSlices(this.#bytes, this.#lastKeyStart, this.#lastKeyEnd, key, 0, key.length) < 0
+    this.#share()
+    return this.#shared.subarray(0, this.length)
   }
 
   add(key: Uint8Array, value: Uint8Array, expiresAt: number, tag: number, stamp: number): void {
-    const start = this.#end
-    const keyStart = start + headerBytes
-    const end = keyStart + key.length + value.length
-    if (end > this.#bytes.length) this.#grow(end)
+    const keyBytes = key.length
+    const valueBytes = value.length
+    if (this.#staged + headerBytes + keyBytes + valueBytes > stageBytes) this.#share()
+    const start = this.#staged
     const view = this.#view
-    view.setUint32(start, key.length, true)
-    view.setUint32(start + 4, value.length, true)
+    view.setUint32(start, keyBytes, true)
+    view.setUint32(start + 4, valueBytes, true)
     view.setFloat64(start + 8, expiresAt, true)
     view.setFloat64(start + 16, stamp, true)
     view.setUint8(start + 24, tag)
-    this.#bytes.set(key, keyStart)
-    this.#bytes.set(value, keyStart + key.length)
-    this.#lastKeyStart = keyStart
-    this.#lastKeyEnd = keyStart + key.length
-    this.#end = end
+    this.#staged = start + headerBytes
+    this.#append(key, keyBytes)
+    if (this.#staged + valueBytes <= stageBytes) this.#append(value, valueBytes)
+    else this.#appendInPieces(value)
   }
 
   /** Keeps its memory. */
   clear(): void {
-    this.#end = 0
+    this.#stageStart = 0
+    this.#staged = 0
   }
 
-  #grow(needed: number): void {
-    const larger = new Uint8Array(new SharedArrayBuffer(Math.max(needed, 2 * this.#bytes.length)))
-    larger.set(this.bytes)
-    this.#bytes = larger
-    this.#view = viewOf(larger)
+  #append(bytes: Uint8Array, length: number): void {
+    const stage = this.#stage
+    const at = this.#staged
+    if (length >= nativeBytesMin) stage.set(bytes, at)
+    else for (let i = 0; i < length; i++) stage[at + i] = bytes[i]!
+    this.#staged = at + length
+  }
+
+  #appendInPieces(value: Uint8Array): void {
+    this.#reserve(this.length + value.length)
+    for (let from = 0; from < value.length; this.#share()) {
+      const piece = value.subarray(from, from + stageBytes - this.#staged)
+      this.#append(piece, piece.length)
+      from += piece.length
+    }
+  }
+
+  /** Copies the stage to shared memory. Its unaligned end also stays in the stage. */
+  #share(): void {
+    const staged = this.#staged
+    const aligned = staged - (staged % sharedAlignment)
+    this.#reserve(this.length)
+    this.#shared.set(this.#stage.subarray(0, staged), this.#stageStart)
+    this.#stage.copyWithin(0, aligned, staged)
+    this.#stageStart += aligned
+    this.#staged -= aligned
+  }
+
+  /** Grows in large steps, since only the pages in use take memory. */
+  #reserve(length: number): void {
+    if (length <= this.#shared.length) return
+    const larger = new Uint8Array(new SharedArrayBuffer(length + Math.min(24 * length, 64 << 20)))
+    larger.set(this.#shared.subarray(0, this.#stageStart))
+    this.#shared = larger
   }
 }
 

@@ -12,21 +12,27 @@ import { RandomJobs } from '../../testing/random-jobs.js'
 import { rounds } from '../../testing/rounds.js'
 import { runCompaction } from '../compaction/compaction-run.js'
 import { runFlush } from '../compaction/flush-run.js'
-import type { CompactJob, FlushJob, WrittenTable } from '../lsm-jobs.js'
+import { runBuild } from '../ingest/build-run.js'
+import type { BuildJob, CompactJob, FlushJob, WrittenTable } from '../lsm-jobs.js'
 import { newestOffsets } from '../memtable/memtable-index.js'
 import { openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'
 import { PartChecksum } from '../table/checksum.js'
 import { partBlock } from '../table/table-format.js'
-import { compact, flush } from './kernel-jobs.js'
+import { build, compact, flush } from './kernel-jobs.js'
 
-type Job = FlushJob | CompactJob
+type Job = FlushJob | CompactJob | BuildJob
 
 const seeds = (all: number, few: number) => Array.from({ length: rounds(all, few) }, (_, i) => i + 1)
 const pathOf = (number: number) => tablePath('/store', number)
-const inKernel = (storage: Storage, job: Job) => (job.type === 'flush' ? flush(storage, job) : compact(storage, job))
+const inKernel = (storage: Storage, job: Job) =>
+  job.type === 'flush' ? flush(storage, job) : job.type === 'build' ? build(storage, job) : compact(storage, job)
 const inJavaScript = (storage: Storage, job: Job) =>
-  job.type === 'flush' ? runFlush(storage, job) : runCompaction(storage, job)
+  job.type === 'flush'
+    ? runFlush(storage, job)
+    : job.type === 'build'
+      ? runBuild(storage, job)
+      : runCompaction(storage, job)
 
 const described = (storage: Storage, tables: WrittenTable[]) =>
   tables.map((table) => ({ ...table, content: crc32(readWhole(storage, pathOf(table.number), table.fileBytes)) }))
@@ -84,6 +90,12 @@ test.each(seeds(600, 40))('the kernel writes the same bytes as JavaScript: seed 
     if (random.chance(0.1)) job.inputs.push(job.inputs[0]!)
     tables = expectSameTables(storage, job)
   }
+  expect(disk.openFiles).toBe(0)
+})
+
+test.each(seeds(300, 24))('the kernel ingests the same bytes as JavaScript: seed %i', (seed) => {
+  const { disk, storage, jobs } = setUp(seed)
+  expectSameTables(storage, jobs.build())
   expect(disk.openFiles).toBe(0)
 })
 

@@ -1,4 +1,3 @@
-import type { CorruptionError } from '../../errors.js'
 import { derivedKeys } from '../../hidden-key-format.js'
 import { giveWay } from '../../jobs/give-way.js'
 import { type Kernel, KernelBuffer, type KernelHost } from '../../kernel/kernel.js'
@@ -14,7 +13,7 @@ import { checkInKernel } from './table-run.js'
 export interface KernelInput {
   readBlocks(): boolean
   longValue(at: number, size: number): Uint8Array
-  damaged(at: number, what: string): CorruptionError
+  damaged(at: number, what: string): Error
 }
 
 /** Which records are written. */

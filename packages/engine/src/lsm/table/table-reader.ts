@@ -35,11 +35,11 @@ export class TableReader {
   readonly #filterSums: FilterSums | undefined
   readonly #baseStamp: number
   /** Added to every sequence in the file: an ingested table is written before its sequence is known. */
-  readonly #sequenceShift: number
+  #sequenceShift: number
   readonly #built: BuiltIndex
   readonly #index: BlockIndex
   readonly #blocks: TableBlocks
-  readonly #contents: TableContents
+  #contents: TableContents
   readonly #place = newPlace()
   #decoder: ValueDecoder | undefined
   /** Whether some block begins with an older version of the key that ends the block before. */
@@ -84,6 +84,12 @@ export class TableReader {
     this.#anyContinues = this.#index.anyContinues
     this.#blocks = new TableBlocks(file, fileNumber, this.#index, cache)
     this.#contents = { blocks: this.#blocks, index: this.#index, sections, sequenceShift }
+  }
+
+  /** For an ingested table, before its first read. */
+  shiftSequences(sequenceShift: number): void {
+    this.#sequenceShift = sequenceShift
+    this.#contents = { blocks: this.#blocks, index: this.#index, sections: this.#sections, sequenceShift }
   }
 
   get summary(): TableSummary {

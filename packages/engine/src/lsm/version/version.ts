@@ -74,6 +74,8 @@ function settleCursors(table: LiveTable): void {
  */
 export class Version {
   readonly levels: readonly (readonly LiveTable[])[]
+  /** `levels` as the policies take them. */
+  readonly metas: readonly (readonly TableMeta[])[]
   readonly search: TableSearch<TableReader>
   /** Deleted ranges of all tables. */
   readonly ranges: RangeTombstones
@@ -101,6 +103,7 @@ export class Version {
       })
     }
     this.levels = levels
+    this.metas = levels.map((level) => level.map(({ meta }) => meta))
     this.search = new TableSearch(levels)
     this.#cold = levels.flatMap((level) => level.map(({ reader }) => reader))
     const ranges = levels.flatMap((level) => level.map(({ reader }) => reader.ranges))

@@ -61,6 +61,18 @@ export function ingestSuite(use: SuiteStore): void {
       expect(keysOf(use.store.scan())).toEqual(['b', 'c', 'd'])
     })
 
+    test('keeps the longest keys and long values, also if the caller reuses its arrays', async () => {
+      const sizes = [0, 11, 12, 32_740, 98_304, (1 << 20) - 1, 1 << 20, 3, (2 << 20) + 1, 5]
+      const keyOf = (i: number) => Buffer.alloc(65_535, 'k').fill(i, 65_534)
+      const contentOf = (i: number) => Buffer.alloc(sizes[i]!, `value ${i}`)
+      function* reusing() {
+        const key = keyOf(0)
+        for (const i of sizes.keys()) yield { key: key.fill(i, 65_534), value: contentOf(i) }
+      }
+      await use.store.ingest(reusing())
+      for (const i of sizes.keys()) expect(contentOf(i).equals(use.store.getSync(keyOf(i))!)).toBe(true)
+    })
+
     test('accepts asynchronous and empty streams', async () => {
       async function* slowly() {
         let n = 0

@@ -1,0 +1,35 @@
+import { viewOf } from '../../bytes/bytes.js'
+import type { Kernel } from '../../kernel/kernel.js'
+import type { TableOutput } from '../compaction/table-output.js'
+import { batchRecordBytes, sharedAlignment } from '../ingest/record-batch.js'
+import type { BuildJob } from '../lsm-jobs.js'
+import { noRanges } from '../range/range-tombstones.js'
+import { streamedBytesMin } from '../table/table-builder.js'
+import { KernelOutput } from './kernel-output.js'
+
+/** The kernel gets one record at a time, and this much of what follows it. */
+const windowBytes = 64 << 10
+/** Enough for any key, and any value that is not long. */
+const recordBytesMax = streamedBytesMin + (128 << 10)
+
+/** Has the kernel write a batch of `ingest`, one window at a time. */
+export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {
+  const { code } = kernel
+  const host = new KernelOutput(kernel, output, tables, { snapshots: [], ranges: noRanges, now: 0, droppableTo: -1 })
+  const window = code.allocate(sharedAlignment + recordBytesMax + windowBytes)
+  const view = viewOf(records)
+  /** The offset in the batch of the window's first byte. */
+  let start = 0
+  host.inputs.push({
+    readBlocks: () => false,
+    longValue: (at, size) => records.subarray(start + at - window, start + at - window + size),
+    damaged: (_, what) => new RangeError(what),
+  })
+  for (let next = 0; next < records.length; ) {
+    start = next - (next % sharedAlignment)
+    const end = Math.min(records.length, next + Math.min(batchRecordBytes(view, next), recordBytesMax) + windowBytes)
+    kernel.bytes.set(records.subarray(start, end), window)
+    next += code.addBatchRecords(window + next - start, end - next)
+  }
+  code.endOutput()
+}
