@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import type { TargetOptions } from './repository.js'
 
 export type BackupEvent =
@@ -49,6 +50,12 @@ const defaults: Timing = {
 export function checkAmount(name: string, value: unknown): void {
   if (value !== undefined && !(typeof value === 'number' && value >= 0))
     throw new RangeError(`${name} is a number from 0, not ${value}`)
+}
+
+/** Checks the option `jobs`. The default is capped because each job holds a batch in memory. */
+export function jobsOf(jobs: number = Math.min(availableParallelism(), 8)): number {
+  if (Number.isInteger(jobs) && jobs >= 1 && jobs <= 64) return jobs
+  throw new RangeError(`jobs is a whole number from 1 to 64, not ${jobs}`)
 }
 
 export function timingOf(options: BackupOptions): Timing {

@@ -1,5 +1,6 @@
 /* `@caskade/backup/node-side`: what a node of Caskade shares with backups. Programs do not need it. */
 export { restoreKey, temporaryKeepMs } from '@caskade/engine/internal'
+export { jobsOf } from './backup-options.js'
 export { decodeRecords, encodeRecords, recordOf } from './backup-record-format.js'
 export type { BackupState } from './source.js'
 export { isAddress } from './target.js'

@@ -204,17 +204,34 @@ export class Client implements AsyncDisposable {
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
   }
 
-  /** For `@caskade/backup`: a command at any node. After a failure it is sent again, so that must do no harm. */
-  rawCommand(args: readonly (string | number | Uint8Array)[], call: CallOptions = {}): Promise<unknown> {
+  /**
+   * For `@caskade/backup`: a command at any node, or at the leader of `slot` if that is reachable. It may be encoded as RESP
+   * already. After a failure it is sent again, so that must do no harm.
+   */
+  rawCommand(
+    args: readonly (string | number | Uint8Array)[] | Uint8Array,
+    call: CallOptions = {},
+    slot?: number,
+  ): Promise<unknown> {
     checkCall(call)
-    return this.#ask(args, 'read', call)
+    return this.#ask(args, 'read', call, slot)
   }
 
-  /** At any node. */
-  #ask(args: readonly Argument[], kind: 'read' | 'write', call: CallOptions): Promise<Reply> {
-    const slot = Math.floor(Math.random() * slotCount)
+  /** For `@caskade/backup`: by partition, the number of its leader as last heard. Empty for a node alone. */
+  rawLeaders(): number[] {
+    return this.#map.hello.owners?.map(([leader]) => leader!) ?? []
+  }
+
+  #ask(
+    args: readonly Argument[] | Uint8Array,
+    kind: 'read' | 'write',
+    call: CallOptions,
+    slot = Math.floor(Math.random() * slotCount),
+  ): Promise<Reply> {
+    const command =
+      args instanceof Uint8Array ? Buffer.from(args.buffer, args.byteOffset, args.length) : encodeCommand(args)
     const to = kind === 'read' ? 'spare' : 'leader'
-    return this.#requests.run({ command: encodeCommand(args), slot, to, kind, result: (reply) => reply }, call)
+    return this.#requests.run({ command, slot, to, kind, result: (reply) => reply }, call)
   }
 
   /**

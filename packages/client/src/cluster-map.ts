@@ -40,6 +40,7 @@ export class ClusterMap {
   constructor(seeds: readonly string[], options: ClientOptions) {
     this.#options = options
     this.#seeds = seeds.map((address) => this.#poolAt(address))
+    for (const seed of this.#seeds) seed.isConfirmed = true
   }
 
   /** Resolves when a seed has answered. */
@@ -130,6 +131,7 @@ export class ClusterMap {
     // The nodes that were used so far have to show that they belong to the new cluster.
     if (!isSame) for (const other of this.#pools.values()) if (other.state === 'up') other.state = 'down'
     pool.state = 'up'
+    pool.isConfirmed = true
     if (hello.owners !== undefined && (!isSame || hello.epoch > this.hello.epoch))
       this.#adopt(pool, hello, hello.owners)
   }

@@ -24,6 +24,8 @@ export interface ConnectionOptions {
   /** Gets the reply to CASKADE.HELLO. If it throws, nothing is sent. */
   greeted(hello: Reply): void
   failed(): void
+  /** The address may lead to another cluster, so a refused login says nothing about the credentials. */
+  readonly isUnconfirmed?: boolean
 }
 
 /** After so long without an answer, another node is tried. */
@@ -175,7 +177,8 @@ export class Connection {
     const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
     const isUntrusted = code?.startsWith('UNABLE_TO_GET_ISSUER_CERT')
     const message = `${this.#address}: ${isUntrusted ? 'unable to verify its certificate: tls.ca lacks the authority' : text}`
-    this.close(error instanceof CaskadeError ? new CaskadeError(error.code, message) : unavailable(message, error))
+    const keepsCode = error instanceof CaskadeError && !this.#options.isUnconfirmed
+    this.close(keepsCode ? new CaskadeError(error.code, message) : unavailable(message, error))
   }
 
   close(error: CaskadeError): void {

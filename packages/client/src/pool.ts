@@ -8,6 +8,8 @@ export class Pool {
   readonly address: string
   /** By what has happened last to a connection. */
   state: 'untried' | 'up' | 'down' = 'untried'
+  /** The user has named the address, or a node of the cluster has answered there. */
+  isConfirmed = false
   readonly #options: ClientOptions
   readonly #greeted: (pool: Pool, hello: Reply) => void
   readonly #connections: Connection[] = []
@@ -43,6 +45,7 @@ export class Pool {
   open(silenceMs: number): Connection {
     return new Connection(this.address, {
       silenceMs,
+      isUnconfirmed: !this.isConfirmed,
       client: this.#options,
       greeted: (hello) => this.#greeted(this, hello),
       failed: () => {

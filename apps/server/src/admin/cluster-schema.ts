@@ -161,6 +161,7 @@ export const SlotsAnswer = Type.Object({
   nodes: Type.Array(
     Type.Object({
       node: NodeNumber,
+      id: Type.Optional(Type.String({ description: 'No node of another cluster has it. Absent at a node alone.' })),
       ...addresses,
       slots: Type.Array(Type.Array(Type.Integer()), { description: 'Runs of slots: the first and the last of each.' }),
     }),

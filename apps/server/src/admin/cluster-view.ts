@@ -125,9 +125,15 @@ export class ClusterView {
     if (this.facts === undefined) return { epoch: 0, nodes: [] }
     const { epoch, nodes } = currentSlotMap(this.#options.partitions, this.facts())
     const living = nodes.filter(({ isAlive }) => isAlive)
+    const members = epoch === 0 ? undefined : this.#options.partitions?.node.topology?.members
     return {
       epoch,
-      nodes: living.map(({ number, addresses, slots }) => ({ node: number, ...asSeenAt(localHost, addresses), slots })),
+      nodes: living.map(({ number, addresses, slots }) => ({
+        node: number,
+        id: members?.find((each) => each.number === number)?.id,
+        ...asSeenAt(localHost, addresses),
+        slots,
+      })),
     }
   }
 

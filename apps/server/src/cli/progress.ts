@@ -7,6 +7,45 @@ export interface Progress {
 }
 
 const plainEveryMs = 2000
+/** Rates are averaged over about this time. */
+const windowMs = 60_000
+
+interface Sample {
+  readonly atMs: number
+  readonly done: number
+  readonly records: number
+}
+
+function timeText(seconds: number): string {
+  if (seconds < 120) return `${Math.ceil(seconds)} s`
+  const minutes = Math.round(seconds / 60)
+  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`
+}
+
+/** Measures from the first update on, so that the work of an interrupted run does not count as speed. */
+class Speed {
+  #samples: Sample[] = []
+
+  add(sample: Sample): void {
+    // The next phase or base has begun.
+    if (sample.records < (this.#samples.at(-1)?.records ?? 0)) this.#samples = []
+    const samples = this.#samples
+    if (samples.length === 0 || sample.atMs - samples.at(-1)!.atMs >= 1000) samples.push(sample)
+    while (samples.length > 2 && sample.atMs - samples[1]!.atMs >= windowMs) samples.shift()
+  }
+
+  /** The records, and as far as they are known, their rate and the time left. */
+  figures({ atMs, done, records }: Sample, total: number): string[] {
+    const first = this.#samples[0]!
+    const seconds = (atMs - first.atMs) / 1000
+    const figures = [`${records.toLocaleString('en-US')} records`]
+    if (seconds <= 0) return figures
+    figures.push(`${Math.round((records - first.records) / seconds).toLocaleString('en-US')}/s`)
+    if (done > first.done && done < total)
+      figures.push(`${timeText((seconds * (total - done)) / (done - first.done))} left`)
+    return figures
+  }
+}
 
 /** Shows a bar on a terminal, else a line every two seconds. `clock`: monotonic milliseconds. */
 export async function createProgress(
@@ -15,18 +54,18 @@ export async function createProgress(
   shown: boolean,
   clock: () => number,
 ): Promise<Progress> {
-  const started = clock()
-  const rate = (records: number) =>
-    Math.round(records / Math.max(0.001, (clock() - started) / 1000)).toLocaleString('en-US')
+  const speed = new Speed()
   if (!shown) return { update() {}, stop() {} }
   if (err.isTTY !== true) {
-    let last = started
+    let last = clock()
     return {
       update(done, total, records) {
-        if (clock() - last < plainEveryMs) return
-        last = clock()
+        const sample = { atMs: clock(), done, records }
+        speed.add(sample)
+        if (sample.atMs - last < plainEveryMs) return
+        last = sample.atMs
         const part = total === 0 ? '' : ` ${Math.floor((100 * done) / total)} %,`
-        err.write(`${verb}:${part} ${records.toLocaleString('en-US')} records, ${rate(records)}/s\n`)
+        err.write(`${verb}:${part} ${speed.figures(sample, total).join(', ')}\n`)
       },
       stop() {},
     }
@@ -34,18 +73,19 @@ export async function createProgress(
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
     stream: err,
-    format: `${verb} {bar} {percentage} % | {records} records | {rate}/s | {eta_formatted} left`,
+    format: `${verb} {bar} {percentage} % | {figures}`,
     barCompleteChar: '█',
     barIncompleteChar: '░',
     hideCursor: true,
     clearOnComplete: true,
-    etaBuffer: 100,
   })
-  bar.start(1, 0, { records: '0', rate: '-' })
+  bar.start(1, 0, { figures: '0 records' })
   return {
     update(done, total, records) {
+      const sample = { atMs: clock(), done, records }
+      speed.add(sample)
       bar.setTotal(Math.max(1, total))
-      bar.update(Math.min(done, Math.max(1, total)), { records: records.toLocaleString('en-US'), rate: rate(records) })
+      bar.update(Math.min(done, Math.max(1, total)), { figures: speed.figures(sample, total).join(' | ') })
     },
     stop() {
       bar.stop()

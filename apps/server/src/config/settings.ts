@@ -831,6 +831,15 @@ export const settings = [
   },
   { name: 'base-hours', type: 'number', default: 24, help: 'hours between two bases', commands: ['backup run'] },
   {
+    name: 'jobs',
+    type: 'integer',
+    min: 1,
+    max: 64,
+    unset: 'the number of cores, at most 8',
+    help: 'how many batches of records are processed in parallel',
+    commands: ['backup run', 'restore'],
+  },
+  {
     name: 'bytes-per-second',
     type: 'bytes',
     unset: '32MiB for a base, no limit for a restore',
