@@ -186,8 +186,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Without a range, or with `{}`, it deletes all records; `undefined` as range or bound is a `TypeError`. In a cluster it deletes
-   * key by key. Then some records may be deleted although it fails.
+   * Without a range, or with `{}`, it deletes all records; `undefined` as range or bound is a `TypeError`. In a cluster it is
+   * not atomic: some records may be deleted although it fails.
    */
   async clear(...given: [range?: KeyRange, call?: CallOptions]): Promise<void> {
     const range = given.length === 0 ? {} : given[0]!
@@ -197,11 +197,30 @@ export class Client implements AsyncDisposable {
     const bounds = boundsOf(range)
     if (bounds === undefined) return
     const isAlone = this.#map.hello.epoch === 0
-    // A cluster deletes nothing for this command. It checks the right to delete all keys, and logs who does.
+    // A session needs the version of each deletion.
+    let reply = isAlone || call.session !== undefined ? undefined : await this.#clearAtLeaders(bounds, call)
+    // Without a ticket a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
     if (isAlone || bounds[1] === '')
-      if ((await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)) === 1) return
+      reply ??= await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)
+    if (reply === 1) return
     for await (const records of this.pages({ ...range, keysOnly: true }, call))
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
+  }
+
+  /** Polls one node until the leaders have deleted the range. `undefined`: the node is of version 0.2, or the user lacks the right. */
+  async #clearAtLeaders(bounds: readonly Argument[], call: CallOptions): Promise<Reply | undefined> {
+    const slot = anySlot()
+    for (let ticket: Argument = ''; ; ) {
+      try {
+        const reply: Reply = await this.#ask(['CASKADE.CLEAR', ...bounds, ticket], 'read', call, slot)
+        if (typeof reply === 'number') return reply
+        ticket = reply as Buffer
+      } catch (error) {
+        if (ticket === '' && (hasCode(error, 'CASKADE_BAD_REQUEST') || hasCode(error, 'CASKADE_FORBIDDEN')))
+          return undefined
+        throw error
+      }
+    }
   }
 
   /**
@@ -226,7 +245,7 @@ export class Client implements AsyncDisposable {
     args: readonly Argument[] | Uint8Array,
     kind: 'read' | 'write',
     call: CallOptions,
-    slot = Math.floor(Math.random() * slotCount),
+    slot = anySlot(),
   ): Promise<Reply> {
     const command =
       args instanceof Uint8Array ? Buffer.from(args.buffer, args.byteOffset, args.length) : encodeCommand(args)
@@ -280,6 +299,7 @@ function bytesOf(key: Key): Uint8Array {
   return bytes
 }
 
+const anySlot = (): number => Math.floor(Math.random() * slotCount)
 const slotOf = (key: Uint8Array) => slotOfKey(key, 0, key.length)
 /** A transaction runs in the highest of its partitions. */
 const highest = (slots: readonly number[]) => slots.reduce((a, b) => Math.max(a, b))

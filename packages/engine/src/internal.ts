@@ -45,4 +45,4 @@ export { keysPerPrefetch, prefetchAt, prefetchPrefixed } from './prefetch-keys.j
 export { queryStep, type StepSink } from './query-step.js'
 export * from './runtime.js'
 export { spaceAround } from './scan-range.js'
-export { kindOf, type Purpose, recordIs, recordKinds, tagIs } from './spaces.js'
+export { keysWithout, kindOf, type Purpose, recordIs, recordKinds, tagIs } from './spaces.js'

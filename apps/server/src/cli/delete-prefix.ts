@@ -1,7 +1,9 @@
+import { percentEncode } from '../keyspace/percent-bytes.js'
 import { countOf } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
+import { createProgress } from './progress.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 
 /** A line of a listing without values is {"key": …}. */
@@ -9,7 +11,16 @@ const deletion = Buffer.from('{"type": "delete", ')
 /** Keys can be long, and every node takes a body of 1 MiB. */
 const bodyBytesMax = 512 * 1024
 
-/** `caskade del --prefix`: deletes page after page. */
+interface Deletion {
+  readonly client: NodeClient
+  readonly prefix: Buffer
+  readonly query: string
+  readonly dryRun: boolean
+  /** Gets the number of keys so far. */
+  onProgress(deleted: number): void
+}
+
+/** `caskade del --prefix` */
 export async function deletePrefix(
   { config, out, err }: CommandContext,
   prefix: Buffer,
@@ -17,31 +28,21 @@ export async function deletePrefix(
 ): Promise<ExitCode> {
   const dryRun = config.boolean('dry-run')
   const client = await NodeClient.from(config)
-  const list = (cursor: string | undefined) =>
-    client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
+  const progress = await createProgress(dryRun ? 'counting' : 'deleting', err, true, () => performance.now())
   let deleted = 0
+  const onProgress = (count: number) => {
+    deleted = count
+    progress.update(0, 0, count)
+  }
   try {
-    for (let page = await list(undefined); ; ) {
-      const cursor = page.headers['caskade-cursor'] as string | undefined
-      // First the next page: the cursor of a long key needs its record.
-      const next = cursor === undefined ? undefined : await list(cursor)
-      const lines = linesOf(page.body)
-      while (lines.length > 0) {
-        let bytes = 0
-        let count = 0
-        while (count < lines.length && bytes < bodyBytesMax) bytes += lines[count++]!.length
-        const part = lines.splice(0, count)
-        if (!dryRun) await deleteListed(client, part, query)
-        deleted += part.length
-      }
-      if (next === undefined) break
-      page = next
-    }
+    const deletion = { client, prefix, query, dryRun, onProgress }
+    if (!(await deleteAtNode(deletion))) await deletePageByPage(deletion)
   } catch (error) {
     if (!(error instanceof CliError) || deleted === 0 || dryRun) throw error
     const advice = `${countOf(deleted, 'record')} deleted so far; run the same command again for the rest`
     throw new CliError(error.exitCode, `${error.message}\n${advice}`)
   } finally {
+    progress.stop()
     client.close()
   }
   if (deleted === 0 && prefix.includes('*')) err.write('warning: a prefix is no pattern, so * stands for itself\n')
@@ -51,6 +52,51 @@ export async function deletePrefix(
       : `${JSON.stringify({ deleted, dryRun })}\n`,
   )
   return exitCode.ok
+}
+
+/** False: the node is of version 0.2, or the user lacks the right for this route. */
+async function deleteAtNode({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
+  let last: { deleted: number; isDone?: boolean; error?: { code: string; message: string } } = { deleted: 0 }
+  const { status } = await client.ask({
+    method: 'POST',
+    path: `/api/v1/kv/batch/clear?prefix=${percentEncode(prefix)}&dryRun=${dryRun}${query && `&${query}`}`,
+    accept: [403, 404, 405],
+    onLine(line) {
+      try {
+        last = JSON.parse(line)
+        onProgress(last.deleted)
+      } catch {
+        // An answer that is cut off has no line with `isDone`.
+      }
+    },
+  })
+  if (status !== 200 || last.isDone) return status === 200
+  throw new CliError(
+    exitCode.failed,
+    last.error ? `${last.error.message} (${last.error.code})` : 'the answer of the node is incomplete',
+  )
+}
+
+async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<void> {
+  const list = (cursor: string | undefined) =>
+    client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
+  for (let page = await list(undefined), deleted = 0; ; ) {
+    const cursor = page.headers['caskade-cursor'] as string | undefined
+    // First the next page: the cursor of a long key needs its record.
+    const next = cursor === undefined ? undefined : await list(cursor)
+    const lines = linesOf(page.body)
+    while (lines.length > 0) {
+      let bytes = 0
+      let count = 0
+      while (count < lines.length && bytes < bodyBytesMax) bytes += lines[count++]!.length
+      const part = lines.splice(0, count)
+      if (!dryRun) await deleteListed(client, part, query)
+      deleted += part.length
+      onProgress(deleted)
+    }
+    if (next === undefined) return
+    page = next
+  }
 }
 
 /** In halves, if the entries of indexes make it too large. */

@@ -19,6 +19,7 @@ import { BodyReader, bodyTypes } from './body-reader.js'
 import { bucketRoutes } from './bucket-routes.js'
 import type { Caller } from './caller.js'
 import { checkpointRoute } from './checkpoint-route.js'
+import { clearRoute } from './clear-route.js'
 import { clusterRoutes } from './cluster-routes.js'
 import { headerBytesMax } from './connections.js'
 import { DirectRoute } from './direct-route.js'
@@ -181,6 +182,7 @@ async function createRouter(
     recordRoutes(options),
     batchRoutes(options),
     listRoute(options),
+    clearRoute(options, port),
     indexRoutes(options.router.indexes),
     historyRoutes(options, port),
     userRoutes(options.users),

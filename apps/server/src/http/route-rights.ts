@@ -16,9 +16,10 @@ export interface RouteRight {
 }
 
 const param = ({ params }: FastifyRequest, name: string) => (params as Record<string, string>)[name]!
-const prefixInQuery: RouteRight['uses'] = ({ query }) => [
-  keysUnder(Buffer.from((query as { prefix?: string }).prefix ?? '', 'latin1')),
-]
+const prefixOf = ({ query }: FastifyRequest) => Buffer.from((query as { prefix?: string }).prefix ?? '', 'latin1')
+const prefixInQuery: RouteRight['uses'] = (request) => [keysUnder(prefixOf(request))]
+/** The answer tells how many keys there were. */
+const cleared: RouteRight['uses'] = (request) => [keysUnder(prefixOf(request), keyRight.read | keyRight.write)]
 const listed: RouteRight['uses'] = (request, router) => [
   ...prefixInQuery(request, router),
   ...valuesShown((request.query as { values?: boolean }).values !== false),
@@ -40,6 +41,7 @@ export const routeRights: Readonly<Record<string, RouteRight>> = {
   'POST /api/v1/kv/batch/write': byOperations,
   'POST /api/v1/transactions': byOperations,
   'GET /api/v1/kv': { command: 'caskade.scan', uses: listed },
+  'POST /api/v1/kv/batch/clear': { command: 'caskade.clear', uses: cleared, isAudited: true },
   'GET /api/v1/explain/:key': {
     command: 'get',
     uses: (request) => [storedKeyUse(revealKey(param(request, 'key')), keyRight.read)],

@@ -7,11 +7,13 @@ import { loadKeys, loadOperations } from './key-loading.js'
 import type { KeyList } from './keys.js'
 import {
   commandKind,
+  decodeDeletions,
   decodeOperations,
   decodeReads,
   encodeEntries,
   encodeFailure,
   encodeOutcome,
+  encodeVersions,
   fingerprintOf,
 } from './passed-command-format.js'
 import { RequestError } from './request-error.js'
@@ -264,16 +266,24 @@ export function runRecordCommand(store: PartitionStore, command: Uint8Array, obs
   }
 }
 
-const loadEncoded = (loader: RecordLoader, command: Uint8Array) =>
-  command[0] === commandKind.reads
-    ? loadKeys(loader, decodeReads(command).keys)
-    : loadOperations(loader, new OperationList(decodeOperations(command)))
+function loadEncoded(loader: RecordLoader, command: Uint8Array): Promise<unknown> | undefined {
+  if (command[0] === commandKind.reads) return loadKeys(loader, decodeReads(command).keys)
+  if (command[0] !== commandKind.deletions) return loadOperations(loader, new OperationList(decodeOperations(command)))
+  const indexed = decodeDeletions(command).filter((key) => loader.isIndexed(key, 0, key.length))
+  return loadKeys(loader, indexed)
+}
 
 /** As `runRecordCommand`, but throws errors of the store. */
 export function runEncoded(store: CommandStore, command: Uint8Array, now: number): Uint8Array {
   if (command[0] === commandKind.reads) {
     const { keys, bytesMax } = decodeReads(command)
     return encodeEntries(keys, readRecords(store, keys, bytesMax))
+  }
+  if (command[0] === commandKind.deletions) {
+    store.atomic(() => {
+      for (const key of decodeDeletions(command)) store.deleteFrom(key, 0, key.length)
+    })
+    return encodeVersions([])
   }
   const fingerprint = fingerprintOf(command)
   return encodeOutcome(runOperations(store, decodeOperations(command), now, fingerprint.length > 0), fingerprint)

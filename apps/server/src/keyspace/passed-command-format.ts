@@ -40,6 +40,8 @@ export const commandKind = {
   members: 19,
   inLane: 20,
   evictionStep: 21,
+  leased: 22,
+  deletions: 23,
 } as const
 
 /** Added to the database of a script: its last argument is the name of its user. */
@@ -253,7 +255,7 @@ export function encodeFence(epoch: number): Uint8Array {
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
 
-// Work on an index
+// Deletions of a clear, and work on an index
 
 function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
   for (const key of keys) writer.shortBytes(key)
@@ -266,8 +268,21 @@ function readKeys(reader: ByteReader): Uint8Array[] {
   return keys
 }
 
+/** The reply is an empty list of versions. */
+export function encodeDeletions(keys: readonly Uint8Array[]): Uint8Array {
+  const writer = new ByteWriter()
+  writer.u8(commandKind.deletions)
+  return writeKeys(writer, keys)
+}
+
+export const decodeDeletions = (command: Uint8Array): Uint8Array[] => readKeys(readerOf(command))
+
+export interface PassedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
+  readonly index?: { readonly number: number } | undefined
+}
+
 /** It takes as many of the keys as fit into 1 MiB. The index is known by its number. */
-export function encodeIndexWork({ action, index, keys }: IndexWork): Uint8Array {
+export function encodeIndexWork({ action, index, keys }: PassedIndexWork): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(commandKind.indexWork)
   writer.u8(indexActions.indexOf(action))

@@ -3,6 +3,7 @@ import { atOnce, inTurns, type Steps, visiting } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { keysOf, plainKey } from '../keyspace/keys.js'
 import type { Reply, SessionCommandSpec } from './command.js'
+import { narrowedBy } from './key-filter.js'
 import { ReplyWriter } from './reply-writer.js'
 import type { Session } from './session.js'
 
@@ -10,24 +11,28 @@ import type { Session } from './session.js'
 export interface KeySearch {
   /** `undefined`: all. A node that is alone always searches all. */
   readonly partitions: ReadonlySet<number> | undefined
+  /** All keys that `matches` accepts have this pattern. */
+  readonly pattern?: Uint8Array
   readonly matches: (key: Uint8Array) => boolean
 }
 
-function searchKeys(session: Session, { partitions, matches }: KeySearch, visit: (key: Uint8Array) => boolean) {
+function searchKeys(
+  session: Session,
+  { partitions, pattern, matches }: KeySearch,
+  visit: (key: Uint8Array) => boolean,
+) {
   const { node, database } = session
   const visitEntry = (entry: Entry) => {
     const key = plainKey(database, entry.key)
     return !session.closed && (!matches(key) || visit(key))
   }
-  return node.router.visit({ database, partitions }, visitEntry)
+  const narrowed = node.store.capabilities.ordered && narrowedBy(database, pattern)
+  return node.router.visit({ database, partitions, ...narrowed }, visitEntry)
 }
 
-export async function countKeys(session: Session, search: KeySearch): Promise<Reply> {
-  let count = 0
-  await searchKeys(session, search, () => {
-    count++
-    return true
-  })
+export async function countKeys(session: Session, partitions: KeySearch['partitions'], slot?: number): Promise<Reply> {
+  const { node, database } = session
+  const count = await node.router.count({ database, partitions, slot }, { isWanted: () => !session.closed })
   return (out) => out.integer(count)
 }
 

@@ -12,6 +12,7 @@ import { helpReply, integerArgument, lookup, syntaxError } from './command-repli
 import { databaseArgument, namedDatabase } from './databases/database-argument.js'
 import { Glob, literalStart } from './glob.js'
 import { readInteger } from './integer-text.js'
+import { narrowedBy } from './key-filter.js'
 import { countKeys, findKeys, findKeysNow, inSteps } from './key-search.js'
 import { limitReply } from './own-limits.js'
 import { randomKey } from './random-key.js'
@@ -119,12 +120,17 @@ function keysNow(session: Session, args: CommandArguments, out: ReplyWriter): vo
 function keysSliced(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const glob = globArgument(args, 1, out)
   if (glob === undefined) return undefined
-  return findKeys(session, { partitions: session.listedPartitions(), matches: (key) => glob.matches(key) })
+  return findKeys(session, {
+    partitions: session.listedPartitions(),
+    pattern: args.view(1),
+    matches: (key) => glob.matches(key),
+  })
 }
 
 interface ScanOptions {
   count: number
   glob: Glob | undefined
+  pattern?: Uint8Array
   type: string | undefined
 }
 
@@ -145,6 +151,7 @@ function scanOptions(args: CommandArguments, out: ReplyWriter): ScanOptions | un
     } else if (args.is(i, 'match')) {
       options.glob = globArgument(args, i + 1, out)
       if (options.glob === undefined) return undefined
+      options.pattern = args.view(i + 1)
     } else if (args.is(i, 'type')) {
       options.type = args.text(i + 1).toLowerCase()
     } else {
@@ -231,6 +238,7 @@ function scanInCluster(session: Session, args: CommandArguments, out: ReplyWrite
 
 async function scanPartitions(session: Session, start: ScanOptions & { cursor: string }): Promise<Reply> {
   const { node, database } = session
+  const narrowed = narrowedBy(database, start.pattern, start.type)
   const place = await placeInCluster(session, start.cursor)
   if (place === undefined) return (out) => out.error(unknownCursor)
   const limit = Math.min(start.count, scannedMax)
@@ -239,6 +247,7 @@ async function scanPartitions(session: Session, start: ScanOptions & { cursor: s
     after: place.after,
     limit,
     partitions: place.partitions,
+    ...narrowed,
   })
   const cursor = nextCursor(session, place, last)
   await tellOnlyLeader(node, cursor)
@@ -254,19 +263,20 @@ async function dbsize({ node, database }: Session): Promise<Reply> {
   const counted = node.counted.get(database)
   return counted?.sequence === node.store.stats().sequence
     ? (out) => out.integer(counted.keys)
-    : sharedCount(node, database)
+    : sharedCount(node, database, () => countAllKeys(node, database))
 }
 
 function dbsizeInCluster(session: Session): Promise<Reply> {
   const partitions = session.listedPartitions()
-  if (partitions === undefined) return sharedCount(session.node, session.database)
-  return countKeys(session, { partitions, matches: () => true })
+  if (partitions !== undefined) return countKeys(session, partitions)
+  const { node, database } = session
+  return sharedCount(node, database, () => node.router.count({ database }))
 }
 
-/** Clients that ask at the same time share one count. */
-async function sharedCount(node: RespNode, database: number): Promise<Reply> {
-  const { counting } = node
-  const count = counting.get(database) ?? countAllKeys(node, database).finally(() => counting.delete(database))
+/** Clients that ask during a count share the next one, because the running one may lack their writes. */
+async function sharedCount({ counting }: RespNode, database: number, begin: () => Promise<number>): Promise<Reply> {
+  if (counting.has(database)) await counting.get(database)
+  const count = counting.get(database) ?? begin().finally(() => counting.delete(database))
   counting.set(database, count)
   const keys = await count
   return (out) => out.integer(keys)

@@ -16,6 +16,7 @@ import { collectionRules } from '../redis/collections/collection-rules.js'
 import { LeaderContext } from '../redis/command.js'
 import { CommandTable } from '../redis/command-table.js'
 import { ConfigParameters } from '../redis/config-parameters.js'
+import { compilePattern } from '../redis/key-filter.js'
 import { ThreadRunner } from '../redis/large/thread-runner.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
@@ -191,6 +192,7 @@ export class RespServer {
     router.serve({
       ...commandRunner(this.#node),
       largeRunner: this.#largeRunner,
+      compilePattern,
       observer: notifications,
       deliver: this.#node.pubsub.deliver,
     })

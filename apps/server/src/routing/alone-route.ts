@@ -1,15 +1,35 @@
 import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
-import { databaseKeys, databasePrefixes, type Entry, LimitError, type Store, valueTag } from '@caskade/engine'
+import {
+  databaseKeys,
+  databasePrefixes,
+  type Entry,
+  LimitError,
+  type Store,
+  slotOfKey,
+  valueTag,
+} from '@caskade/engine'
 import { firstIn, inTurns, type ListRange, paging, type Runtime, type Steps, visiting } from '@caskade/engine/internal'
 import { loadKeys, loadOperations } from '../keyspace/key-loading.js'
 import type { KeyRange } from '../keyspace/keys.js'
-import { type Outcome, type RecordOperation, readRecords, runEncoded, runOperations } from '../keyspace/operations.js'
+import {
+  type Outcome,
+  type RecordOperation,
+  readRecords,
+  runEncoded,
+  runOperations,
+  withoutValue,
+} from '../keyspace/operations.js'
 import { decodeOutcome, encodeOperations } from '../keyspace/passed-command-format.js'
 import { answerBytesMax, pageBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './ranges/key-selection.js'
 import { OperationsRequest } from './request.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
+import { orInHalves } from './write-steps.js'
+
+/** Number of keys in a step of `deleteKeys`. */
+const keysPerStep = 1000
 
 /** The store of this node has all records, and bodies run on it directly. */
 export class AloneRoute implements Route {
@@ -90,7 +110,35 @@ export class AloneRoute implements Route {
     return inTurns(this.#runtime, visiting(this.#store, listRangeOf(range), visit))
   }
 
-  async clear(database: number | undefined): Promise<Uint8Array | undefined> {
+  async count({ slot, ...keys }: CountedKeys, watcher: RangeWatcher): Promise<number> {
+    let count = 0
+    await this.visit(keys, ({ key }) => {
+      const isCounted = slot === undefined || slot === slotOfKey(key, 0, key.length)
+      if (isCounted) count++
+      reportTo(watcher, Number(isCounted))
+      return true
+    })
+    return count
+  }
+
+  async deleteKeys(keys: KeySelection, watcher: RangeWatcher): Promise<void> {
+    const remove = async (entries: readonly Entry[]) => {
+      const request = new OperationsRequest(entries.map(({ key }) => withoutValue('delete', Buffer.from(key))))
+      await loadOperations(this.#store.loader, request)
+      if (this.#route() !== this) return
+      await this.#run(request)
+      reportTo(watcher, entries.length)
+    }
+    for (let after: Uint8Array | undefined; ; await this.#runtime.nextTurn()) {
+      const { entries, last }: EntryPage = await this.list({ ...keys, ...(after && { after }), limit: keysPerStep })
+      if (entries.length > 0) await orInHalves(entries, remove)
+      if (this.#route() !== this) return this.#route().deleteKeys(keys, watcher)
+      after = last
+      if (after === undefined) return
+    }
+  }
+
+  async clear(database: number | undefined): Promise<void> {
     const store = this.#store
     const { ordered } = store.capabilities
     let aloneAt = database === 0 && ordered ? inTurns(this.#runtime, onlyDatabaseZeroAt(store)) : undefined
@@ -107,7 +155,6 @@ export class AloneRoute implements Route {
         store.deleteSync(key)
         return true
       })
-    return undefined
   }
 
   clearRanges(ranges: readonly KeyRange[]): boolean {

@@ -94,7 +94,8 @@ export class ClusterEviction implements EvictedDatabase {
     const { node, livingOthers } = this.#partitions
     const copies = node.topology!.rows[0]!.at(-1)!.owners.length
     const add = async (member: number) => {
-      const total = await this.#ask<number>(member, { about: 'eviction-writes', bytes: this.#node.bytes })
+      const question: WritesQuestion = { about: 'eviction-writes', bytes: this.#node.bytes }
+      const total = await this.#partitions.askMember<number>(member, question)
       if (total === undefined) return
       // A member that starts again counts from 0, and what it took before that is not known.
       const added = total - (this.#writtenByMember.get(member) ?? 0)
@@ -114,7 +115,7 @@ export class ClusterEviction implements EvictedDatabase {
       const question: WalkQuestion = { about: 'eviction-walk', asker: node.member, id, order, partitions }
       const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
       for (let heardAtMs = beganMs; isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax; ) {
-        const answer = await this.#ask<WalkAnswer>(leader, question)
+        const answer = await this.#partitions.askMember<WalkAnswer>(leader, question)
         if (answer !== undefined) heardAtMs = runtime.nowMs()
         const { census, error } = answer ?? {}
         const results = [census ?? [], error === undefined ? [] : unavailable(`node ${leader}: ${error}`)].flat()
@@ -128,13 +129,6 @@ export class ClusterEviction implements EvictedDatabase {
     const results = await Promise.all(Array.from(byLeader, walkAt))
     round.done = this.#ground.tasks.status(evictorName).done
     return results.flat()
-  }
-
-  async #ask<Answer>(member: number, question: WritesQuestion | WalkQuestion): Promise<Answer | undefined> {
-    const partitions = this.#partitions
-    return member === partitions.node.member
-      ? (partitions.topics.get(question.about)!(question as never) as Answer)
-      : partitions.askNode<Answer>(member, question)
   }
 
   // At each leader

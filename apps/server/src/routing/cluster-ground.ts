@@ -1,29 +1,16 @@
 import { type ClusterHistory, WriteCursor } from '@caskade/cluster'
-import type { Catalog, Entry, IndexWork, Store } from '@caskade/engine'
-import {
-  type CatalogEdit,
-  type GarbageStep,
-  type Ground,
-  type Page,
-  type PageRange,
-  pagesOf,
-  type Round,
-  type Runtime,
-  type Tasks,
-} from '@caskade/engine/internal'
+import { byPartition } from '@caskade/cluster/internal'
+import type { Catalog, CatalogIndex, Entry, IndexWork, Store } from '@caskade/engine'
+import type { CatalogEdit, GarbageStep, Ground, Page, PageRange, Round, Runtime, Tasks } from '@caskade/engine/internal'
 import { encodeGarbageStep } from '../keyspace/garbage-step.js'
-import {
-  decodeIndexWorkDone,
-  decodeVersions,
-  encodeIndexWork,
-  encodeStoredVersionsRequest,
-  entryAt,
-} from '../keyspace/passed-command-format.js'
+import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { becomingMember } from './partition-error.js'
-import { indexesByPartition, type Partitions } from './partitions.js'
+import type { Partitions } from './partitions.js'
+import { selectedRanges } from './ranges/key-selection.js'
+import { workOnIndexIn } from './ranges/partition-writes.js'
+import { RangeJobs, type RangeProgress } from './ranges/range-jobs.js'
 import { answerAboutCopies, WriteCopies } from './write-copies.js'
-import { WriteSteps } from './write-steps.js'
 
 /** Of all partitions together, in one step of the background. */
 const keysPerStep = 4000
@@ -34,15 +21,15 @@ export class ClusterGround implements Ground {
   readonly runtime: Runtime
   readonly tasks: Tasks
   readonly store: Store
+  readonly jobs: RangeJobs
   readonly #partitions: Partitions
-  /** Of the index that was built last. */
-  #build: { readonly number: number; readonly steps: WriteSteps } | undefined
 
   constructor(store: Store, partitions: Partitions, tasks: Tasks) {
     this.store = store
     this.#partitions = partitions
     this.runtime = partitions.runtime
     this.tasks = tasks
+    this.jobs = new RangeJobs(partitions, tasks)
     answerAboutCopies(partitions)
   }
 
@@ -116,37 +103,13 @@ export class ClusterGround implements Ground {
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {
-    if (work.action !== 'add') return this.#work(work)
-    if (this.#build?.number !== work.index.number)
-      this.#build = { number: work.index.number, steps: new WriteSteps(this.runtime) }
-    await this.#build.steps.run(work.keys, (keys) => this.#work({ ...work, keys }))
-    return []
+    const parts = byPartition(work.keys, (key) => this.#partitionOf(key))
+    const found = parts.map(([partition, keys]) => workOnIndexIn(this.#partitions, partition, { ...work, keys }))
+    return (await Promise.all(found)).flat()
   }
 
-  async #work(work: IndexWork): Promise<Uint8Array[]> {
-    const partitions = this.#partitions
-    const { keys, action } = work
-    const found: Uint8Array[] = []
-    const inPartition = async (partition: number, all: readonly Uint8Array[]) => {
-      for (let left = all; left.length > 0; ) {
-        const command = encodeIndexWork({ ...work, keys: left })
-        const done = decodeIndexWorkDone(
-          (await partitions.ask(partition, command, action === 'add' || action === 'remove')).reply,
-        )
-        found.push(...done.found)
-        left = left.slice(done.count)
-      }
-    }
-    const parts = indexesByPartition(keys.keys(), (i) => this.#partitionOf(keys[i]!))
-    await Promise.all(
-      Array.from(parts, ([partition, chosen]) =>
-        inPartition(
-          partition,
-          chosen.map((i) => keys[i]!),
-        ),
-      ),
-    )
-    return found
+  build({ number }: CatalogIndex, { gte, lt, after }: PageRange): AsyncIterable<RangeProgress> {
+    return this.jobs.run({ action: { name: 'index', number }, ranges: selectedRanges({ database: 0, gte, lt }), after })
   }
 
   async collect(step: GarbageStep): Promise<number> {
@@ -156,8 +119,7 @@ export class ClusterGround implements Ground {
 
   /** By entries of the journals, so that all owners of a partition keep the same records. */
   async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: Round): Promise<void> {
-    for await (const { entries } of pagesOf(this, range, round))
-      await this.work({ action: 'remove', keys: entries.map(({ key }) => key) })
+    for await (const _ of this.jobs.run({ action: { name: 'unindex' }, ranges: [range] })) await round?.pause(0)
   }
 
   /** The topology is on disk before it counts. So must be what it says has been done, at a majority of each partition. */

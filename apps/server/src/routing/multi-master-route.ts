@@ -1,15 +1,17 @@
 import { type CommandStore, joinContexts, type Level } from '@caskade/cluster'
-import type { Entry } from '@caskade/engine'
+import { type Entry, slotOfKey } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrong } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import type { KeyList } from '../keyspace/keys.js'
 import { applyWrites, type Operation, OperationList, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
+import type { EntryPage } from './buckets/bucket-listing.js'
 import { FetchedStore } from './buckets/fetched-store.js'
 import { type BucketEntry, checkValueBytes, entryOf, type Success, siblingsOf } from './buckets/multi-master.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
 import { badContext, contextFrom, contextText } from './context-text.js'
 import type { Partitions } from './partitions.js'
+import { type CountedKeys, type RangeWatcher, reportTo } from './ranges/key-selection.js'
 import type { KeyObserver, SessionAsker } from './route.js'
 
 /** How many owners must take part. */
@@ -121,18 +123,37 @@ export class MultiMasterRoute {
     })
   }
 
-  /** Deletes the keys of all multi-master buckets. */
-  async clear(): Promise<void> {
-    const { listing, buckets } = this.#partitions
-    for (const bucket of buckets?.multiMaster ?? []) {
+  async count(keys: CountedKeys, watcher: RangeWatcher): Promise<number> {
+    const isCounted = ({ key }: Entry) => keys.slot === undefined || keys.slot === slotOfKey(key, 0, key.length)
+    let total = 0
+    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+      const { entries, last }: EntryPage = await this.#partitions.multiMasterPage({ ...keys, after })
+      const count = entries.filter(isCounted).length
+      total += count
+      reportTo(watcher, count)
+      after = last
+    }
+    return total
+  }
+
+  /** Deletes the keys with this prefix in all multi-master buckets. */
+  async clear(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
+    const { listing } = this.#partitions
+    for (const bucket of listing.bucketsIn({ prefix })) {
       const remove = (listed: Uint8Array) => {
         const key = Buffer.from(listed)
-        return this.write(bucket, key, checkedWrites(withoutValue('delete', key), bucket, {})[0]!, true)
+        return this.write(bucket, key, checkedWrites(withoutValue('delete', key), bucket, quorum)[0]!, true)
       }
       let keys: Uint8Array[] = []
       do {
-        keys = await listing.keys(bucket, bucket.bytes, keys.at(-1), deletedAtOnce)
-        await Promise.all(keys.map(remove))
+        keys = await listing.keys(
+          bucket,
+          prefix.length > bucket.bytes.length ? prefix : bucket.bytes,
+          keys.at(-1),
+          deletedAtOnce,
+        )
+        const results = await Promise.all(keys.map(remove))
+        reportTo(watcher, results.filter(({ status }) => status !== 'notFound').length)
       } while (keys.length > 0)
     }
   }

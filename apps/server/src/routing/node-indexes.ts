@@ -27,7 +27,7 @@ export class NodeIndexes implements StoreIndexes {
     this.#partitions = partitions
     this.#indexes = partitions ? new Indexes(ground, () => buildProblem(ground.tasks)) : indexesOf(ground.store)
     if (partitions === undefined) return
-    // While the node is alone, its store builds. Then the leader of the first partition builds for all.
+    // While the node is alone, its store builds. Then the leader of the first partition has all leaders build.
     const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
     const builder = new IndexBuilder(ground.cluster!, { isWanted, onError, noteEveryMs })
     ground.onChange(() => queueMicrotask(() => builder.wake()))

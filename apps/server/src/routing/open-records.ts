@@ -221,6 +221,7 @@ async function openPartitions(
     runInPlace: partitions.runInPlace,
     largeRunner: partitions.largeRunner,
     prefetch: partitions.prefetchHere,
+    compilePattern: partitions.compilePattern,
     tell: partitions.answer,
     stateOptions: {
       durability: config.durability,

@@ -32,3 +32,11 @@ export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestE
 
 export const becomingMember = (): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
+
+/** Throws the error of a clear that has begun. It must not say that nothing was done. */
+export function partlyCleared(error: RequestError): never {
+  if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
+  const message =
+    'a partition did not answer, so only some of the keys may have been deleted: repeat the command for the rest'
+  throw new RequestError('CASKADE_UNCERTAIN', message)
+}

@@ -19,7 +19,7 @@ import {
   writeNothing,
 } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
-import type { LargeRunner } from '@caskade/cluster/internal'
+import type { CompilePattern, LargeRunner } from '@caskade/cluster/internal'
 import { gates } from '@caskade/cluster/internal'
 import { type Catalog, databasePrefixes, type Entry, slotOfKey } from '@caskade/engine'
 import { isListedIn, type Purpose, type Runtime, realRuntime } from '@caskade/engine/internal'
@@ -63,6 +63,7 @@ export interface Services {
   /** Announces the keys of the Redis commands in a message to the store. */
   readonly prefetch: PrefetchCommands
   readonly largeRunner: LargeRunner
+  readonly compilePattern: CompilePattern
   readonly observer: KeyObserver
   /** Takes a batch of messages that were published at another node, and answers it. */
   readonly deliver: (batch: Uint8Array) => Uint8Array
@@ -138,6 +139,7 @@ export class Partitions {
   /** What the command sees that `runHere` is running. */
   running: PartitionStore | undefined
   runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
+  runLeased!: RunCommand
   isClosed = false
 
   /** A command without an answer after `timeoutMs` gets an error. */
@@ -215,6 +217,11 @@ export class Partitions {
     return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
+  /** Whether all nodes run slices of range jobs, and filter listings. */
+  get hasRangeJobs(): boolean {
+    return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
+  }
+
   get now(): Now {
     return this.node.now
   }
@@ -285,6 +292,13 @@ export class Partitions {
     return answer === undefined || answer.length === 0 ? undefined : JSON.parse(Buffer.from(answer).toString())
   }
 
+  /** As `askNode`, also for this node itself. */
+  async askMember<Facts>(member: number, question: { readonly about: string }): Promise<Facts | undefined> {
+    return member === this.node.member
+      ? (this.topics.get(question.about)!(question as never) as Facts)
+      : this.askNode<Facts>(member, question)
+  }
+
   /** The other nodes that are not considered dead. */
   get livingOthers(): number[] {
     return this.node.strong?.livingOthers ?? []
@@ -327,6 +341,12 @@ export class Partitions {
       : this.listing.page({ ...everything, ...range }, strong)
   }
 
+  /** The same for the multi-master buckets alone. */
+  multiMasterPage(range: ListedRange): Promise<EntryPage> {
+    const nothing = async (): Promise<EntryPage> => ({ entries: [], last: undefined })
+    return range.database ? nothing() : this.listing.page({ ...everything, ...range }, nothing)
+  }
+
   async #strongPage(range: ListedRange): Promise<EntryPage> {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
@@ -336,9 +356,14 @@ export class Partitions {
   }
 
   /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */
-  async list({ database, ...range }: ListedRange): Promise<ListedPage> {
+  async list({ database, filter, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
-      { ...everything, prefix: databasePrefixes[database ?? 0]!, ...range },
+      {
+        ...everything,
+        prefix: databasePrefixes[database ?? 0]!,
+        ...range,
+        ...(filter && this.hasRangeJobs && { filter }),
+      },
       this.timeoutMs,
     )
     if (page === undefined) throw partitionError('unavailable')
@@ -369,6 +394,7 @@ export class Partitions {
     if (command[0] === commandKind.members) return runMembersRead(whole, command)
     if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(whole, command)
     if (command[0] === commandKind.evictionStep) return this.runEvictionStep(whole, command)
+    if (command[0] === commandKind.leased) return this.runLeased(whole, command, partition)
     if (command[0] === commandKind.inLane)
       return this.lanes.run(whole, command, partition, (inner) => this.runHere(whole, inner, partition))
     const store = this.#enter(whole)
@@ -404,6 +430,9 @@ export class Partitions {
 
   /** For the node. */
   readonly prefetchHere: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
+
+  /** For the node. */
+  readonly compilePattern: CompilePattern = (pattern) => this.#services?.compilePattern(pattern)
 
   /** For the node: answers a question of another one. Nodes of a later release may ask for more, and get an empty answer. */
   readonly answer = (bytes: Uint8Array): Uint8Array => {

@@ -3,6 +3,7 @@ import type { KeyRange } from '../keyspace/keys.js'
 import type { Observe, Outcome, RecordOperation } from '../keyspace/operations.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import type { ListedRange } from './partitions.js'
+import type { CountedKeys, KeySelection, RangeWatcher } from './ranges/key-selection.js'
 import type { OperationsRequest } from './request.js'
 
 /**
@@ -58,8 +59,11 @@ export interface Route {
   runParts(operations: readonly RecordOperation[], chosen: readonly number[], asker: SessionAsker): Promise<Done>
   list(range: ListedRange): Promise<EntryPage>
   visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void>
-  /** Resolves to the error reply of a leader, if one has refused. */
-  clear(database: number | undefined): Promise<Uint8Array | undefined>
+  count(keys: CountedKeys, watcher: RangeWatcher): Promise<number>
+  /** Deletes key by key, so history and keyspace events have each of them. */
+  deleteKeys(keys: KeySelection, watcher: RangeWatcher): Promise<void>
+  /** Deletes the records of a database, or of all. */
+  clear(database: number | undefined): Promise<void>
   /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */
   clearRanges(ranges: readonly KeyRange[]): boolean
   /** Who orders the writes of this stored key. */

@@ -20,7 +20,9 @@ import { NodeEviction } from './node-eviction.js'
 import { NodeGround } from './node-ground.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
+import { partlyCleared } from './partition-error.js'
 import { indexesByPartition, type ListedRange, type Partitions, type Services } from './partitions.js'
+import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import { bucketAt, refusalOf } from './request-refusal.js'
 import type { Consistency, Done, KeyObserver, Route, SessionAsker } from './route.js'
@@ -86,7 +88,9 @@ export class Router {
     this.history = new NodeHistory(this.ground, partitions)
     this.#alone = new AloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(this.ground, partitions, (error) => onWarning?.('index-not-built', error))
-    this.strong = partitions && new StrongRoute(partitions)
+    const jobs = this.ground.cluster?.jobs
+    if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
+    this.strong = partitions && new StrongRoute(partitions, jobs!)
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer)
   }
 
@@ -245,14 +249,25 @@ export class Router {
     return this.route.visit(range, visit)
   }
 
-  /** Deletes the records of a database, or of all. Resolves to the error reply of a leader, if one has refused. */
-  async clear(database: number | undefined): Promise<Uint8Array | undefined> {
-    if (!database && this.partitions?.buckets !== undefined) await this.multiMaster!.clear()
-    const { route } = this
-    const failure = await route.clear(database)
-    if (database === undefined && route === this.strong && failure === undefined) await this.garbage.collectEverywhere()
-    else this.garbage.wake()
-    return failure
+  /** The number of keys in all buckets. */
+  async count(keys: CountedKeys, watcher: RangeWatcher = {}): Promise<number> {
+    const count = await this.route.count(keys, watcher)
+    return this.partitions?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
+  }
+
+  /** Deletes the keys of database 0 with this prefix. `quorum` is for those in multi-master buckets. */
+  async deletePrefix(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
+    if (this.partitions?.listing.bucketsIn({ prefix }).length) await this.multiMaster!.clear(prefix, quorum, watcher)
+    else checkStrong({}, quorum)
+    if (this.multiMasterOf(prefix) === undefined) await this.route.deleteKeys({ database: 0, prefix }, watcher)
+    this.garbage.wake()
+  }
+
+  /** Deletes the records of a database, or of all. */
+  async clear(database: number | undefined): Promise<void> {
+    await this.route.clear(database)
+    this.garbage.wake()
+    if (!database) await this.multiMaster?.clear(new Uint8Array(), {}, {}).catch(partlyCleared)
   }
 
   /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */
@@ -269,7 +284,7 @@ const needsMultiMaster = (what: string) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, and the key is in a strong one`)
 
 /** A majority of the owners acknowledges each write to a strong bucket. */
-function checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum): void {
+function checkStrong({ context, siblings }: Partial<Operation>, { consistency, w }: Quorum): void {
   if (w !== undefined) throw needsMultiMaster('w')
   if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')
   if (context !== undefined) throw needsMultiMaster('a context')

@@ -1,15 +1,5 @@
-import {
-  type Asker,
-  type ListedPage,
-  markKeys,
-  type Now,
-  type PartitionStore,
-  type RecordView,
-  WriteCursor,
-} from '@caskade/cluster'
-import { databaseOfKey, type Entry, isOfCollection } from '@caskade/engine'
-import { tagIs } from '@caskade/engine/internal'
-import { CommandArguments } from '../keyspace/command-arguments.js'
+import { type Asker, markKeys, type Now, type PartitionStore, type RecordView } from '@caskade/cluster'
+import { type Entry, hiddenPrefix, hiddenSpace } from '@caskade/engine'
 import { loadKeys } from '../keyspace/key-loading.js'
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
@@ -19,12 +9,12 @@ import {
   decodeVersions,
   encodeOperations,
   encodeReads,
-  encodeRedisCommand,
   encodeStoredVersionsRequest,
 } from '../keyspace/passed-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { answerBytesMax } from './answer-limits.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
+import { partlyCleared } from './partition-error.js'
 import {
   type Answer,
   answerTo,
@@ -34,29 +24,37 @@ import {
   transactionKeysMax,
 } from './partitions.js'
 import { relayedBytesMax } from './published-message-format.js'
+import {
+  type CountedKeys,
+  type KeySelection,
+  type RangeWatcher,
+  rangeUnder,
+  selectedRanges,
+} from './ranges/key-selection.js'
+import { LeasedWork } from './ranges/leased-work.js'
+import type { RangeJobs } from './ranges/range-jobs.js'
 import { OperationsRequest, type Request, severalPartitions } from './request.js'
 import type { Consistency, Done, Route, SessionAsker } from './route.js'
 import { SessionToken } from './session-token.js'
-import { orInHalves, WriteSteps } from './write-steps.js'
 
 /** So many bytes of values come at once. Longer ones are then fetched one by one. */
 const bytesAtOnce = 4 * 1024 * 1024
-/** At most so many keys are deleted at a time. */
-const deletedAtOnce = 20_000
-/** Of them, so many collections: each may bring some hundred deletions of pages along. */
-const collectionsAtOnce = 500
-/** Replies to Redis commands that begin with it are errors. */
-const errorMark = 0x2d
+const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))
 
 /** In a cluster, a body runs at the leader of its keys, or as a transaction if they have several. */
 export class StrongRoute implements Route {
   /** The node must renew its leases, which last 500 ms. */
   readonly runMsMax = 200
   readonly messageBytesMax = relayedBytesMax
+  /** The clears of `@caskade/client` that run at this node. */
+  readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
   readonly #partitions: Partitions
+  readonly #jobs: RangeJobs
   #markKey: ReturnType<typeof markKeys> | undefined
 
-  constructor(partitions: Partitions) {
+  constructor(partitions: Partitions, jobs: RangeJobs) {
+    this.#jobs = jobs
+    this.clientClears = new LeasedWork(partitions.runtime)
     this.#partitions = partitions
   }
 
@@ -274,44 +272,23 @@ export class StrongRoute implements Route {
     }
   }
 
-  /** Page by page, with a DEL for each partition. That leaves some pages to the collector. It ends at the first reply that is an error. */
-  async clear(database: number | undefined): Promise<Uint8Array | undefined> {
-    const partitions = this.#partitions
-    const name = Buffer.from('DEL')
-    const steps = new WriteSteps(this.#partitions.runtime)
-    let failure: Uint8Array | undefined
-    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-      const { records, last }: ListedPage = await partitions.list({ after, database, limit: deletedAtOnce })
-      const args = new CommandArguments()
-      args.bytes = Buffer.concat([records, name])
-      args.add(records.length, args.bytes.length)
-      const indexes: number[] = []
-      const heads: number[] = []
-      for (const cursor = new WriteCursor().begin(records); cursor.next(); args.add(cursor.keyStart, cursor.keyEnd)) {
-        const { tag, keyStart, keyEnd } = cursor
-        if (!tagIs.listed(tag) || (database === 0 && databaseOfKey(records, keyStart, keyEnd) !== 0)) continue
-        if (isOfCollection(tag)) heads.push(args.count)
-        else indexes.push(args.count)
-      }
-      const remove = async (chosen: readonly number[]) => {
-        if (failure !== undefined) return
-        const parts = indexesByPartition(chosen, (index) =>
-          partitions.of(args.bytes, args.start(index), args.end(index)),
-        )
-        const answers = await Promise.all(
-          Array.from(parts, ([partition, keys]) =>
-            partitions.ask(partition, encodeRedisCommand(2, 0, args, [0, ...keys]), true),
-          ),
-        )
-        failure = answers.find(({ reply }) => reply[0] === errorMark)?.reply
-      }
-      const isIndexed = !database && (partitions.node.topology?.catalog?.value.indexes?.length ?? 0) > 0
-      await (isIndexed ? steps.run(indexes, remove) : orInHalves(indexes, remove))
-      while (heads.length > 0) await orInHalves(heads.splice(0, collectionsAtOnce), remove)
-      if (failure !== undefined) return failure
-      after = last
-    }
-    return undefined
+  count({ partitions, slot, ...keys }: CountedKeys, { isWanted, onProgress }: RangeWatcher): Promise<number> {
+    const ranges = selectedRanges(keys)
+    return this.#jobs.total('count', { action: { name: 'count', slot }, ranges, partitions, isWanted }, onProgress)
+  }
+
+  async deleteKeys(keys: KeySelection, { isWanted, onProgress }: RangeWatcher): Promise<void> {
+    // No key is below a zero byte. If a partition has no leader, this refuses the request before anything is deleted.
+    await this.#partitions.list({ lt: Uint8Array.of(0) })
+    const ranges = selectedRanges(keys)
+    await this.#jobs.total('clear', { action: { name: 'clear' }, ranges, isWanted }, onProgress).catch(partlyCleared)
+  }
+
+  /** For one database, it leaves the pages of large collections to the collector. */
+  async clear(database: number | undefined): Promise<void> {
+    await this.deleteKeys({ database }, {})
+    if (database === undefined)
+      await this.#jobs.total('clear', { action: { name: 'collect' }, ranges: [ownerKeys] }).catch(partlyCleared)
   }
 
   clearRanges(): boolean {

@@ -11,18 +11,24 @@ const stepMs = 100
  */
 export class WriteSteps {
   readonly #runtime: Runtime
+  readonly #countMax: number
   #count = firstCount
   /** About the time of the network and the disks. */
   #quickestMs = Number.POSITIVE_INFINITY
 
-  constructor(runtime: Runtime) {
+  constructor(runtime: Runtime, countMax = Number.POSITIVE_INFINITY) {
+    this.#countMax = countMax
     this.#runtime = runtime
   }
 
-  /** `write`: see `orInHalves`. */
-  async run<T>(items: readonly T[], write: (some: readonly T[]) => Promise<unknown>): Promise<void> {
+  /** `write`: see `orInHalves`. `pause` is called after each step. */
+  async run<T>(
+    items: readonly T[],
+    write: (some: readonly T[]) => Promise<unknown>,
+    pause?: () => Promise<void>,
+  ): Promise<void> {
     for (let at = 0; at < items.length; ) {
-      const some = items.slice(at, at + this.#count)
+      const some = items.slice(at, at + Math.min(this.#count, this.#countMax))
       const startMs = this.#runtime.nowMs()
       await orInHalves(some, write)
       const tookMs = this.#runtime.nowMs() - startMs
@@ -31,6 +37,7 @@ export class WriteSteps {
       if (ms > 2 * stepMs) this.#count = Math.max(firstCount, some.length >> 1)
       else if (ms < stepMs) this.#count = Math.max(this.#count, 2 * some.length)
       at += some.length
+      if (pause !== undefined) await pause()
     }
   }
 }

@@ -18,6 +18,7 @@ import { lockedKeys } from '../redis/command-request.js'
 import { findCommand } from '../redis/command-run.js'
 import { CommandTable } from '../redis/command-table.js'
 import { errorReply } from '../redis/error-replies.js'
+import { compilePattern } from '../redis/key-filter.js'
 import { passedKeys } from '../redis/large/passed-request.js'
 import { LatencyEvents } from '../redis/latency-events.js'
 import { commandRunner } from '../redis/leader-commands.js'
@@ -71,6 +72,8 @@ export class SimulatedServer {
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const kept = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, kept, router.ground.tasks, (error) => this.#check(error))
+    // Short slices, so that faults come between them.
+    router.ground.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
     this.#partitions = partitions
@@ -113,6 +116,7 @@ export class SimulatedServer {
     partitions.serve({
       ...commandRunner(node),
       observer,
+      compilePattern,
       largeRunner: this.#largeRunner(options),
       deliver: (batch) => batch,
     })
@@ -142,6 +146,7 @@ export class SimulatedServer {
       run,
       runInPlace,
       largeRunner,
+      compilePattern,
       told: progress.told,
       tell: (question: Uint8Array) => history!.answer(question) ?? answer(question),
     }

@@ -85,6 +85,11 @@ export const gates = {
   /** Journal version 3, and the messages for ranges of keys. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
+  /** Slices of range jobs, leased commands, and filters in listings. */
+  rangeJobs: {
+    protocol: 8,
+    text: 'All leaders count, clear, filter and index their own keys at once, and a clear survives a failover.',
+  },
   /** The topology has the circle of the members. */
   copysets: {
     protocol: 8,

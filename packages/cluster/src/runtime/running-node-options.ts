@@ -6,6 +6,7 @@ import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
 import type { PrefetchCommands, RunCommand, RunInPlace } from '../strong/commands/command.js'
 import type { LargeRunner } from '../strong/commands/large-run.js'
+import type { CompilePattern } from '../strong/commands/page-reader.js'
 import type { Address } from './address.js'
 import type { EtcdOptions } from './etcd/etcd-client.js'
 import type { StrongDiskParts } from './open-strong-disk.js'
@@ -74,6 +75,7 @@ export interface RunningNodeOptions {
   readonly prefetch?: PrefetchCommands
   readonly runInPlace?: RunInPlace
   readonly largeRunner?: LargeRunner
+  readonly compilePattern?: CompilePattern
   /** Answers what another node has asked this one with `ask`. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   readonly sink: RunningNodeSink

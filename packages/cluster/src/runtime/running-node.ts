@@ -474,6 +474,7 @@ export class RunningNode extends NodeRequests {
         run,
         runInPlace: this.#options.runInPlace,
         prefetch: this.#options.prefetch,
+        compilePattern: this.#options.compilePattern,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
         tell: (question) =>
           history.answer(question) ??

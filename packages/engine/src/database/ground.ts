@@ -53,6 +53,13 @@ export interface GarbageStep {
   readonly deleted: readonly Uint8Array[]
 }
 
+export interface BuildProgress {
+  /** Number of records since the previous report. */
+  readonly count: number
+  /** All records up to this key have their entries. `undefined`: the index is complete. */
+  readonly last: Uint8Array | undefined
+}
+
 export type CatalogEdit = (catalog: Catalog) => Catalog
 
 /** What the features need of a database, be it a directory or a cluster. Puts and gets do not pass it. */
@@ -94,6 +101,8 @@ export interface Ground {
 
   /** Calls `workOnIndex` for all keys, and resolves to what it has found. */
   work(work: IndexWork): Promise<Uint8Array[]>
+  /** Adds the entries for all records of the range, at all leaders at once. Absent: the builder uses `list` and `work`. */
+  build?(index: CatalogIndex, range: PageRange): AsyncIterable<BuildProgress>
   /** Calls `runGarbageStep`. */
   collect(step: GarbageStep): Promise<number>
   /** Deletes entries of indexes that are no longer kept up. */

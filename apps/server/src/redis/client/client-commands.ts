@@ -8,7 +8,7 @@ import { backup, dump, load } from './dump-commands.js'
 import { hello } from './hello.js'
 import { history } from './history-commands.js'
 import { index, query } from './index-commands.js'
-import { clear, scan } from './range-commands.js'
+import { clear, clearInCluster, scan } from './range-commands.js'
 import { argumentsPerOperation, field, readTail, writeTail } from './record-arguments.js'
 import { read, write } from './record-commands.js'
 import { readOptions, writeOptions } from './record-options.js'
@@ -92,12 +92,12 @@ export const clientCommands: readonly CommandSpec[] = [
     runSliced: query,
   },
   {
-    ...described('clear', 3, 'write', 'Delete the records of a range'),
+    ...described('clear', -3, 'write skip_slowlog', 'Delete the records of a range'),
     categories: '@keyspace',
     actsAs: ['del'],
     uses: usedByClear,
-    isAudited: true,
     run: clear,
+    runInCluster: clearInCluster,
   },
   {
     ...described('watch', 3, 'readonly', 'Begin to collect the changes of keys with a prefix'),

@@ -3,7 +3,9 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { type KeyRange, visibleRanges } from '../../keyspace/keys.js'
 import { pageBytesMax } from '../../routing/answer-limits.js'
 import type { EntryPage } from '../../routing/buckets/bucket-listing.js'
+import { leaseWaitMs } from '../../routing/ranges/leased-work.js'
 import type { Reply } from '../command.js'
+import { syntaxError } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../session.js'
 import { failureReply } from './failure-reply.js'
@@ -11,6 +13,7 @@ import { checkDatabase, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
 const pageRecordsMax = 1000
+const clearPollMs = 50
 const noKey = new Uint8Array()
 
 const isBefore = (key: Uint8Array, end: Uint8Array | undefined) => end === undefined || compareBytes(key, end) < 0
@@ -70,8 +73,47 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   }
 }
 
-/** CASKADE.CLEAR gte lt. The reply 0 tells the client to delete key by key. */
-export function clear({ node, database }: Session, args: CommandArguments, out: ReplyWriter): void {
+/** CASKADE.CLEAR gte lt [ticket]. The reply 0 tells the client to delete what is left key by key. */
+export function clear({ node, database, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
+  if (args.count > 4) return void out.error(syntaxError)
   checkDatabase(database)
+  node.users.log.action(user.name, 'caskade.clear', link.address)
   out.integer(Number(node.router.clearRanges(rangesOf(args))))
+}
+
+/** With a ticket, the client polls a range job: docs/cluster/range-jobs.md#the-clients-clear. */
+export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+  if (args.count !== 4 || !session.node.partitions!.hasRangeJobs) return void clear(session, args, out)
+  checkDatabase(session.database)
+  const [gte, lt] = [1, 2].map((at) => Buffer.from(args.view(at))) as [Buffer, Buffer]
+  const bounds = keysWithin({ lower: gte, upper: lt.length > 0 ? lt : undefined })
+  if (bounds === undefined) return void out.integer(1)
+  return pollClear(session, { gte: bounds.lower, lt: bounds.upper }, args.text(3))
+}
+
+async function pollClear({ node, user, link }: Session, range: KeyRange, ticket: string): Promise<Reply> {
+  const { runtime, partitions } = node.router
+  const strong = node.router.strong!
+  const polled = await strong.clientClears.longPoll(ticket, clearPollMs)
+  if (polled === undefined) {
+    node.users.log.action(user.name, 'caskade.clear', link.address)
+    const first = strong.clientClears.add(async ({ isValid }) => {
+      // The node that has issued an unknown ticket may still be deleting, until its lease and then those of the leaders expire.
+      const earlier = ticket === '' ? undefined : runtime.sleep(2 * leaseWaitMs)
+      let hasLapsed = false
+      const isWanted = () => {
+        hasLapsed ||= !isValid()
+        return !hasLapsed
+      }
+      const error = await strong.deleteKeys({ database: 0, ...range }, { isWanted }).catch((error: unknown) => error)
+      await earlier
+      return { error, mustRestart: hasLapsed || partitions!.isClosed }
+    })
+    return (out) => out.bulkText(first)
+  }
+  const { result } = polled
+  // The ticket of an ended job is unknown, so the next poll begins another one.
+  if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.ticket)
+  if (result.error !== undefined) return failureReply(node, 'caskade.clear', result.error, false)
+  return (out) => out.integer(Number(partitions!.listing.bucketsIn(range).length === 0))
 }

@@ -14,7 +14,7 @@ function searchOf(
   { node }: Session,
   args: CommandArguments,
   out: ReplyWriter,
-): (KeySearch & { limit?: number }) | undefined {
+): (KeySearch & { slot: number; limit?: number }) | undefined {
   const slot = integerArgument(args, 2, out)
   if (Number.isNaN(slot)) return undefined
   const limit = args.count === 4 ? integerArgument(args, 3, out) : undefined
@@ -22,13 +22,13 @@ function searchOf(
   if (slot < 0 || slot >= slotCount || (limit ?? 0) < 0)
     return void out.error(`ERR Invalid slot${limit === undefined ? '' : ' or number of keys'}`)
   const partitions = new Set([partitionOfSlot(slot, node.partitions?.count ?? 1)])
-  return { partitions, matches: (key) => slotOfKey(key, 0, key.length) === slot, limit }
+  return { partitions, matches: (key) => slotOfKey(key, 0, key.length) === slot, slot, limit }
 }
 
 const searchSliced: RunSliced = (session, args, out) => {
   const search = searchOf(session, args, out)
   if (search === undefined) return undefined
-  if (search.limit === undefined) return countKeys(session, search)
+  if (search.limit === undefined) return countKeys(session, search.partitions, search.slot)
   return search.limit === 0 ? void out.array(0) : findKeys(session, search, search.limit)
 }
 

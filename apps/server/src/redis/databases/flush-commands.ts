@@ -27,10 +27,10 @@ async function flush(session: Session, database: Flushed): Promise<Reply> {
   const { node } = session
   node.counted.clear()
   if (node.partitions !== undefined) session.writeStates.fill(writeState.answered)
-  const failure = await node.router.clear(database)
+  await node.router.clear(database)
   // The reply must also wait until the deletions of later turns are durable.
   session.wrote = true
-  return (out) => (failure === undefined ? out.ok() : out.raw(failure))
+  return (out) => out.ok()
 }
 
 const flushing = (name: string, summary: string, flushedBy: (session: Session) => Flushed): CommandSpec => ({

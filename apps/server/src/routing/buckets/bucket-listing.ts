@@ -37,7 +37,7 @@ const orderOf = (key: Uint8Array, prefix: Uint8Array) => comparePrefix(key, 0, k
 const isBelow = (key: Uint8Array, lt: Uint8Array | undefined) => lt === undefined || Buffer.compare(key, lt) < 0
 
 /** Whether the range may have keys of the bucket with this prefix. */
-const overlaps = ({ prefix, gte = noBytes, lt }: PageRange, bucket: Uint8Array) =>
+const overlaps = ({ prefix = noBytes, gte = noBytes, lt }: Partial<PageRange>, bucket: Uint8Array) =>
   (orderOf(prefix, bucket) === 0 || orderOf(bucket, prefix) === 0) && orderOf(gte, bucket) <= 0 && isBelow(bucket, lt)
 
 /**
@@ -52,13 +52,18 @@ export class BucketListing {
     partitions.topics.set('bucket-keys', (question: Question) => this.#answer(question))
   }
 
+  /** The multi-master buckets that may have keys of the range. */
+  bucketsIn(range: Partial<PageRange>): MultiMasterBucket[] {
+    const all = this.#partitions.buckets?.multiMaster ?? []
+    return all.filter(({ bytes, state }) => state !== 'creating' && overlaps(range, bytes))
+  }
+
   /** The next page of all buckets. `listStrong` gives that of the strong ones. */
   async page(range: PageRange, listStrong: () => Promise<EntryPage>): Promise<EntryPage> {
     let strong: EntryPage | undefined
-    for (const bucket of this.#partitions.buckets?.multiMaster ?? []) {
+    for (const bucket of this.bucketsIn(range)) {
       const { bytes } = bucket
       const prefix = range.prefix.length > bytes.length ? range.prefix : bytes
-      if (!overlaps(range, bytes) || bucket.state === 'creating') continue
       if (range.reverse)
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',

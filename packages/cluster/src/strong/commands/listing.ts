@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
+import { WriteCursor } from '../journal/write-list.js'
 import {
   addPartition,
   type HistoryFacts,
@@ -11,6 +11,7 @@ import {
   type PageRequest,
   removePartition,
 } from './page-format.js'
+import { mergeAnswers, type PartitionOf } from './page-merge.js'
 
 /** The next records of all partitions, in key order. */
 export interface ListedPage {
@@ -22,19 +23,25 @@ export interface ListedPage {
   readonly history?: HistoryFacts
 }
 
+interface Question {
+  readonly leader: MemberNumber
+  readonly partitions: Uint8Array
+  readonly limit: number
+}
+
 interface Wish {
   readonly range: PageRange
+  /** Present once a leader has been asked for more: the range of that question. */
+  refill?: PageRange
   readonly deadlineMs: number
   readonly listed: (page: ListedPage | undefined) => void
   /** Partitions without an answer. */
   readonly missing: Uint8Array
-  readonly pages: PageAnswer[]
+  readonly pages: (PageAnswer & { readonly question: Question })[]
   /** Questions without an answer, by id. */
-  readonly asked: Map<number, { readonly leader: MemberNumber; readonly partitions: Uint8Array }>
+  readonly asked: Map<number, Question>
   retryAtMs: number
 }
-
-type PartitionOf = (key: Uint8Array, start: number, end: number) => number
 
 const retryMs = 10
 
@@ -42,6 +49,8 @@ const retryMs = 10
  * Lists the records of all partitions in key order, page by page. Each page is asked from the leaders, so it has everything
  * that was acknowledged before. It ends where the first of their answers ends, and the next page begins there: nothing is
  * kept between two pages. So a key that exists during a whole listing is in it exactly once, also if leaders change.
+ *
+ * Each leader is asked for its share of the limit. If one has more than that, as with a common hash tag, it is asked once for the rest.
  */
 export class Listing {
   readonly #partitions: number
@@ -108,11 +117,9 @@ export class Listing {
           removePartition(wish.missing, partition)
           isUseful = true
         }
-      if (isUseful) wish.pages.push(answer)
-      if (wish.missing.every((bits) => bits === 0)) {
-        this.#wishes.delete(wish)
-        wish.listed(this.#merged(wish.pages, wish.range))
-      } else wish.retryAtMs = Math.max(wish.retryAtMs, this.#nowMs + retryMs)
+      if (isUseful) wish.pages.push({ ...answer, question: asked })
+      if (wish.missing.every((bits) => bits === 0)) this.#complete(wish)
+      else wish.retryAtMs = Math.max(wish.retryAtMs, this.#nowMs + retryMs)
       return
     }
   }
@@ -128,60 +135,65 @@ export class Listing {
   }
 
   #send(wish: Wish): void {
-    const { missing, asked, range, deadlineMs } = wish
+    const { missing, asked, deadlineMs } = wish
+    const range = wish.refill ?? wish.range
     wish.retryAtMs = this.#nowMs + retryMs
-    const wanted = new Map<MemberNumber, Uint8Array>()
-    const open = [...asked.values()]
+    const unasked = missing.slice()
+    for (const { partitions } of asked.values()) for (let i = 0; i < unasked.length; i++) unasked[i]! &= ~partitions[i]!
+    const wanted = new Map<MemberNumber, { readonly partitions: Uint8Array; count: number }>()
+    let total = 0
     for (let partition = 0; partition < this.#partitions; partition++) {
-      if (!hasPartition(missing, partition) || open.some(({ partitions }) => hasPartition(partitions, partition)))
-        continue
-      const leader = this.#leaderOf(partition)
+      const leader = hasPartition(unasked, partition) ? this.#leaderOf(partition) : 0
       if (leader === 0) continue
-      let partitions = wanted.get(leader)
-      if (partitions === undefined) {
-        partitions = noPartitions(this.#partitions)
-        wanted.set(leader, partitions)
+      let led = wanted.get(leader)
+      if (led === undefined) {
+        led = { partitions: noPartitions(this.#partitions), count: 0 }
+        wanted.set(leader, led)
       }
-      addPartition(partitions, partition)
+      addPartition(led.partitions, partition)
+      led.count++
+      total++
     }
-    for (const [leader, partitions] of wanted) {
+    for (const [leader, { partitions, count }] of wanted) {
       const id = ++this.#id
       const remainingMs = Math.ceil(deadlineMs - this.#nowMs)
       const bytesMax = Math.ceil(range.bytesMax / wanted.size)
-      if (this.#ask(leader, { id, partitions, remainingMs, range: { ...range, bytesMax } }))
-        asked.set(id, { leader, partitions })
+      const limit = limitFor(range.limit, Math.max(count / total, 1 / wanted.size))
+      if (this.#ask(leader, { id, partitions, remainingMs, range: { ...range, bytesMax, limit } }))
+        asked.set(id, { leader, partitions, limit })
     }
   }
 
-  /** The records of all pages in key order, up to where the first page ends. */
-  #merged(pages: readonly PageAnswer[], { limit, reverse, history }: PageRange): ListedPage {
-    const direction = reverse ? -1 : 1
+  /** All partitions have an answer. */
+  #complete(wish: Wish): void {
+    const { pages, range } = wish
+    const direction = range.reverse ? -1 : 1
     const ends = pages.flatMap(({ last }) => (last === undefined ? [] : [bufferOf(last)]))
     const end = ends.length === 0 ? undefined : ends.reduce((a, b) => (direction * a.compare(b) <= 0 ? a : b))
-    const open: [cursor: WriteCursor, elsewhere: Uint8Array][] = []
-    for (const { records, elsewhere } of pages) {
-      const cursor = new WriteCursor().begin(bufferOf(records))
-      if (this.#next(cursor, elsewhere)) open.push([cursor, elsewhere])
+    let page: ListedPage = { records: pages[0]!.records, last: end }
+    // A single answer has all partitions.
+    if (pages.length > 1) {
+      const { records, count, cutAt } = mergeAnswers(pages, end, range, this.#partitionOf)
+      const rest = { ...range, limit: range.limit - count, bytesMax: range.bytesMax - records.length }
+      if (end !== undefined && this.#refill(wish, { ...rest, after: end })) return
+      page = { records, last: cutAt ?? end }
     }
-    const list = new WriteListBuilder()
-    while (open.length > 0) {
-      const next = open.reduce((a, b) => (direction * compareKeys(a[0], b[0]) <= 0 ? a : b))
-      const [first, elsewhere] = next
-      const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = first
-      const key = bytes.subarray(keyStart, keyEnd)
-      if (end !== undefined && direction * end.compare(key) < 0) break
-      list.put(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
-      if (!this.#next(first, elsewhere)) open.splice(open.indexOf(next), 1)
-      if (list.count === limit && (end !== undefined || open.length > 0)) return { records: list.copy(), last: key }
-    }
-    return { records: list.copy(), last: end, ...(history !== undefined && { history: factsOf(pages, end!) }) }
+    this.#wishes.delete(wish)
+    wish.listed(range.history === undefined ? page : { ...page, history: factsOf(pages, end!) })
   }
 
-  /** Moves to the next record that is not of these partitions. */
-  #next(cursor: WriteCursor, elsewhere: Uint8Array): boolean {
-    while (cursor.next())
-      if (!hasPartition(elsewhere, this.#partitionOf(cursor.bytes, cursor.keyStart, cursor.keyEnd))) return true
-    return false
+  /** Asks for more if the page is short only because a leader has used up its share. */
+  #refill(wish: Wish, rest: PageRange): boolean {
+    const { pages, missing } = wish
+    if (wish.refill !== undefined || rest.limit <= 0 || rest.bytesMax <= 0) return false
+    const at = pages.findIndex(({ last }) => last !== undefined && Buffer.compare(last, rest.after) === 0)
+    const { question, elsewhere, records } = pages[at]!
+    if (countOf(records) < question.limit) return false
+    pages[at] = { ...pages[at]!, last: undefined }
+    missing.set(question.partitions.map((bits, i) => bits & ~elsewhere[i]!))
+    wish.refill = rest
+    this.#send(wish)
+    return true
   }
 
   /** The monotonic time at which `tick` must be called even without any input. */
@@ -201,5 +213,14 @@ function factsOf(pages: readonly PageAnswer[], end: Buffer): HistoryFacts {
 
 const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-const compareKeys = (a: WriteCursor, b: WriteCursor) =>
-  (a.bytes as Buffer).compare(b.bytes, b.keyStart, b.keyEnd, a.keyStart, a.keyEnd)
+/** A leader's share of a limit, and about two standard deviations more. */
+function limitFor(limit: number, share: number): number {
+  const expected = limit * share
+  return Math.min(limit, Math.ceil(expected + 2 * Math.sqrt(expected * (1 - share))) + 1)
+}
+
+function countOf(records: Uint8Array): number {
+  let count = 0
+  for (const cursor = new WriteCursor().begin(records); cursor.next(); ) count++
+  return count
+}

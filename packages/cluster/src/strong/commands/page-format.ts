@@ -23,6 +23,16 @@ export interface PageRange {
   readonly reverse?: boolean
   /** A page of the history, from leaders that know this revision of the catalog. It ends at their closed time. */
   readonly history?: number | undefined
+  /** Leaders leave out the records that do not pass it. It needs protocol 8. */
+  readonly filter?: PageFilter | undefined
+}
+
+export interface PageFilter {
+  /** A pattern as Redis has them, for the key without its first `skippedBytes`. */
+  readonly pattern: Uint8Array
+  readonly skippedBytes: number
+  /** One bit for each wanted tag. */
+  readonly tags: number
 }
 
 /** A question to a leader of some partitions. */
@@ -57,7 +67,7 @@ export interface HistoryFacts {
 }
 
 const noKey = new Uint8Array()
-const flag = { keysOnly: 1, reverse: 2, gte: 4, lt: 8, history: 16 } as const
+const flag = { keysOnly: 1, reverse: 2, gte: 4, lt: 8, history: 16, filter: 32 } as const
 
 export function writePageRequest(writer: ByteWriter, { id, partitions, remainingMs, range }: PageRequest): void {
   writer.varint(id)
@@ -67,12 +77,16 @@ export function writePageRequest(writer: ByteWriter, { id, partitions, remaining
   writer.shortBytes(range.prefix)
   writer.varint(range.limit)
   writer.varint(range.bytesMax)
-  const { keysOnly, reverse, gte, lt, history } = range
+  const { keysOnly, reverse, gte, lt, history, filter } = range
   const bounds = (gte ? flag.gte : 0) | (lt ? flag.lt : 0) | (history === undefined ? 0 : flag.history)
-  writer.u8((keysOnly ? flag.keysOnly : 0) | (reverse ? flag.reverse : 0) | bounds)
+  writer.u8((keysOnly ? flag.keysOnly : 0) | (reverse ? flag.reverse : 0) | (filter ? flag.filter : 0) | bounds)
   if (gte !== undefined) writer.shortBytes(gte)
   if (lt !== undefined) writer.shortBytes(lt)
   if (history !== undefined) writer.varint(history)
+  if (filter === undefined) return
+  writer.shortBytes(filter.pattern)
+  writer.varint(filter.skippedBytes)
+  writer.varint(filter.tags)
 }
 
 export function readPageRequest(reader: ByteReader): PageRequest {
@@ -89,11 +103,15 @@ export function readPageRequest(reader: ByteReader): PageRequest {
   const gte = flags & flag.gte ? reader.shortBytes() : undefined
   const lt = flags & flag.lt ? reader.shortBytes() : undefined
   const history = flags & flag.history ? { history: reader.varint() } : undefined
+  const filter =
+    flags & flag.filter
+      ? { pattern: reader.shortBytes(), skippedBytes: reader.varint(), tags: reader.varint() }
+      : undefined
   return {
     id,
     partitions,
     remainingMs,
-    range: { after, prefix, limit, bytesMax, keysOnly, reverse, gte, lt, ...history },
+    range: { after, prefix, limit, bytesMax, keysOnly, reverse, gte, lt, ...history, ...(filter && { filter }) },
   }
 }
 

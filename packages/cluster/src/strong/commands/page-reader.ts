@@ -26,6 +26,15 @@ import {
   type PageRequest,
 } from './page-format.js'
 
+export interface KeyFilter {
+  matches(source: Uint8Array, start: number, end: number): boolean
+  /** Number of comparisons in the latest call of `matches`. */
+  readonly steps: number
+}
+
+/** For the pattern of a `PageFilter`. `undefined`: all keys pass. */
+export type CompilePattern = (pattern: Uint8Array) => KeyFilter | undefined
+
 interface Question {
   readonly from: MemberNumber
   readonly request: PageRequest
@@ -39,6 +48,7 @@ interface OpenPage {
   readonly elsewhere: Uint8Array
   readonly led: Page['led']
   readonly beganAtMs: number
+  readonly keyFilter: KeyFilter | undefined
   /** The next scan begins after this key. */
   after: Uint8Array
   /** It outlasts a turn only while it prepares its next step. */
@@ -60,6 +70,10 @@ interface Page {
 const questionCost = 50
 /** For each record that a query finds, it also passes the entries of about two other leaders. */
 const joinedCost = 3
+/** A page passes up to so many records for each wanted one: the store also has the copies that this node follows. */
+const seenPerWanted = 4
+/** So many comparisons with a pattern take as long as a record. */
+const stepsPerRecord = 256
 /** If an answer cannot be given yet, the next attempt is so much later. */
 const retryMs = 10
 /** So long other questions wait for a page that passes deleted keys. */
@@ -78,6 +92,7 @@ export class PageReader {
   /** Records that are looked at in one turn. */
   readonly #perTurn: number
   readonly #answer: (to: MemberNumber, answer: PageAnswer) => boolean
+  readonly #compilePattern: CompilePattern | undefined
   readonly #list = new WriteListBuilder()
   #questions: Question[] = []
   /** For the first question. Its records so far are in `#list`. */
@@ -103,7 +118,9 @@ export class PageReader {
     partitions: number,
     perTurn: number,
     answer: (to: MemberNumber, answer: PageAnswer) => boolean,
+    compilePattern?: CompilePattern,
   ) {
+    this.#compilePattern = compilePattern
     this.#strong = strong
     this.#store = store
     this.#partitions = partitions
@@ -176,7 +193,7 @@ export class PageReader {
   #read(question: Question, most: number, nowMs: number): number {
     const { partitions, range } = question.request
     const isNew = this.#open === undefined
-    this.#open ??= this.#begin(partitions, range.after, nowMs)
+    this.#open ??= this.#begin(partitions, range, nowMs)
     const open = this.#open
     if (open.led.length === 0) return this.#finish(undefined, 0)
     const cost = isNew ? this.#readInOneStep(range) : undefined
@@ -185,7 +202,10 @@ export class PageReader {
       open.scan = this.#scan(range, open.after, most + 1)
       open.scanLeft = most
     }
-    const { scan } = open
+    const { scan, keyFilter } = open
+    const { filter, limit, bytesMax } = range
+    const tags = filter?.tags ?? -1
+    const seenMax = Math.max(this.#perTurn, seenPerWanted * limit)
     const list = this.#list
     for (let seen = 1; ; seen++) {
       if (scan.prepareStep?.() === false) {
@@ -203,15 +223,21 @@ export class PageReader {
         open.scan = undefined
         return seen
       }
-      const isWanted = kindOf(tag) !== 'note' && this.#sink.wants(record)
+      let isWanted = kindOf(tag) !== 'note' && ((tags >> tag) & 1) === 1 && this.#sink.wants(record)
+      if (isWanted && keyFilter !== undefined) {
+        isWanted = keyFilter.matches(keyBytes, keyStart + filter!.skippedBytes, keyEnd)
+        const extra = Math.floor(keyFilter.steps / stepsPerRecord)
+        seen += extra
+        open.seen += extra
+        open.scanLeft -= extra
+      }
       const isJoined = isWanted && tagIs.derived(tag) && !range.keysOnly && isIndexKey(keyBytes, keyStart, keyEnd)
       const entryKey = isJoined ? ownedCopy(keyBytes, keyStart, keyEnd) : undefined
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       open.seen++
       // Most records may be of other leaders, whose answers are short then.
-      const isWhole =
-        list.count === range.limit || list.length >= range.bytesMax || open.seen >= Math.max(this.#perTurn, range.limit)
+      const isWhole = list.count === limit || list.length >= bytesMax || open.seen >= seenMax
       if (!isWhole && --open.scanLeft > 0) continue
       const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
       const hasMore = scan.prepareStep?.() === false || !scan.next().done
@@ -278,7 +304,7 @@ export class PageReader {
     return cost
   }
 
-  #begin(partitions: Uint8Array, after: Uint8Array, beganAtMs: number): OpenPage {
+  #begin(partitions: Uint8Array, { after, filter }: PageRange, beganAtMs: number): OpenPage {
     const elsewhere = noPartitions(this.#partitions)
     const wanted = noPartitions(this.#partitions)
     const led: [number, number][] = []
@@ -288,7 +314,8 @@ export class PageReader {
       addPartition(since === 0 ? elsewhere : wanted, partition)
       if (since !== 0) led.push([partition, since])
     }
-    return { wanted, elsewhere, led, beganAtMs, after, scan: undefined, scanLeft: 0, seen: 0 }
+    const keyFilter = filter && this.#compilePattern?.(filter.pattern)
+    return { wanted, elsewhere, led, beganAtMs, keyFilter, after, scan: undefined, scanLeft: 0, seen: 0 }
   }
 
   /** Nothing more is read for the first question. */

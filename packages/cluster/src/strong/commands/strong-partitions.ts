@@ -60,7 +60,7 @@ import {
   writePageAnswer,
   writePageRequest,
 } from './page-format.js'
-import { PageReader } from './page-reader.js'
+import { type CompilePattern, PageReader } from './page-reader.js'
 import { SilenceWatch } from './silence-watch.js'
 import { StallWatch } from './stall-watch.js'
 import { type Transaction, Transactions } from './transactions.js'
@@ -77,6 +77,8 @@ export interface StrongOptions {
   readonly prefetch?: PrefetchCommands | undefined
   /** Absent: large commands are refused. */
   readonly largeRunner?: LargeRunner | undefined
+  /** Absent: listings ignore the pattern of a filter. */
+  readonly compilePattern?: CompilePattern | undefined
   /** Answers a question of `ask`. Absent: the answer is empty. */
   readonly tell?: (question: Uint8Array) => Uint8Array
   /** Gets what another node has answered to `ask`. It may never come, and its bytes are valid only now. */
@@ -305,7 +307,7 @@ export class StrongPartitions implements ColdReceiver {
         )
       return true
     }
-    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, answerPage)
+    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, answerPage, options.compilePattern)
     this.#history = new HistoryReader(this.#node, store, count, answerPage)
     this.adopt(options.topology, now)
   }

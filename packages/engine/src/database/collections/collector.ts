@@ -68,7 +68,7 @@ export class Collector {
   /** Removes the garbage of the whole database, also that of other leaders. */
   collectEverywhere(): Promise<void> {
     return this.#ground.tasks.runOnce(name, 'full', async (round) => {
-      for await (const keys of this.#keysUnder(owners, round)) await this.#remove(keys, round)
+      for await (const keys of this.#keysUnder(owners, round)) await this.collect(keys, round)
     })
   }
 
@@ -86,12 +86,13 @@ export class Collector {
         if (isPage(tag) && ground.leads(ownerKey) && !isHeadOf(ownerKey, key, headAt(key))) suspects.push(ownerKey)
       round.done += entries.length
       after = last
-      if (after === undefined || suspects.length >= recordsPerStep) await this.#remove(suspects.splice(0), round)
+      if (after === undefined || suspects.length >= recordsPerStep) await this.collect(suspects.splice(0), round)
       await round.pause()
     } while (after !== undefined)
   }
 
-  async #remove(ownerKeys: readonly Uint8Array[], round: Round): Promise<void> {
+  /** Removes those of the collections with these owner records that have no head. */
+  async collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void> {
     const ground = this.#ground
     const asked = await Promise.all(
       ownerKeys.map(async (ownerKey) => ({ ownerKey, version: await this.#step({ ownerKey, version: 0 }, []) })),

@@ -3,7 +3,7 @@ import type { Catalog, CatalogIndex } from '../../catalog.js'
 import type { ErrorCode } from '../../errors.js'
 import { type Runtime, realRuntime } from '../../runtime.js'
 import type { IndexStatus } from '../../store-indexes.js'
-import { type Ground, pagesOf } from '../ground.js'
+import { type BuildProgress, type Ground, type PageRange, pagesOf } from '../ground.js'
 import { type AddedTask, type Round, Tasks } from '../tasks.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, indexPrefix } from './index-key-format.js'
 import { numbersPerCount, withProgress } from './index-policy.js'
@@ -88,16 +88,12 @@ export class IndexBuilder {
     const source = this.#source
     const { runtime } = this.#tasks
     const { number, building } = index
-    const shape = IndexShape.of(index)
     let { scanned } = building!
     const after = building!.after === '' ? undefined : Buffer.from(building!.after, 'base64')
     await source.announce()
     let notedAtMs = runtime.nowMs()
-    for await (const { entries, last } of pagesOf(source, { ...shape.keys, after }, round)) {
-      if (source.catalog?.indexes?.some((each) => each.number === number && each.building) !== true) return
-      const keys = entries.map(({ key }) => key).filter((key) => shape.covers(key, 0, key.length))
-      await source.work({ action: 'add', index, keys })
-      round.done = scanned += keys.length
+    for await (const { count, last } of this.#addEntries(index, { ...IndexShape.of(index).keys, after }, round)) {
+      round.done = scanned += count
       if (last !== undefined && (runtime.nowMs() - notedAtMs < this.#noteEveryMs || last.length > indexedKeyBytesMax))
         continue
       const progress = last && { after: bufferOf(last).toString('base64'), scanned }
@@ -105,6 +101,27 @@ export class IndexBuilder {
       await source.change((catalog) => withProgress(catalog, number, progress))
       notedAtMs = runtime.nowMs()
     }
+  }
+
+  /** Ends early if the index is dropped, or if another process has completed it. */
+  async *#addEntries(index: CatalogIndex, range: PageRange, round: Round): AsyncGenerator<BuildProgress, undefined> {
+    const source = this.#source
+    const shape = IndexShape.of(index)
+    const isBuilding = () =>
+      source.catalog?.indexes?.some(({ number, building }) => number === index.number && building)
+    if (!('pause' in source) && source.build !== undefined)
+      for await (const progress of source.build(index, range)) {
+        await round.pause(0)
+        if (!isBuilding()) return
+        yield progress
+      }
+    else
+      for await (const { entries, last } of pagesOf(source, range, round)) {
+        if (!isBuilding()) return
+        const keys = entries.map(({ key }) => key).filter((key) => shape.covers(key, 0, key.length))
+        await source.work({ action: 'add', index, keys })
+        yield { count: keys.length, last }
+      }
   }
 
   /** Only of numbers that this catalog has given out: a newer one may have more. */

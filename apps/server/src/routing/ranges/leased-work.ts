@@ -1,0 +1,87 @@
+import type { Runtime } from '@caskade/engine/internal'
+
+const leaseMs = 2000
+/** A lease has surely expired this long after its ticket arrived at the asker. Clock rates may differ by 10 % in each direction. */
+export const leaseWaitMs = 2500
+/** Work that has not been polled for this long is forgotten. */
+const forgetMs = 10_000
+
+export interface Lease {
+  readonly id: string
+  readonly isValid: () => boolean
+}
+
+interface Work<Result> {
+  readonly run: (lease: Lease) => Promise<Result>
+  running?: Promise<void>
+  result?: Result
+  validUntilMs: number
+  polledAtMs: number
+}
+
+export interface Polled<Result> {
+  /** For the next poll. */
+  readonly ticket: string
+  /** Absent while the work goes on. */
+  readonly result?: Result | undefined
+}
+
+/**
+ * Work that another process has asked for, and keeps alive by polling. A ticket has the id of the work and the time of this node.
+ * A poll extends the lease from that time, not from its own arrival. So a delayed message cannot revive work that the asker has
+ * given up, and the asker knows when the lease has expired.
+ */
+export class LeasedWork<Result extends object> {
+  readonly #runtime: Runtime
+  /** By id, least recently polled first. */
+  readonly #works = new Map<string, Work<Result>>()
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** Returns the first ticket. The first poll calls `run`, which must not reject. */
+  add(run: Work<Result>['run']): string {
+    const nowMs = this.#runtime.nowMs()
+    for (const [id, { polledAtMs }] of this.#works) {
+      if (nowMs - polledAtMs < forgetMs) break
+      this.#works.delete(id)
+    }
+    const id = this.#runtime.uniqueName()
+    this.#works.set(id, { run, validUntilMs: Number.NEGATIVE_INFINITY, polledAtMs: nowMs })
+    return `${id} ${nowMs}`
+  }
+
+  /** `undefined`: the ticket is of another process, or its work is forgotten. A result is given only once. */
+  poll(ticket: string): Polled<Result> | undefined {
+    const [id = '', issuedAt] = ticket.split(' ')
+    const work = this.#works.get(id)
+    if (work === undefined) return undefined
+    this.#works.delete(id)
+    if (work.result === undefined) this.#works.set(id, work)
+    work.polledAtMs = this.#runtime.nowMs()
+    const untilMs = Math.min(Number(issuedAt), work.polledAtMs) + leaseMs
+    if (untilMs > work.validUntilMs) work.validUntilMs = untilMs
+    work.running ??= work.run({ id, isValid: () => this.isValid(id) }).then((result) => {
+      work.result = result
+    })
+    return { ticket: `${id} ${work.polledAtMs}`, result: work.result }
+  }
+
+  /** As `poll`, but waits up to `ms` for the result. */
+  async longPoll(ticket: string, ms: number): Promise<Polled<Result> | undefined> {
+    const polled = this.poll(ticket)
+    if (polled === undefined || polled.result !== undefined) return polled
+    await new Promise<void>((resolve) => {
+      const cancelTimer = this.#runtime.after(ms, resolve)
+      void this.#works.get(ticket.split(' ')[0]!)!.running!.then(cancelTimer).then(resolve)
+    })
+    return this.poll(ticket)
+  }
+
+  /** Whether the work is still running here, and its lease has not expired. */
+  isValid(id: string): boolean {
+    const work = this.#works.get(id)
+    return work !== undefined && work.result === undefined && this.#runtime.nowMs() < work.validUntilMs
+  }
+}

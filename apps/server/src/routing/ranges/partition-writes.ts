@@ -1,0 +1,76 @@
+import { CommandArguments } from '../../keyspace/command-arguments.js'
+import { withoutValue } from '../../keyspace/operations.js'
+import {
+  decodeIndexWorkDone,
+  decodeOutcome,
+  decodeVersions,
+  encodeDeletions,
+  encodeIndexWork,
+  encodeOperations,
+  encodeRedisCommand,
+  type PassedIndexWork,
+} from '../../keyspace/passed-command-format.js'
+import type { RequestError } from '../../keyspace/request-error.js'
+import type { Partitions } from '../partitions.js'
+import { encodeLeased } from './range-job-format.js'
+
+/* The commands of range jobs, each for the keys of one partition. Without `leaseId`, they use only what protocol 7 has. */
+
+/** The first byte of an integer reply. */
+const integerMark = 0x3a
+
+export async function deleteKeys(
+  partitions: Partitions,
+  partition: number,
+  keys: readonly Uint8Array[],
+  leaseId: string | undefined,
+): Promise<void> {
+  if (leaseId !== undefined)
+    decodeVersions((await partitions.ask(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
+  else {
+    const command = encodeOperations(
+      keys.map((key) => withoutValue('delete', Buffer.from(key))),
+      false,
+    )
+    decodeOutcome((await partitions.ask(partition, command, true)).reply, command)
+  }
+}
+
+/** DEL also removes the pages of small collections, which is much faster than the collector. */
+export async function deleteCollections(
+  partitions: Partitions,
+  partition: number,
+  keys: readonly Uint8Array[],
+  leaseId: string | undefined,
+): Promise<void> {
+  const words = [Buffer.from('DEL'), ...keys]
+  const args = new CommandArguments()
+  args.bytes = Buffer.concat(words)
+  for (let i = 0, at = 0; i < words.length; at += words[i++]!.length) args.add(at, at + words[i]!.length)
+  const command = encodeRedisCommand(2, 0, args)
+  try {
+    const { reply } = await partitions.ask(partition, leaseId ? encodeLeased(leaseId, command) : command, true)
+    if (reply[0] === integerMark) return
+  } catch (error) {
+    if ((error as RequestError).code !== 'CASKADE_TOO_LARGE') throw error
+  }
+  await deleteKeys(partitions, partition, keys, leaseId)
+}
+
+/** Resolves to what the work has found. */
+export async function workOnIndexIn(
+  partitions: Partitions,
+  partition: number,
+  work: PassedIndexWork,
+): Promise<Uint8Array[]> {
+  const writes = work.action === 'add' || work.action === 'remove'
+  const found: Uint8Array[] = []
+  for (let { keys } = work; keys.length > 0; ) {
+    const done = decodeIndexWorkDone(
+      (await partitions.ask(partition, encodeIndexWork({ ...work, keys }), writes)).reply,
+    )
+    found.push(...done.found)
+    keys = keys.slice(done.count)
+  }
+  return found
+}

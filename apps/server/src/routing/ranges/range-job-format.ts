@@ -1,0 +1,62 @@
+import { ByteReader, ByteWriter } from '@caskade/cluster'
+import { commandKind } from '../../keyspace/passed-command-format.js'
+
+/* docs/cluster/range-jobs.md#range-job-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
+
+/** What a range job does with the keys that it finds. */
+export type RangeAction =
+  | { readonly name: 'count'; readonly slot?: number | undefined }
+  | { readonly name: 'clear' }
+  | { readonly name: 'collect' }
+  | { readonly name: 'index'; readonly number: number }
+  | { readonly name: 'unindex' }
+
+export interface SliceBounds {
+  readonly partitions: readonly number[]
+  /** The slice begins after this key. Empty: at the first key. */
+  readonly after: string
+  /** It ends with this key at the latest. */
+  readonly until?: string | undefined
+}
+
+/** Asks a leader for about a second of work. The answer is a ticket of `LeasedWork`. */
+export interface SliceOrder extends SliceBounds {
+  readonly about: 'range-slice'
+  readonly action: RangeAction
+  /** Ascending, without overlap. */
+  readonly ranges: readonly { readonly gte: string; readonly lt?: string | undefined }[]
+  /** False before protocol 8: the asking node runs the slice itself, with commands that all leaders know. */
+  readonly isAtLeader: boolean
+}
+
+/** The answer is `Polled<SliceResult>`, or `null` for an unknown ticket. */
+export interface SlicePoll {
+  readonly about: 'range-poll'
+  readonly ticket: string
+}
+
+export interface SliceResult {
+  /** Number of keys that were counted or written. */
+  readonly count: number
+  /** The partitions that are complete up to `last`. */
+  readonly completed: readonly number[]
+  /** Absent: the end of the ranges. */
+  readonly last?: string | undefined
+  /** Why other partitions are not complete. */
+  readonly error?: { readonly code: string; readonly message: string } | undefined
+}
+
+/** A command that runs only at the node that has this slice, and only while its lease is valid. */
+export function encodeLeased(id: string, command: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(3 + id.length + command.length)
+  writer.u8(commandKind.leased)
+  writer.shortBytes(Buffer.from(id))
+  writer.bytes(command)
+  return writer.buffer.subarray(0, writer.length)
+}
+
+export function decodeLeased(bytes: Uint8Array): { id: string; command: Uint8Array } {
+  const reader = new ByteReader()
+  reader.reset(bytes, 1)
+  return { id: Buffer.from(reader.shortBytes()).toString(), command: reader.bytes(reader.remaining) }
+}

@@ -1,0 +1,195 @@
+import type { PartitionStore } from '@caskade/cluster'
+import { CaskadeError, type ErrorCode } from '@caskade/engine'
+import type { Tasks } from '@caskade/engine/internal'
+import { type KeyRange, keyName } from '../../keyspace/keys.js'
+import { encodeFailure } from '../../keyspace/passed-command-format.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import { partitionError } from '../partition-error.js'
+import type { Partitions } from '../partitions.js'
+import { type Lease, LeasedWork, leaseWaitMs, type Polled } from './leased-work.js'
+import { RangeCursors } from './range-cursors.js'
+import {
+  decodeLeased,
+  type RangeAction,
+  type SliceOrder,
+  type SlicePoll,
+  type SliceResult,
+} from './range-job-format.js'
+import { failedSlice, isRepeatable, type SliceHost, SliceRun, sliceLimits } from './slice-run.js'
+
+export interface RangeJob {
+  readonly action: RangeAction
+  /** Ascending, without overlap. */
+  readonly ranges: readonly KeyRange[]
+  readonly after?: Uint8Array | undefined
+  /** Absent: all. */
+  readonly partitions?: Iterable<number> | undefined
+  /** When it returns false, the job renews no lease any more, and fails. */
+  readonly isWanted?: (() => boolean) | undefined
+}
+
+export interface RangeProgress {
+  /** Number of keys since the previous report. */
+  readonly count: number
+  /** All partitions are complete up to this key, which may be empty. `undefined`: the job is done. */
+  readonly last: Uint8Array | undefined
+}
+
+/** What the slices of a job share at the asking node. */
+interface Run {
+  readonly isWanted: () => boolean
+  /** Until then, a slice without a result may still have a valid lease. */
+  leasedUntilMs: number
+}
+
+const pollMsMax = 20
+const retryMs = 50
+/** A slice is given up if its leader has not answered for this long. */
+const silenceMsMax = 5000
+/** A job that writes waits this many request timeouts for a failing partition, and a count waits one. */
+const writeTimeouts = 6
+/** A long job waits as long as it has run, up to this time. */
+const patienceMsMax = 60_000
+const unavailable = (): RequestError => partitionError('unavailable')
+
+/** Work over a range of keys, at all leaders at once: docs/cluster/range-jobs.md. */
+export class RangeJobs implements SliceHost {
+  readonly partitions: Partitions
+  /** The simulator lowers them. */
+  limits = sliceLimits
+  collect!: SliceHost['collect']
+  readonly #tasks: Tasks
+  readonly #slices: LeasedWork<SliceResult>
+
+  constructor(partitions: Partitions, tasks: Tasks) {
+    this.partitions = partitions
+    this.#tasks = tasks
+    this.#slices = new LeasedWork(partitions.runtime)
+    partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
+    partitions.topics
+      .set('range-slice', (order: SliceOrder) => this.#slices.add((lease) => this.#runSlice(order, lease)))
+      .set('range-poll', ({ ticket }: SlicePoll) => this.#slices.poll(ticket) ?? null)
+  }
+
+  // At the asking node
+
+  /** Runs the job for a client, as the task `name`. Resolves to the number of keys. */
+  async total(name: 'count' | 'clear', job: RangeJob, onProgress?: (count: number) => void): Promise<number> {
+    let total = 0
+    let failure: unknown
+    await this.#tasks.runOnce(name, 'full', async (round) => {
+      try {
+        for await (const { count } of this.run(job)) {
+          round.done = total += count
+          onProgress?.(count)
+        }
+      } catch (error) {
+        // The client gets the error. Nothing would end the state `failing` of the task.
+        failure = error
+      }
+    })
+    if (failure !== undefined) throw failure
+    return total
+  }
+
+  /** Reports after each slice. When a clear has ended in any way, none of its slices can delete any more. */
+  async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
+    const { partitions } = this
+    const { runtime, node } = partitions
+    const { action } = job
+    const beganMs = runtime.nowMs()
+    const patienceMs = action.name === 'count' ? partitions.timeoutMs : writeTimeouts * partitions.requestTimeoutMs
+    const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
+    const cursors = new RangeCursors(
+      job.partitions ?? Array(partitions.count).keys(),
+      job.after ? keyName(job.after) : '',
+    )
+    const running = new Map<number, Promise<void>>()
+    let isEnded = false
+    const run: Run = { isWanted: () => !isEnded && !node.isClosed && job.isWanted?.() !== false, leasedUntilMs: 0 }
+    let count = 0
+    let failure: Error | undefined
+
+    const work = async (leader: number, order: SliceOrder) => {
+      const startMs = runtime.nowMs()
+      const result = await this.#askFor(leader, order, run)
+      const { error } = result
+      if (error !== undefined) await runtime.sleep(retryMs)
+      count += result.count
+      const failedMs = cursors.end(order, result, runtime.nowMs() - startMs)
+      const hasTime = failedMs < Math.max(patienceMs, Math.min(runtime.nowMs() - failedMs - beganMs, patienceMsMax))
+      if (error !== undefined && !(hasTime && isRepeatable(order, error.code))) failure ??= errorOf(error)
+      running.delete(leader)
+    }
+
+    try {
+      for (let last: string | undefined = ''; last !== undefined; ) {
+        if (failure !== undefined || !run.isWanted()) throw failure ?? unavailable()
+        const isAtLeader = partitions.hasRangeJobs
+        const leaderOf = (partition: number) =>
+          isAtLeader ? node.topology!.rows[partition]!.at(-1)!.leader : node.member
+        for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
+          running.set(leader, work(leader, { about: 'range-slice', action, ranges, isAtLeader, ...bounds }))
+        if (running.size > 0) await Promise.race(running.values())
+        last = cursors.lowest
+        const progress = { count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
+        count = 0
+        yield progress
+      }
+    } finally {
+      isEnded = true
+      if (action.name === 'clear') {
+        await Promise.all(running.values())
+        if (run.leasedUntilMs > runtime.nowMs()) await runtime.sleep(run.leasedUntilMs - runtime.nowMs())
+      }
+    }
+  }
+
+  async #askFor(leader: number, order: SliceOrder, run: Run): Promise<SliceResult> {
+    const { partitions } = this
+    const { runtime, node } = partitions
+    const isHere = leader === node.member
+    const isAlive = () => isHere || partitions.livingOthers.includes(leader)
+    const first = isAlive() ? await partitions.askMember<string>(leader, order) : undefined
+    if (first === undefined) return failedSlice(unavailable())
+    let ticket = first
+    const beganMs = runtime.nowMs()
+    let heardAtMs = beganMs
+    while (run.isWanted() && isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax) {
+      const poll: SlicePoll = { about: 'range-poll', ticket }
+      const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
+      const polled = await (isHere
+        ? this.#slices.longPoll(ticket, pollMsMax)
+        : partitions.askNode<Polled<SliceResult> | null>(leader, poll))
+      if (polled === null) break
+      if (polled?.result !== undefined) return polled.result
+      if (polled !== undefined) [ticket, heardAtMs] = [polled.ticket, runtime.nowMs()]
+      if (!isHere || polled === undefined) await runtime.sleep(pauseMs)
+    }
+    run.leasedUntilMs = Math.max(run.leasedUntilMs, heardAtMs + leaseWaitMs)
+    return failedSlice(order.action.name === 'clear' ? partitionError('uncertain') : unavailable())
+  }
+
+  // At a leader
+
+  async #runSlice(order: SliceOrder, lease: Lease): Promise<SliceResult> {
+    let result!: SliceResult
+    const isBackground = order.action.name === 'index' || order.action.name === 'unindex'
+    await this.#tasks.runOnce('range-slice', isBackground ? 'shared' : 'full', async (round) => {
+      result = await new SliceRun(this, order, lease, round).run()
+    })
+    return result
+  }
+
+  #runLeased(store: PartitionStore, bytes: Uint8Array, partition: number): Uint8Array {
+    const { id, command } = decodeLeased(bytes)
+    return this.#slices.isValid(id) ? this.partitions.runHere(store, command, partition) : encodeFailure(unavailable())
+  }
+}
+
+function errorOf({ code, message }: NonNullable<SliceResult['error']>): Error {
+  if (code === 'CASKADE_CLOSED') return unavailable()
+  return code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_UNCERTAIN'
+    ? new RequestError(code, message)
+    : new CaskadeError(code as ErrorCode, message)
+}

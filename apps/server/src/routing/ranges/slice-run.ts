@@ -1,0 +1,192 @@
+import { type ListedPage, WriteCursor } from '@caskade/cluster'
+import { byPartition } from '@caskade/cluster/internal'
+import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
+import { compareSlices, kindOf, type Round, tagIs } from '@caskade/engine/internal'
+import { keyName } from '../../keyspace/keys.js'
+import { partitionError } from '../partition-error.js'
+import type { Partitions } from '../partitions.js'
+import { orInHalves, WriteSteps } from '../write-steps.js'
+import type { Lease } from './leased-work.js'
+import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
+import type { SliceOrder, SliceResult } from './range-job-format.js'
+
+/** A slice ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
+export const sliceLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
+
+export interface SliceHost {
+  readonly partitions: Partitions
+  readonly limits: typeof sliceLimits
+  /** See `Collector.collect`. */
+  collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void>
+}
+
+const keysPerPage = 4096
+const keysPerStep = 1024
+/** Each collection may bring some hundred deletions of pages along. */
+const collectionsPerStep = 128
+
+const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+export const failedSlice = ({ code = 'CASKADE_INTERNAL', message }: Error & { code?: string }): SliceResult => ({
+  count: 0,
+  completed: [],
+  error: { code, message },
+})
+
+/** Without a lease, an uncertain deletion could still run after the reply. */
+export const isRepeatable = ({ action, isAtLeader }: SliceOrder, code: string): boolean =>
+  code === 'CASKADE_UNCERTAIN'
+    ? isAtLeader || action.name !== 'clear'
+    : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
+
+/** One slice of a range job: lists the keys of some partitions, and counts or writes them. */
+export class SliceRun {
+  readonly #host: SliceHost
+  readonly #order: SliceOrder
+  readonly #lease: Lease
+  readonly #round: Round
+  readonly #beganMs: number
+  readonly #steps: WriteSteps
+  /** The partitions in which nothing has failed. */
+  readonly #intact: Set<number>
+  /** The batch, by partition. */
+  #keys: Uint8Array[][] = []
+  #collections: Uint8Array[] = []
+  #batch = { keys: 0, bytes: 0 }
+  #listed = 0
+  #error: SliceResult['error']
+
+  constructor(host: SliceHost, order: SliceOrder, lease: Lease, round: Round) {
+    const { runtime, node } = host.partitions
+    this.#host = host
+    this.#order = order
+    this.#lease = lease
+    this.#round = round
+    this.#beganMs = runtime.nowMs()
+    this.#steps = new WriteSteps(runtime, keysPerStep)
+    this.#intact = new Set(order.partitions.filter((each) => !order.isAtLeader || node.strong?.status(each)?.leads))
+    if (this.#intact.size < order.partitions.length) this.#error = failedSlice(partitionError('unavailable')).error
+  }
+
+  async run(): Promise<SliceResult> {
+    try {
+      // The node is still handling the poll.
+      await this.#round.pause(0)
+      const last = await this.#walk()
+      await this.#writeBatch()
+      return { count: this.#round.done, completed: [...this.#intact], last: last && keyName(last), error: this.#error }
+    } catch (error) {
+      // The next attempt finds all keys again, except the deleted ones.
+      return { ...failedSlice(error as Error), count: this.#order.action.name === 'clear' ? this.#round.done : 0 }
+    }
+  }
+
+  /** Returns the key up to which it has listed. `undefined`: to the end. */
+  async #walk(): Promise<Uint8Array | undefined> {
+    const { partitions, limits } = this.#host
+    const until = this.#order.until === undefined ? undefined : keyOf(this.#order.until)
+    let after: Uint8Array = keyOf(this.#order.after)
+    for (const { gte, lt } of this.#order.ranges) {
+      if (lt !== undefined && lt <= this.#order.after) continue
+      const range = { ...(gte && { gte: keyOf(gte) }), ...(lt && { lt: keyOf(lt) }), limit: keysPerPage }
+      while (this.#intact.size > 0) {
+        const { records, last }: ListedPage = await partitions.list({ ...range, after, partitions: this.#intact })
+        this.#take(records, until)
+        if (last === undefined) break
+        if (until !== undefined && compareBytes(last, until) >= 0) return until
+        if (this.#batch.keys >= limits.batchKeys || this.#batch.bytes >= limits.batchBytes) await this.#writeBatch()
+        if (this.#listed >= limits.keys || this.#elapsedMs >= limits.ms) return last
+        after = last
+        await this.#round.pause()
+      }
+    }
+    return until
+  }
+
+  get #elapsedMs(): number {
+    return this.#host.partitions.runtime.nowMs() - this.#beganMs
+  }
+
+  #take(page: Uint8Array, until: Uint8Array | undefined): void {
+    const { action } = this.#order
+    const { partitions } = this.#host
+    // The parts of a Buffer take longer to make.
+    const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
+    const isWanted = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
+    for (const cursor = new WriteCursor().begin(bytes); cursor.next(); ) {
+      const { keyStart, keyEnd, tag } = cursor
+      if (until !== undefined && compareSlices(bytes, keyStart, keyEnd, until, 0, until.length) > 0) break
+      if (!isWanted(tag)) continue
+      this.#listed++
+      if (action.name === 'count') {
+        if (action.slot === undefined || action.slot === slotOfKey(bytes, keyStart, keyEnd)) this.#round.done++
+        continue
+      }
+      const key = bytes.subarray(keyStart, keyEnd)
+      const partition = partitions.of(bytes, keyStart, keyEnd)
+      if (isOfCollection(tag) && action.name !== 'index') this.#collections.push(key)
+      else if (this.#keys[partition]?.push(key) === undefined) this.#keys[partition] = [key]
+      this.#batch.keys++
+      this.#batch.bytes += key.length
+    }
+  }
+
+  async #writeBatch(): Promise<void> {
+    const { partitions } = this.#host
+    const { action, isAtLeader } = this.#order
+    const leaseId = isAtLeader ? this.#lease.id : undefined
+    const keys = ([] as Uint8Array[]).concat(...Object.values(this.#keys))
+    const collections = this.#collections
+    this.#keys = []
+    this.#collections = []
+    this.#batch = { keys: 0, bytes: 0 }
+    const write: PartitionWrite = (partition, keys) => {
+      if (action.name === 'clear') return deleteKeys(partitions, partition, keys, leaseId)
+      const index = action.name === 'index' ? action : undefined
+      return workOnIndexIn(partitions, partition, { action: index ? 'add' : 'remove', index, keys })
+    }
+    await this.#steps.run(
+      keys,
+      (some) => this.#step(some, write),
+      () => this.#pause(),
+    )
+    for (let at = 0; at < collections.length; at += collectionsPerStep) {
+      const some = collections.slice(at, at + collectionsPerStep)
+      if (action.name === 'collect') await this.#host.collect(some, this.#round)
+      else await this.#step(some, (partition, keys) => deleteCollections(partitions, partition, keys, leaseId))
+      await this.#pause()
+    }
+  }
+
+  async #pause(): Promise<void> {
+    await this.#round.pause()
+    await this.#host.partitions.node.records.backpressure()
+    if (!this.#lease.isValid()) throw partitionError('unavailable')
+  }
+
+  /** A partition that fails, perhaps because it has another leader now, is left to a later slice. */
+  async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
+    const { partitions } = this.#host
+    const failures: Error[] = []
+    const writeIn = async ([partition, chosen]: [number, Uint8Array[]]) => {
+      if (!this.#intact.has(partition)) return
+      try {
+        await orInHalves(chosen, (some) => write(partition, some).then(() => (this.#round.done += some.length)))
+      } catch (error) {
+        this.#intact.delete(partition)
+        failures.push(error as Error)
+      }
+    }
+    await Promise.all(byPartition(keys, (key) => partitions.of(key, 0, key.length)).map(writeIn))
+    for (const failure of failures) {
+      this.#error = failedSlice(failure).error
+      if (!isRepeatable(this.#order, this.#error!.code)) throw failure
+    }
+    // Otherwise each later step might wait for its timeout too.
+    if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]
+  }
+}
+
+type PartitionWrite = (partition: number, keys: readonly Uint8Array[]) => Promise<unknown>
+
+const isPage = (tag: number): boolean => kindOf(tag) === 'page'

@@ -1,0 +1,67 @@
+import { compareSlices } from '@caskade/engine/internal'
+import { ByteWriter } from '../../wire/byte-writer.js'
+import { WriteCursor } from '../journal/write-list.js'
+import { hasPartition, type PageAnswer, type PageRange } from './page-format.js'
+
+export type PartitionOf = (key: Uint8Array, start: number, end: number) => number
+
+export interface MergedRecords {
+  readonly records: Uint8Array
+  readonly count: number
+  /** The last key, if the limit has left out others. */
+  readonly cutAt: Uint8Array | undefined
+}
+
+/** Goes through the valid records of an answer. */
+class AnswerCursor {
+  readonly record = new WriteCursor()
+  /** Where the present record begins. */
+  start = 0
+  readonly #elsewhere: Uint8Array | undefined
+  readonly #partitionOf: PartitionOf
+
+  constructor({ records, elsewhere }: PageAnswer, partitionOf: PartitionOf) {
+    this.record.begin(records)
+    this.#elsewhere = elsewhere.some(Boolean) ? elsewhere : undefined
+    this.#partitionOf = partitionOf
+  }
+
+  next(): boolean {
+    const { record } = this
+    const elsewhere = this.#elsewhere
+    do {
+      this.start = record.valueEnd
+      if (!record.next()) return false
+    } while (elsewhere && hasPartition(elsewhere, this.#partitionOf(record.bytes, record.keyStart, record.keyEnd)))
+    return true
+  }
+}
+
+/** The records of all answers in key order, up to the key `end` and the limit. */
+export function mergeAnswers(
+  answers: readonly PageAnswer[],
+  end: Uint8Array | undefined,
+  { limit, reverse }: PageRange,
+  partitionOf: PartitionOf,
+): MergedRecords {
+  const direction = reverse ? -1 : 1
+  const open = answers.map((answer) => new AnswerCursor(answer, partitionOf)).filter((cursor) => cursor.next())
+  const writer = new ByteWriter(answers.reduce((sum, { records }) => sum + records.length, 1))
+  let count = 0
+  let cutAt: Uint8Array | undefined
+  while (open.length > 0 && cutAt === undefined) {
+    let first = open[0]!
+    for (let i = 1; i < open.length; i++)
+      if (direction * compareKeys(open[i]!.record, first.record) < 0) first = open[i]!
+    const { bytes, keyStart, keyEnd, valueEnd } = first.record
+    if (end !== undefined && direction * compareSlices(bytes, keyStart, keyEnd, end, 0, end.length) > 0) break
+    writer.slice(bytes, first.start, valueEnd)
+    if (!first.next()) open.splice(open.indexOf(first), 1)
+    if (++count === limit && (end !== undefined || open.length > 0))
+      cutAt = Buffer.from(bytes.subarray(keyStart, keyEnd))
+  }
+  return { records: writer.copy(), count, cutAt }
+}
+
+const compareKeys = (a: WriteCursor, b: WriteCursor): number =>
+  compareSlices(a.bytes, a.keyStart, a.keyEnd, b.bytes, b.keyStart, b.keyEnd)
