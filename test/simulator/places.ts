@@ -37,9 +37,9 @@ export async function directory(): Promise<Place> {
   }
 }
 
-export async function cluster(seed = 1): Promise<Place & { world: World }> {
+export async function cluster(seed = 1, nodes = 3): Promise<Place & { world: World }> {
   const drawn = collectionPlan(seed, [])
-  const plan = { ...drawn, nodes: 3, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
+  const plan = { ...drawn, nodes, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
   const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
   const world = new World({
     seed,
@@ -48,7 +48,7 @@ export async function cluster(seed = 1): Promise<Place & { world: World }> {
     makeDisk: modelDisk,
     trace: new Trace(undefined),
   })
-  for (const node of [0, 1, 2].map(() => world.addNode())) node.start()
+  for (const node of Array.from({ length: nodes }, () => world.addNode())) node.start()
   await world.run(3000)
   onTestFinished(() => expect(world.failures).toEqual([]))
   const server = (node: number) => world.nodes[node]!.process!.server!
