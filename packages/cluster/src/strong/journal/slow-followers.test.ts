@@ -77,3 +77,17 @@ test('a new leader without a majority asks less and less often, and takes office
   history.work(450, [2, 3])
   expect(history.member(2).node.status(1)?.leads).toBe(true)
 })
+
+test('a learner is not level before it has acknowledged anything', () => {
+  const history = new StrongHistory({ rates: [1, 1], owners: [1] })
+  history.write(1)
+  history.work(10, [1])
+  history.partition.learners = [2]
+  for (const member of history.members) history.tell(member)
+  for (let ms = 0; ms < 1000; ms++) {
+    history.work(1, [1, 2], (message) => message.kind === 'append' && message.before === 0)
+    expect(history.member(1).node.isLevel(1, 2)).toBe(false)
+  }
+  history.work(1000, [1, 2])
+  expect(history.member(1).node.isLevel(1, 2)).toBe(true)
+})

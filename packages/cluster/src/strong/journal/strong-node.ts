@@ -574,7 +574,10 @@ export class StrongNode {
     const owner = this.#owners[partition]
     const progress = owner?.office?.progressOf(member)
     if (this.refusals.refuses(member) || this.repair.isRepairing(partition, member)) return false
-    return progress !== undefined && progress.has >= 0 && !progress.snapshot && progress.next > owner!.commit
+    if (progress === undefined || progress.snapshot !== undefined) return false
+    const { commit, journal } = owner!
+    // `next` is also at the end while the leader only asks a silent follower what it has.
+    return progress.next > commit && progress.has >= Math.min(commit, Math.max(1, journal.base))
   }
 
   /** From 0 to 1: how much of a partition this node has given to a learner, if its store has about so many records. */
