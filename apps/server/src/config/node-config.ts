@@ -77,7 +77,9 @@ export interface NodeConfig {
   repairIntervalSeconds: number
   /** How often all checksums are verified, and the copies of strong partitions compared. 0: never. */
   scrubIntervalSeconds: number
+  /** Infinity: no limit. */
   moveBytesPerSecond: number
+  moveLatencyMs?: number | undefined
   /** Maximum disk space for the writes that absent nodes have missed. */
   backlogBytesMax?: number | undefined
   awayMaxSeconds: number
@@ -157,7 +159,8 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     recopyDiskPercent: number('recopy-disk-percent'),
     awayMaxSeconds: number('away-max-seconds'),
     backlogBytesMax: number('backlog-bytes-max'),
-    moveBytesPerSecond: number('move-bytes-per-second'),
+    moveBytesPerSecond: Number.POSITIVE_INFINITY,
+    moveLatencyMs: number('move-latency-ms'),
     scriptTimeoutMs: number('script-timeout-ms'),
     maxClients: number('max-clients'),
     password: undefined,
@@ -218,7 +221,8 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     recopyDiskPercent: config.number('recopy-disk-percent'),
     awayMaxSeconds: config.number('away-max-seconds'),
     backlogBytesMax: config.number('backlog-bytes-max'),
-    moveBytesPerSecond: config.number('move-bytes-per-second'),
+    moveBytesPerSecond: config.optionalNumber('move-bytes-per-second') ?? Number.POSITIVE_INFINITY,
+    moveLatencyMs: config.number('move-latency-ms'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
     ...givenPassword(config),

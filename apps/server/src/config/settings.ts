@@ -351,8 +351,16 @@ export const settings = [
     name: 'move-bytes-per-second',
     type: 'bytes',
     min: 1024,
-    default: 16_777_216,
+    unset: 'no limit',
     help: 'limit for copying partitions to other nodes: what the node reads, sends and afterwards removes counts. After recopy-after-seconds it is up to 4 times as high',
+    commands: server,
+  },
+  {
+    name: 'move-latency-ms',
+    type: 'integer',
+    min: 1,
+    default: 20,
+    help: 'how much moving partitions may add to the mean round trip between nodes; a higher value moves them faster. Above 200 commands a second a node allows proportionally less, down to 1/40',
     commands: server,
   },
   {

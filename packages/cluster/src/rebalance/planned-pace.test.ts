@@ -1,74 +1,93 @@
 import { expect, test } from 'vitest'
-import { PlannedPace } from './planned-pace.js'
+import { type PaceConfig, PlannedPace, type Urgency } from './planned-pace.js'
 
-/** A node whose heartbeats have taken `usualMs` for a while, without moves. */
-function pacedNode(commandsPerSecond = 1000, usualMs = 1) {
-  const pace = new PlannedPace()
-  let activity = { commands: 0, beats: 0, beatsMs: 0, moved: 0 }
+interface Machine extends Partial<PaceConfig> {
+  readonly commandsPerSecond?: number
+  readonly baselineMs?: number
+  /** The highest share that its processor can reach. */
+  readonly capacity?: number
+}
+
+/** A node whose heartbeats have taken `baselineMs` for a while, without moves. */
+function pacedNode({ commandsPerSecond = 200, baselineMs = 1, capacity = 100, ...config }: Machine = {}) {
+  const pace = new PlannedPace({ passBytesPerSecond: 1000, isPassUnlimited: true, moveLatencyMs: 5, ...config })
+  let activity = { commands: 0, beats: 0, beatsMs: 0, movedBytes: 0, epoch: 0 }
   let nowMs = 0
   /** Returns the share afterwards. */
-  const pass = (seconds: number, roundTripMs: number, { isMoving = true, lacksCopies = false } = {}) => {
+  const pass = (seconds: number, roundTripMs: number | (() => number), move: Urgency | 'none' = 'planned') => {
     for (let i = 0; i < seconds; i++) {
-      const { commands, beats, beatsMs, moved } = activity
+      const { commands, beats, beatsMs, movedBytes } = activity
       activity = {
         commands: commands + commandsPerSecond,
         beats: beats + 10,
-        beatsMs: beatsMs + 10 * roundTripMs,
-        moved: moved + Number(isMoving),
+        beatsMs: beatsMs + 10 * (typeof roundTripMs === 'number' ? roundTripMs : roundTripMs()),
+        movedBytes: movedBytes + (move === 'none' ? 0 : 1000 * Math.min(capacity, pace.share)),
+        epoch: 0,
       }
       nowMs += 1000
-      pace.note(activity, lacksCopies, nowMs)
+      pace.note(activity, move === 'none' ? 'planned' : move, nowMs)
     }
     return pace.share
   }
-  pass(10, usualMs, { isMoving: false })
+  pass(10, baselineMs, 'none')
   return { pace, pass }
 }
 
-test('a node with hardly any clients moves at the full pace, and begins all changes at once', () => {
-  const { pace, pass } = pacedNode(5)
+test('a node with hardly any clients keeps the base rate, and begins all changes at once', () => {
+  const { pace, pass } = pacedNode({ commandsPerSecond: 5 })
   expect(pass(5, 50)).toBe(1)
   expect(pace.steps).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('a node with clients begins slowly, and reaches the full pace if heartbeats are as fast as before', () => {
-  const { pace, pass } = pacedNode()
-  expect(pace).toMatchObject({ share: 1 / 32, steps: 8, stretch: 8 })
-  pass(20, 1.1)
-  expect(pace).toMatchObject({ share: 1, steps: 32, stretch: 1 })
+test.for([0, 200])('at %i commands per second, a move reaches the capacity of the machine', (commandsPerSecond) => {
+  const { pace, pass } = pacedNode({ commandsPerSecond })
+  expect(pace).toMatchObject({ share: 1, stretch: 1 })
+  expect(pass(10, 2)).toBeGreaterThanOrEqual(100)
 })
 
-test('it slows down when heartbeats are late, but does not stop', () => {
-  const { pass } = pacedNode()
-  pass(20, 1)
-  expect(pass(1, 3)).toBeLessThan(1)
-  expect(pass(20, 3)).toBe(1 / 32)
+test.for([
+  { moveLatencyMs: 5, commandsPerSecond: 200, addedMs: 5 },
+  { moveLatencyMs: 20, commandsPerSecond: 200, addedMs: 20 },
+  { moveLatencyMs: 20, commandsPerSecond: 4000, addedMs: 1 },
+  { moveLatencyMs: 20, commandsPerSecond: 100_000, addedMs: 0.5 },
+])('a target of $moveLatencyMs ms adds $addedMs ms at $commandsPerSecond commands per second', (machine) => {
+  const { pace, pass } = pacedNode(machine)
+  expect(2 * pass(3600, () => 1 + 2 * pace.share)).toBeCloseTo(machine.addedMs)
+})
+
+test('a busy node begins slowly, with fewer and smaller plans', () => {
+  expect(pacedNode({ commandsPerSecond: 50_000 }).pace).toMatchObject({ share: 0.1, steps: 52, stretch: 4 })
+})
+
+test('it slows down at once when heartbeats are late, but does not stop', () => {
+  const { pass } = pacedNode({ capacity: 4 })
+  pass(3600, 1)
+  expect(pass(1, 30)).toBeLessThan(4)
+  expect(pass(10, 30)).toBe(1 / 32)
 })
 
 test('it speeds up again if heartbeats stay late for minutes at the lowest pace', () => {
-  expect(pacedNode().pass(300, 3)).toBe(1)
+  expect(pacedNode().pass(900, 30)).toBeGreaterThan(1)
 })
 
-test('slow heartbeats at the start of a node do not count as usual once they have been faster', () => {
-  const { pass } = pacedNode(1000, 30)
+test('slow heartbeats at the start of a node are no baseline once they have been faster', () => {
+  const { pass } = pacedNode({ baselineMs: 30 })
   pass(5, 1)
-  expect(pass(10, 10)).toBe(1 / 32)
+  expect(pass(20, 25)).toBe(1 / 32)
 })
 
-test('two slow seconds just before a move do not count as usual', () => {
+test('two slow seconds just before a move are no baseline', () => {
   const { pass } = pacedNode()
-  pass(2, 10, { isMoving: false })
-  expect(pass(10, 2)).toBe(1 / 32)
+  pass(2, 50, 'none')
+  expect(pass(10, 15)).toBe(1 / 32)
 })
 
-test('missing copies are made at the full pace', () => {
-  expect(pacedNode().pass(20, 30, { lacksCopies: true })).toBe(1)
+test('missing copies get at least the base rate', () => {
+  expect(pacedNode().pass(20, 30, 'lacking')).toBe(1)
 })
 
-test('new copies in place of a dead node go above the full pace while heartbeats are on time, and never below it', () => {
-  const { pace, pass } = pacedNode()
-  pass(30, 1, { lacksCopies: true })
-  expect(pace.boost()).toBe(4)
-  pass(10, 5, { lacksCopies: true })
-  expect([pace.boost(), pace.boost(false)]).toEqual([1, 4])
+test('only new copies in place of a dead node exceed a configured limit, while heartbeats are on time', () => {
+  const { pass } = pacedNode({ isPassUnlimited: false })
+  expect([pass(30, 1), pass(30, 1, 'lacking'), pass(30, 1, 'recopy'), pass(10, 30, 'recopy')]).toEqual([1, 1, 4, 1])
+  expect(pacedNode({ isPassUnlimited: false, commandsPerSecond: 0 }).pass(10, 30, 'recopy')).toBe(4)
 })

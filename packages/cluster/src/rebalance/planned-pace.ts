@@ -1,20 +1,42 @@
-/** At the full pace, a leader with clients changes so many partitions at a time. */
-const stepsMax = 32
-/** The pace does not fall below this share, so that a cluster that is always slow gets done too. */
+/** The lowest pace, so that a cluster that is always slow finishes too. */
 const shareMin = 1 / 32
-/** New copies in place of a member that is out are made up to so many times faster than the full pace. */
-const boostMax = 4
-/** With fewer commands in a second, a node counts as having no clients. */
-const commandsMin = 20
-/** The pace is set anew after so long. */
-const periodMs = 1000
-/** Heartbeats are late if they take so many times as long as usual, and so many milliseconds more. */
-const [lateFactor, lateMs] = [1.2, 0.1]
-/** The usual round trip falls quickly, also during moves, if heartbeats are so many times faster. */
+/** New copies in place of a member that is out may exceed a configured limit by this factor. */
+const recopyFactor = 4
+/** With fewer commands per second for so many seconds, a node counts as having no clients. */
+const [commandsMin, quietSecondsMin] = [20, 1.5]
+/** Above this rate of commands the latency target shrinks in proportion, down to `busyPartMin` of it. */
+const [busyCommands, busyPartMin] = [200, 1 / 40]
+/** During a move, a peak of that rate fades with this half-life: the move itself may have slowed the clients. */
+const peakSeconds = 60
+/** A move starts at so many times that part of the base rate, and never above the base rate. */
+const startFactor = 4
+/** The pace is adjusted at most this often. */
+const periodMs = 500
+/** Round trips may always rise by this part: those of a slow network vary by more than the target. */
+const jitterPart = 0.2
+/** The baseline falls quickly, also during moves, if heartbeats are so many times faster. */
 const wrongFactor = 2
-const [slower, faster] = [0.6, 1.2]
-/** The weight of one period in the usual round trip: without moves, and with moves at the lowest pace. */
+/** Bounds of the factor by which one period changes the pace. */
+const [slowest, fastest] = [0.5, 2]
+/** The weight of one period in the baseline: without moves, and with moves at the lowest pace. */
 const [idleWeight, movingWeight] = [0.2, 0.015]
+/** Changes of owners in one plan of a leader with clients, from the base rate on. */
+const stepsMax = 128
+/** A hand-over counts as so many of them: it pauses its partition until all hand-overs of its plan are done. */
+const handOverSteps = 4
+/** Partitions whose snapshots such a leader begins together. */
+const learnersMax = 48
+
+export interface PaceConfig {
+  /** The base rate of copies. A record counts when it is read, and each time it is sent or removed. */
+  readonly passBytesPerSecond: number
+  /** Whether copies may exceed the base rate. Otherwise it is a limit. */
+  readonly isPassUnlimited?: boolean
+  /** How much moves may add to the mean round trip of heartbeats. */
+  readonly moveLatencyMs?: number | undefined
+}
+
+const defaultMoveLatencyMs = 20
 
 /** Counts of a node since its start. */
 export interface Activity {
@@ -23,63 +45,108 @@ export interface Activity {
   /** Answered heartbeats, and the sum of their round trips. */
   readonly beats: number
   readonly beatsMs: number
-  /** Rises with all work for moves. */
-  readonly moved: number
+  /** Counted as for `passBytesPerSecond`. */
+  readonly movedBytes: number
+  readonly epoch: number
 }
 
+/** `lacking`: partitions have too few copies. `recopy`: they get new ones in place of a member that is out. */
+export type Urgency = 'planned' | 'lacking' | 'recopy'
+
 /**
- * How fast a node with clients copies partitions and changes their owners. Heartbeats wait for the same turns, sockets and
- * cores as commands do. So it begins slowly, goes faster while they take as long as without moves, and slower otherwise.
+ * Controls how fast a node copies partitions and changes their rows. Heartbeats wait for the same turns, sockets and cores
+ * as commands do. The pace rises while their round trip is within the latency target of its baseline, and falls otherwise.
  */
 export class PlannedPace {
   hasClients = false
-  /** Of the full pace, up to 1. */
+  /** The present rate, as a multiple of the base rate. */
   share = 1
+  /** The same for pulls of multi-master partitions. Their clients are not counted, so only heartbeats raise it above 1. */
+  pullShare = 1
+  readonly #config: PaceConfig
   /** The share that the heartbeats allow. */
-  #allowed = shareMin
-  #usualMs: number | undefined
-  #before: Activity = { commands: 0, beats: 0, beatsMs: 0, moved: 0 }
+  #allowed = 1
+  /** The round trip without moves. */
+  #baselineMs: number | undefined
+  #isAtFloor = false
+  #quietSeconds = 0
+  #peakPerSecond = 0
+  #before: Activity = { commands: 0, beats: 0, beatsMs: 0, movedBytes: 0, epoch: 0 }
   #beforeMs = Number.NEGATIVE_INFINITY
+
+  constructor(config: PaceConfig) {
+    this.#config = config
+  }
 
   /** How many partitions a leader changes at a time. */
   get steps(): number {
-    return this.hasClients ? Math.ceil(stepsMax * this.share * this.stretch) : Number.POSITIVE_INFINITY
+    return this.hasClients
+      ? Math.ceil(stepsMax * Math.min(1, this.share * Math.max(1, this.stretch)))
+      : Number.POSITIVE_INFINITY
   }
 
-  /** At a low pace, plans are so many times more seldom, because each topology costs all nodes some time. A power of two. */
+  /** How many of these steps may change the leader. */
+  get handOvers(): number {
+    return Math.ceil(this.steps / handOverSteps)
+  }
+
+  /** For how many partitions a leader begins snapshots at a time. */
+  get learners(): number {
+    return Math.ceil(learnersMax * Math.min(1, 2 * this.share))
+  }
+
+  /** Multiplies the time between plans: a power of two. A high pace makes more plans, because larger ones would delay clients. */
   get stretch(): number {
-    return 2 ** Math.round(Math.log2(1 / this.share) / 2)
+    return this.share > 1 ? 1 / 2 : 2 ** Math.round(Math.log2(1 / this.share) / 2)
   }
 
-  /** For new copies in place of a member that is out: so many times the full pace, as far as the heartbeats allow it. */
-  boost(hasClients = this.hasClients): number {
-    return hasClients ? Math.max(1, boostMax * this.#allowed) : boostMax
-  }
-
-  /** Call it often. `lacksCopies`: partitions have fewer copies than they should have. */
-  note(activity: Activity, lacksCopies: boolean, nowMs: number): void {
+  /** Call it often. */
+  note(activity: Activity, urgency: Urgency, nowMs: number): void {
     if (nowMs - this.#beforeMs >= periodMs) {
-      const before = this.#before
-      this.hasClients = 1000 * (activity.commands - before.commands) > commandsMin * (nowMs - this.#beforeMs)
-      const beats = activity.beats - before.beats
-      if (beats > 0) this.#adapt((activity.beatsMs - before.beatsMs) / beats, activity.moved > before.moved)
+      this.#adjust(activity, (nowMs - this.#beforeMs) / 1000)
       this.#before = activity
       this.#beforeMs = nowMs
     }
-    this.share = this.hasClients && !lacksCopies ? this.#allowed : 1
+    const limit = urgency === 'recopy' ? recopyFactor : 1
+    const floor = this.hasClients && urgency === 'planned' ? shareMin : 1
+    this.#allowed = Math.max(floor, this.#config.isPassUnlimited ? this.#allowed : Math.min(limit, this.#allowed))
+    this.#isAtFloor = this.#allowed <= shareMin * fastest || this.#allowed === floor
+    this.share = this.hasClients ? this.#allowed : Math.max(limit, this.#allowed)
+    this.pullShare = Math.max(1, this.#allowed)
   }
 
-  #adapt(ms: number, isMoving: boolean): void {
-    const usualMs = this.#usualMs ?? ms
-    const allowedMs = lateFactor * usualMs + lateMs
-    // The usual time may be from a bad moment. A new node, for example, measures it while it loads its code.
-    if (usualMs > wrongFactor * ms + lateMs) this.#usualMs = (usualMs + ms) / 2
-    // At the lowest pace, moves are hardly the cause of a delay. Perhaps the load has risen.
-    else if (!isMoving || this.share === shareMin) {
-      // A few slow seconds must not count much: those in which a move is planned are slow.
-      this.#usualMs = usualMs + (Math.min(ms, allowedMs) - usualMs) * (isMoving ? movingWeight : idleWeight)
+  #adjust({ commands, beats, beatsMs, movedBytes, epoch }: Activity, seconds: number): void {
+    const before = this.#before
+    const { passBytesPerSecond, moveLatencyMs = defaultMoveLatencyMs } = this.#config
+    const commandsPerSecond = (commands - before.commands) / seconds
+    this.#quietSeconds = commandsPerSecond > commandsMin ? 0 : this.#quietSeconds + seconds
+    this.hasClients = this.#quietSeconds < quietSecondsMin
+    const isMoving = movedBytes > before.movedBytes || epoch > before.epoch
+    const faded = isMoving && this.hasClients ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds) : 0
+    this.#peakPerSecond = Math.max(commandsPerSecond, faded)
+    // Clients that wait for each reply lose throughput to every delay, so a busy node allows less.
+    const part = Math.max(busyPartMin, Math.min(1, busyCommands / this.#peakPerSecond))
+    const usedShare = (movedBytes - before.movedBytes) / seconds / passBytesPerSecond
+    if (beats > before.beats) {
+      const ms = (beatsMs - before.beatsMs) / (beats - before.beats)
+      const factor = this.#factorFor(ms, part * moveLatencyMs, isMoving)
+      // If the processor or the receiver is the limit, a pace far above the real rate would take long to brake.
+      if (isMoving) this.#allowed = Math.min(this.#allowed, Math.max(1, 1.5 * usedShare)) * factor
     }
-    const mayRise = isMoving && ms <= allowedMs
-    this.#allowed = Math.min(1, Math.max(shareMin, this.#allowed * (mayRise ? faster : slower)))
+    // A move that has only paused does not jump back to its starting pace.
+    if (!isMoving) this.#allowed = Math.min(1, startFactor * part, this.#allowed * fastest)
+  }
+
+  /** Updates the baseline, and returns by how much the pace should change after a mean round trip of `ms`. */
+  #factorFor(ms: number, targetMs: number, isMoving: boolean): number {
+    const baselineMs = this.#baselineMs ?? ms
+    const allowedMs = Math.max(targetMs, jitterPart * baselineMs)
+    const addedMs = ms - baselineMs
+    // At the lowest pace, a delay probably has another cause, such as a higher load.
+    const weight = !isMoving ? idleWeight : this.#isAtFloor ? movingWeight : 0
+    // The baseline may be from a bad moment, such as the start of the node. A few slow seconds must not raise it much.
+    if (baselineMs > wrongFactor * ms) this.#baselineMs = (baselineMs + ms) / 2
+    else this.#baselineMs = baselineMs + Math.min(addedMs, allowedMs) * weight
+    return addedMs <= 0 ? fastest : Math.min(fastest, Math.max(slowest, Math.sqrt(allowedMs / addedMs)))
   }
 }

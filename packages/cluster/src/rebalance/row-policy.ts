@@ -45,13 +45,14 @@ export interface RowView extends Alive {
  * - An unfit leader proposes a fit owner, if one can take office.
  * - All else is proposed by the leader of the partition: that it has taken office, that another owner must lead, one
  *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
- *   two kinds there are at most `plannedMax`.
+ *   two kinds there are at most `plannedMax`, of which `plannedHandOversMax` name another leader.
  */
 export function nextRows(
   topology: Topology,
   view: RowView,
   plannedMax = Number.POSITIVE_INFINITY,
   handOversMax = Number.POSITIVE_INFINITY,
+  plannedHandOversMax = plannedMax,
 ): RowStep[] {
   const { self } = view
   const rank = topology.members.filter((each) => isAlive(view, each.number)).findIndex(({ number }) => number === self)
@@ -62,7 +63,10 @@ export function nextRows(
   if (plannedMax === 0) return steps
   const restored = new Set(steps.map(({ partition }) => partition))
   const planned = changeOwners(layout, view, plannedMax).filter(({ partition }) => !restored.has(partition))
-  return [...steps, ...(steps.length + planned.length === 0 ? balance(layout, view) : planned).slice(0, plannedMax)]
+  const wished = steps.length + planned.length === 0 ? balance(layout, view) : planned
+  let handOvers = 0
+  const allowed = wished.filter((step) => 'owners' in step || handOvers++ < plannedHandOversMax)
+  return [...steps, ...allowed.slice(0, plannedMax)]
 }
 
 /**

@@ -65,8 +65,9 @@ export interface RunningNodeOptions {
   readonly isDurable: boolean
   /** The longest value that clients may write while the node is alone. */
   readonly valueBytesMax?: number
-  /** See `StrongConfig`. */
+  /** A limit for copies: see `PaceConfig`. Without it, only `moveLatencyMs` limits them. */
   readonly passBytesPerSecond?: number
+  readonly moveLatencyMs?: number | undefined
   /** Maximum disk space for the entries that absent replicas lack. */
   readonly backlogBytesMax?: number | undefined
   /** Settings of multi-master buckets. */

@@ -396,7 +396,8 @@ export class RunningNode extends NodeRequests {
     const { createTopology } = await import('../coordination/create-topology.js')
     if (this.#stores.state === undefined) await this.#openState()
     const { partitions, isDurable, run, tell, sink } = this.#options
-    const { passBytesPerSecond = defaultStrongConfig.passBytesPerSecond } = this.#options
+    const { passBytesPerSecond = defaultStrongConfig.passBytesPerSecond, moveLatencyMs } = this.#options
+    const pace = { passBytesPerSecond, moveLatencyMs, isPassUnlimited: this.#options.passBytesPerSecond === undefined }
     const transport = this.#transport
     const { storage, store } = this.#stores.disk!
     const labels = this.#self
@@ -467,7 +468,7 @@ export class RunningNode extends NodeRequests {
         event: sink.event,
       },
       strong: {
-        config: { ...defaultStrongConfig, passBytesPerSecond, durability: isDurable ? 'machine' : 'process' },
+        config: { ...defaultStrongConfig, ...pace, durability: isDurable ? 'machine' : 'process' },
         storage,
         store,
         backlog: this.#stores.backlog,

@@ -4,10 +4,11 @@ import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { CoordinatedNode, defaultCoordinatedNodeConfig } from '../node/coordinated-node.js'
 import type { NodeId } from '../port/identity.js'
+import type { Now } from '../port/now.js'
 import type { Result } from '../port/result.js'
 import type { Topology } from '../port/topology.js'
 import type { StrongOptions } from '../strong/commands/strong-partitions.js'
-import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
+import { defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-parts.js'
 import { deliver } from './deliver.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 import { ModelReplicaStore } from './model-replica-store.js'
@@ -36,9 +37,11 @@ export class CoordinatedCluster {
   readonly #random = new SeededRandom(1)
 
   readonly #isStrong: boolean
+  readonly #config: StrongConfig
 
   /** Starts `nodes` nodes, which create the cluster. */
-  constructor(nodes: number, { partitions = 4, strong = false } = {}) {
+  constructor(nodes: number, { partitions = 4, strong = false, config = defaultStrongConfig } = {}) {
+    this.#config = config
     this.#isStrong = strong
     this.first = createTopology({
       nodes: Array.from({ length: nodes }, (_, i) => ({ id: idOf(i + 1), ...labels(i + 1) })),
@@ -63,7 +66,7 @@ export class CoordinatedCluster {
     const machine: Machine = {
       store,
       node: undefined,
-      strong: before?.store === store ? before.strong : emptyStrongOptions(),
+      strong: before?.store === store ? before.strong : emptyStrongOptions(this.#config),
     }
     this.#machines[number] = machine
     machine.node = new CoordinatedNode({
@@ -97,7 +100,7 @@ export class CoordinatedCluster {
   /** Changes the topology through a node, and waits for the result. */
   change(number: number, change: TopologyChange): ChangeResult {
     const id = ++this.#ids
-    this.node(number).change({ id, change, deadlineMs: this.nowMs + 5000 }, this.#now())
+    this.node(number).change({ id, change, deadlineMs: this.nowMs + 5000 }, this.now)
     this.run(6000, () => this.changes.has(id))
     return this.changes.get(id)!
   }
@@ -107,11 +110,11 @@ export class CoordinatedCluster {
       const due = this.#wire.filter(({ atMs }) => atMs <= this.nowMs)
       this.#wire = this.#wire.filter(({ atMs }) => atMs > this.nowMs)
       for (const { from, to, frame } of due)
-        deliver(frame, (bytes) => this.#machines[to]?.node?.receive(idOf(from), bytes, this.#now()))
+        deliver(frame, (bytes) => this.#machines[to]?.node?.receive(idOf(from), bytes, this.now))
       const arrived = new Set(due.map(({ to }) => to))
       for (const [number, machine] of this.#machines.entries())
         if (machine?.node !== undefined && (arrived.has(number) || machine.node.wakeAtMs <= this.nowMs))
-          machine.node.tick(this.#now())
+          machine.node.tick(this.now)
     }
   }
 
@@ -125,15 +128,21 @@ export class CoordinatedCluster {
     if (this.link(from, to)) this.#wire.push({ from, to, frame, atMs: this.nowMs + this.frameMs })
   }
 
-  #now() {
+  get now(): Now {
     return { monotonicMs: this.nowMs, wallMs: 1_700_000_000_000 + this.nowMs }
   }
 }
 
 const labels = (number: number) => ({ host: `host${number}`, zone: '', address: `address${number}` })
 
-function emptyStrongOptions(): StrongOptions {
+/** A command is a key to write, or empty for a read. */
+const putKey: StrongOptions['run'] = (store, key) => {
+  if (key.length > 0) store.putSync(key, key)
+  return new Uint8Array()
+}
+
+function emptyStrongOptions(config: StrongConfig): StrongOptions {
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
-  return { config: defaultStrongConfig, storage, store, run: () => new Uint8Array() }
+  return { config, storage, store, run: putKey }
 }

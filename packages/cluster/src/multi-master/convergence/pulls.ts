@@ -57,7 +57,9 @@ export class Pulls {
   /** Completed passes, and bytes of the answers received. */
   passes = 0
   bytes = 0
-  /** Multiplies the limit. */
+  /** Those of the bytes that were for moves. */
+  filledBytes = 0
+  /** Multiplies the limit for moves. */
   boost = (): number => 1
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #parts: SharedParts
@@ -118,11 +120,13 @@ export class Pulls {
   /** @throws MalformedFrameError, RecordError */
   onAnswer(from: MemberNumber, body: Uint8Array, now: Now): void {
     const answer = decodePulled(body)
-    const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond / this.boost()
+    const pass = [...this.#running].find(({ ask, member }) => ask === answer.ask && member === from)
+    const isFill = pass?.purpose === 'fill'
+    if (isFill) this.filledBytes += body.length
+    const costMs = (1000 * body.length) / this.#parts.config.repairBytesPerSecond / (isFill ? this.boost() : 1)
     this.#allowedAtMs = Math.max(this.#allowedAtMs, now.monotonicMs - burstMs) + costMs
     this.bytes += body.length
     this.#answerBytes = Math.max(body.length, 0.95 * this.#answerBytes)
-    const pass = [...this.#running].find(({ ask, member }) => ask === answer.ask && member === from)
     if (pass === undefined) return
     pass.ask = undefined
     this.wakeAtMs = 0

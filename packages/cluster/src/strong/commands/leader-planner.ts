@@ -57,7 +57,7 @@ export class LeaderPlanner {
       this.plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
     }
     const isUrgent = (step: RowStep) => !pace.hasClients || !canWait(topology, view, step)
-    const next = nextRows(topology, view, plans ? pace.steps : 0, this.handOversMax)
+    const next = nextRows(topology, view, plans ? pace.steps : 0, this.handOversMax, pace.handOvers)
     const own = plans ? next : next.filter(isUrgent)
     if (own.length > 0) this.#waitsSinceMs = Math.min(this.#waitsSinceMs, now.monotonicMs)
     else if (plans) this.#waitsSinceMs = Number.POSITIVE_INFINITY

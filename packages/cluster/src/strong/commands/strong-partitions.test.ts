@@ -121,7 +121,7 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
   expect([...proposers]).toEqual(['node1'])
 })
 
-test('a member with clients copies slowly, but at the full pace for an owner that lacks its records', () => {
+test('a busy member copies slowly, but at the full pace for an owner that lacks its records', () => {
   const { partitions, asker, now, turn } = member(1, 1)
   const share = vi.spyOn(StrongNode.prototype, 'passShare', 'set')
   const isRepairing = vi.spyOn(StrongNode.prototype, 'isRepairing', 'get')
@@ -129,12 +129,12 @@ test('a member with clients copies slowly, but at the full pace for an owner tha
   const shares = [false, true].map((value) => {
     isRepairing.mockReturnValue(value)
     for (let i = 0; i < 3000; i++) {
-      partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
+      for (let j = 0; j < 12; j++) partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
       turn()
     }
     return share.mock.lastCall![0]
   })
-  expect(shares).toEqual([1 / 32, 1])
+  expect(shares).toEqual([0.1, 1])
 })
 
 test('a member with clients gathers erasers only while new topologies come', () => {

@@ -99,6 +99,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
   /** See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
   readonly propose: Propose
+  /** See `Pulls.filledBytes`. */
+  readonly filledBytes?: () => number
   /** Whether the cluster makes new copies in place of a member that is out. */
   readonly isRecopying?: () => boolean
   /** Entries are kept for so long for a dead member. */
@@ -111,8 +113,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
 const lookEveryMs = 50
 const lookIdleMs = 1000
 const soonMs = 3000
-/** A leader with clients begins the snapshots of so many partitions at a time. Then they also end one after the other. */
-const learnersPerLook = 3
+/** A node without clients removes moved partitions when no topology has come for so long, so that they share one pass. */
+const gatherIdleMs = 500
 /** A node that is about to stop hands over so many partitions at a time. Each of them pauses until all have their new leader. */
 const handOversAtOnce = 16
 /** A member that is back takes no partitions over for so long: it can promise nothing for a lease, and still compiles its code. */
@@ -177,7 +179,7 @@ export class StrongPartitions implements ColdReceiver {
   readonly #losses = new Set<number>()
   readonly #silence: SilenceWatch
   readonly #stalls: StallWatch
-  readonly #pace = new PlannedPace()
+  readonly #pace: PlannedPace
   #looksAtMs = 0
   #changedAtMs = 0
   #adoptedAtMs = 0
@@ -191,6 +193,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#options = options
     this.#topology = options.topology
     this.#now = now
+    this.#pace = new PlannedPace(config)
     this.#silence = new SilenceWatch(options.liveness)
     this.#view = {
       self,
@@ -360,7 +363,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#listing.adopt(leaderOf)
   }
 
-  /** Leaves out the partitions that are as `before`. If only their learners are new, they may wait: see `learnersPerLook`. */
+  /** Leaves out the partitions that are as `before`. If only their learners are new, they may wait: see `PlannedPace.learners`. */
   #adoptRows(now: Now, before?: Topology): void {
     const { rows, target } = this.#topology
     for (let partition = 0; partition < rows.length; partition++)
@@ -437,7 +440,7 @@ export class StrongPartitions implements ColdReceiver {
       this.#changed(now)
     }
     this.#postpone(now)
-    for (const partition of [...this.#unadopted].slice(0, learnersPerLook)) this.#adoptPartition(partition, now)
+    for (const partition of [...this.#unadopted].slice(0, this.#pace.learners)) this.#adoptPartition(partition, now)
     const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
     this.#looksAtMs = now.monotonicMs + (isSoon ? lookEveryMs : lookIdleMs)
     this.#setPace(now)
@@ -448,13 +451,14 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   #setPace({ monotonicMs }: Now): void {
-    const { commands, visited } = this.#node
+    const { commands, passedBytes } = this.#node
     const { beats, beatsMs } = this.#node.heartbeats
-    const activity = { commands, beats, beatsMs, moved: visited + this.#topology.epoch }
-    const isUrgent = this.#isRecopying || this.#node.isRepairing || lacksCopies(this.#topology, this.#view)
-    this.#pace.note(activity, isUrgent, monotonicMs)
-    this.#node.passShare = this.#isRecopying ? this.#pace.boost() : this.#pace.share
-    this.#node.gatherErasers(this.#pace.share < 1 && monotonicMs - this.#adoptedAtMs < soonMs)
+    const movedBytes = passedBytes + (this.#options.filledBytes?.() ?? 0)
+    const activity = { commands, beats, beatsMs, movedBytes, epoch: this.#topology.epoch }
+    const isLacking = this.#node.isRepairing || lacksCopies(this.#topology, this.#view)
+    this.#pace.note(activity, this.#isRecopying ? 'recopy' : isLacking ? 'lacking' : 'planned', monotonicMs)
+    this.#node.passShare = this.#pace.share
+    this.#node.gatherErasers(monotonicMs - this.#adoptedAtMs < (this.#pace.hasClients ? soonMs : gatherIdleMs))
   }
 
   #forwardSteps(proposer: MemberNumber, steps: readonly RowStep[]): void {
@@ -671,12 +675,12 @@ export class StrongPartitions implements ColdReceiver {
 
   /** See `PlannedPace`. */
   get stretch(): number {
-    return this.#pace.stretch
+    return Math.max(1, this.#pace.stretch)
   }
 
-  /** For multi-master buckets, whose clients the pace does not count. */
+  /** See `PlannedPace.pullShare`. */
   get pullBoost(): number {
-    return this.#isRecopying ? this.#pace.boost(true) : 1
+    return this.#pace.pullShare
   }
 
   get self(): MemberNumber {

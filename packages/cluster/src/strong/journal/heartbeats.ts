@@ -64,7 +64,7 @@ export class Heartbeats {
   #noteRoundTrip(member: MemberNumber, ms: number): void {
     this.beats++
     // A single long pause says little.
-    this.beatsMs += Math.min(ms, this.#parts.config.retryMs)
+    this.beatsMs += Math.min(ms, this.#parts.config.leaseMs)
     if (this.#leading.noteRoundTrip(member, ms)) this.#turns.touchOpen()
   }
 

@@ -104,7 +104,7 @@ export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | '
 
 export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 
-/** A scan waits so long for `prepareScan`. Then it sorts the rest at once. */
+/** A repair waits so long for `prepareScan`. Then it sorts the rest at once. */
 export const prepareScanMs = 1000
 
 /**

@@ -88,20 +88,47 @@ test('the pass reads and hands out no more bytes per second than it may', () => 
   expect([pass.visited, pass.wakeAtMs]).toEqual([30, 3000])
 })
 
-test.each([
-  ['until it is done', 3, 3],
-  ['for a second at most', Number.POSITIVE_INFINITY, 1000],
-])('the pass lets the store sort in steps %s', (_, steps, firstScanMs) => {
+test.for([
+  { unsorted: 3, writtenPerTurn: 0, stepsMax: 1 },
+  { unsorted: 2000, writtenPerTurn: 0, stepsMax: 6 },
+  { unsorted: 10, writtenPerTurn: 4, stepsMax: 8 },
+])('the pass sorts $unsorted steps in short turns while writes add $writtenPerTurn to each', (store) => {
   const records = new MemoryStore()
   records.putSync(Buffer.from('key'), Buffer.from('value'))
-  let done = 0
-  records.prepareScan = () => ++done > steps
+  let { unsorted } = store
+  records.prepareScan = () => --unsorted === 0
   const pass = new StorePass({ records, partitionOf: () => 0 } as unknown as StrongStore, Number.POSITIVE_INFINITY)
   pass.join(new Reader(0))
-  for (let nowMs = 0; nowMs < firstScanMs; nowMs++) pass.work(10, 1e6, nowMs)
-  expect(pass.visited).toBe(0)
-  pass.work(10, 1e6, firstScanMs)
-  expect(pass.visited).toBe(1)
+  for (let nowMs = 0; nowMs < 5000 && pass.visited === 0; nowMs += 5) {
+    unsorted += store.writtenPerTurn
+    const before = unsorted
+    pass.work(10, 1e6, nowMs)
+    expect(before - unsorted).toBeLessThanOrEqual(store.stepsMax)
+  }
+  expect([pass.visited, unsorted]).toEqual([1, 0])
+})
+
+test('the pass waits for a reader that is full, until that is ready or leaves', () => {
+  const pass = passOverHundred(Number.POSITIVE_INFINITY)
+  const full = {
+    partition: 0,
+    isReady: true,
+    visit: (): void => {
+      full.isReady = false
+    },
+    end: () => {},
+  }
+  const visitedAfterSteps = () => {
+    for (let i = 0; i < 3; i++) pass.work(10, 1e6, 0)
+    return pass.visited
+  }
+  pass.join(full)
+  pass.join(new Reader(0))
+  expect(visitedAfterSteps()).toBe(10)
+  full.isReady = true
+  expect(visitedAfterSteps()).toBe(20)
+  pass.leave(full)
+  expect(visitedAfterSteps()).toBe(50)
 })
 
 test('a later pass waits for the sorting again', () => {

@@ -1,6 +1,7 @@
 import { type BorrowedEntry, compareBytes } from '@caskade/engine'
-import { type BorrowingScan, prepareScanMs, type StrongStore } from './journal-storage.js'
+import type { BorrowingScan, StrongStore } from './journal-storage.js'
 import { isWithin, type KeptKeys } from './resume-point.js'
+import { WriteCursor, WriteListBuilder } from './write-list.js'
 
 /** Somebody who needs all records of a partition. */
 export interface PassReader {
@@ -25,11 +26,14 @@ interface Place {
   readonly after: Uint8Array
 }
 
+const cursor = new WriteCursor()
 const beginning = new Uint8Array()
 /** A record counts as so many bytes more than it has, for the work that does not depend on its length. */
 export const recordOverheadBytes = 32
-/** A turn does no more than what the limit allows for so long. So the turns of a slow pass are short. */
+/** At the base rate, a step does the work of this time. */
 const stepMs = 4
+/** After every so many turns of sorting, a turn sorts one step more. So sorting overtakes any rate of writes. */
+const turnsPerSortStep = 100
 /** Writes during a snapshot are sent with it. So that they stay a small part, the pass sends so many times as much. */
 const sentPerWritten = 15
 
@@ -58,7 +62,9 @@ export function* withPauses(scan: BorrowingScan): Generator<BorrowedEntry | Uint
 export class StorePass {
   /** Records, since the start. */
   visited = 0
-  /** The part of its limit that the pass uses. Below 1, its steps are both shorter and more seldom. Above 1, they are more frequent. */
+  /** Since the start, as they count for the rate. */
+  countedBytes = 0
+  /** Multiplies the rate. Both the length and the frequency of the steps follow its square root. */
   share = 1
   /** More erasers are expected. The pass does not run for erasers alone, so that one round will serve them all. */
   gathersErasers = false
@@ -69,12 +75,14 @@ export class StorePass {
   readonly #byPartition: PassReader[][] = []
   #place: Place = { round: 0, after: beginning }
   #erasers = 0
-  #beganAtMs: number | undefined
+  #unsortedTurns = 0
   #pausesUntilMs = 0
-  /** Until it has sent so many bytes, the pass uses all of its limit. */
+  /** Until it has sent so many bytes, the pass runs at least at its base rate. */
   #owedBytes = 0
-  /** A reader that was not ready. Asking all of them in each turn would take too long. */
-  #awaited: PassReader | undefined
+  /** Readers that were not ready after a visit. Asking all readers in each step would cost more than the step. */
+  readonly #awaited = new Set<PassReader>()
+  /** Readers that were visited since their last `rest`. */
+  readonly #unrested = new Set<PassReader>()
 
   constructor(store: StrongStore, bytesPerSecond: number) {
     this.#store = store
@@ -86,7 +94,7 @@ export class StorePass {
     if (this.#readers.size === 0) {
       this.#place = { round: 0, after: beginning }
       this.#owedBytes = 0
-      this.#beganAtMs = undefined
+      this.#unsortedTurns = 0
     }
     this.#add(reader, { ...this.#place, round: this.#place.round + 1 })
     return this.#place.after
@@ -94,6 +102,8 @@ export class StorePass {
 
   #add(reader: PassReader, end: Place): void {
     if (reader instanceof Eraser) this.#erasers++
+    // It may bring work from another pass, in which the disk has refused its `rest`.
+    if (reader.rest !== undefined) this.#unrested.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
@@ -114,6 +124,8 @@ export class StorePass {
   /** The reader needs no more records. */
   leave(reader: PassReader): void {
     if (!this.#readers.delete(reader)) return
+    this.#awaited.delete(reader)
+    this.#unrested.delete(reader)
     if (reader instanceof Eraser) this.#erasers--
     this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
@@ -131,28 +143,28 @@ export class StorePass {
   /** When `work` has something to do. */
   get wakeAtMs(): number {
     if (this.#readers.size === (this.gathersErasers ? this.#erasers : 0)) return Number.POSITIVE_INFINITY
-    const awaited = this.#awaited
-    return awaited?.isReady === false && this.#readers.has(awaited) ? Number.POSITIVE_INFINITY : this.#pausesUntilMs
+    for (const { isReady } of this.#awaited) if (!isReady) return Number.POSITIVE_INFINITY
+    return this.#pausesUntilMs
   }
 
   /** Visits up to `limit` records, and about so many bytes. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     if (nowMs < this.wakeAtMs) return
-    this.#awaited = this.findReader(({ isReady }) => !isReady)
-    if (this.#awaited !== undefined) return
-    this.#beganAtMs ??= nowMs
-    if (nowMs - this.#beganAtMs < prepareScanMs && !this.#store.records.prepareScan()) {
+    this.#awaited.clear()
+    if (!this.#sortSome()) {
       this.#pausesUntilMs = nowMs + 1
       return
     }
     const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
-    const slowStepMs = stepMs * Math.sqrt(Math.min(1, this.share))
+    const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
+    // Each step opens a scan, which costs more than reading a few records. So steps are longer while bytes are owed.
+    const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
     const { round } = this.#place
     const after = this.#skip(this.#place.after)
     let next: Place = { round: round + 1, after: beginning }
     let visited = 0
     let bytes = 0
-    let spentMs = 0
+    let counted = 0
     const scan =
       after === undefined ? [] : this.#store.records.borrowRange({ limit, ...(after !== beginning && { after }) })
     for (const record of withPauses(scan[Symbol.iterator]())) {
@@ -162,27 +174,42 @@ export class StorePass {
       }
       const { keyBytes, keyStart, keyEnd, valueStart, valueEnd } = record
       const readers = this.#byPartition[this.#store.partitionOf(keyBytes, keyStart, keyEnd)]
-      if (readers !== undefined) for (const reader of readers) reader.visit(record)
+      if (readers !== undefined) for (const reader of readers) this.#visit(reader, record)
       const length = keyEnd - keyStart + valueEnd - valueStart
       bytes += length
       if (this.#owedBytes > 0) this.#owedBytes -= length * (readers?.length ?? 0)
-      spentMs += ((length + recordOverheadBytes) * (1 + (readers?.length ?? 0))) / this.#bytesPerMs
-      // Each step opens a scan, which costs more than reading a few records. So steps are longer while bytes are owed.
-      const spentMsMax = this.#owedBytes > 0 ? stepMs : slowStepMs
-      if (++visited < limit && bytes < bytesMax && spentMs < spentMsMax) continue
+      counted += (length + recordOverheadBytes) * (1 + (readers?.length ?? 0))
+      const countedMax = this.#owedBytes > 0 ? owingStepBytes : stepBytes
+      if (++visited < limit && bytes < bytesMax && counted < countedMax) continue
       next = { round, after: Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd) }
       break
     }
     this.#place = next
     this.visited += visited
+    this.countedBytes += counted
+    const spentMs = counted / this.#bytesPerMs
     // A timer that is a little late does not slow the pass down.
     this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
-    for (const reader of this.#readers.keys()) reader.rest?.()
+    for (const reader of this.#unrested) reader.rest!()
+    this.#unrested.clear()
     for (const [reader, end] of this.#readers) {
       if ((next.round - end.round || Buffer.compare(next.after, end.after)) < 0) break
       this.leave(reader)
       reader.end()
     }
+  }
+
+  /** Returns whether the memtables are sorted. Otherwise a scan would sort all their records in one turn. */
+  #sortSome(): boolean {
+    for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) if (this.#store.records.prepareScan()) return true
+    this.#unsortedTurns++
+    return false
+  }
+
+  #visit(reader: PassReader, record: BorrowedEntry): void {
+    reader.visit(record)
+    if (!reader.isReady) this.#awaited.add(reader)
+    if (reader.rest !== undefined) this.#unrested.add(reader)
   }
 
   /** Leaves out records that no reader needs. `undefined`: that is the rest of the round. */
@@ -207,7 +234,8 @@ export class Eraser implements PassReader {
   readonly kept: KeptKeys | undefined
   readonly #store: StrongStore
   readonly #ended: () => void
-  readonly #keys: Uint8Array[] = []
+  /** The deletions of this step. */
+  readonly #deletions = new WriteListBuilder()
 
   constructor(partition: number, store: StrongStore, ended: () => void, kept?: KeptKeys) {
     this.kept = kept
@@ -219,12 +247,13 @@ export class Eraser implements PassReader {
   visit({ keyBytes, keyStart, keyEnd }: BorrowedEntry): void {
     const { kept } = this
     if (kept !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), kept.after, kept.upTo)) return
-    this.#keys.push(Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd))
+    this.#deletions.delete(keyBytes, keyStart, keyEnd)
   }
 
   rest(): void {
-    for (const key of this.#keys) this.#store.remove(key, 0, key.length)
-    this.#keys.length = 0
+    const { bytes, length } = this.#deletions
+    for (cursor.begin(bytes, 0, length); cursor.next(); ) this.#store.remove(bytes, cursor.keyStart, cursor.keyEnd)
+    this.#deletions.clear()
   }
 
   end(): void {

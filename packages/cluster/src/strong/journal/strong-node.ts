@@ -463,6 +463,11 @@ export class StrongNode {
     return this.#pass.visited
   }
 
+  /** See `StorePass.countedBytes`. Urgent passes have no pace, and are left out. */
+  get passedBytes(): number {
+    return this.#pass.bulk.countedBytes
+  }
+
   /** See `StorePass.share`. */
   set passShare(share: number) {
     this.#pass.bulk.share = share

@@ -1,13 +1,14 @@
 import type { Catalog } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import type { PaceConfig } from '../../rebalance/planned-pace.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
 import type { Owner } from './owner.js'
 import type { PartitionTable } from './partition-table.js'
 import type { PartitionMessage, StrongMessage } from './strong-message.js'
 
-export interface StrongConfig extends LeaseConfig {
+export interface StrongConfig extends LeaseConfig, PaceConfig {
   /**
    * `process`: an acknowledged write survives the end of a process at every owner. `machine`: also that of the machine.
    */
@@ -26,8 +27,6 @@ export interface StrongConfig extends LeaseConfig {
   readonly pendingBytesMax: number
   /** So many records are read for snapshots in one turn: about a millisecond. */
   readonly scannedPerTurn: number
-  /** For snapshots, and to remove partitions. A record counts when it is read, and each time it is sent or removed. */
-  readonly passBytesPerSecond: number
 }
 
 /**
