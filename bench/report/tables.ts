@@ -141,6 +141,19 @@ export const tables: Record<string, Table[]> = {
       seconds: 'seconds',
     },
   ],
+  billion: [
+    { keys: 'keys', tookSeconds: 'ingest', cpuSeconds: 'processor time', anonymousBytes: 'memory', diskBytes: 'disk' },
+    { subject: 'start', readySeconds: 'until the first reply', cpuSeconds: 'processor time' },
+    { subject: 'load', opsPerSec: 'a second', cpuUsPerOp: 'processor time', p99Ms: 'p99 of a pipeline' },
+    { subject: 'under load', tookUs: 'takes', shownKeys: 'estimated keys' },
+    {
+      anonymousBytes: 'memory of the server',
+      descriptors: 'descriptors',
+      longestTurnMs: 'longest turn',
+      diskBytes: 'disk',
+    },
+    { randomKeys: 'verified random keys', overwrites: 'verified overwrites', violations: 'wrong replies' },
+  ],
   scrub: [{ keys: 'keys', scrubPercentMax: '% of a core at a node', fullSpeedSeconds: 'at full speed' }],
   page: [{ opsPerSec: 'requests a second of the main thread', lossPercent: '% lost to the page' }],
   backup: [

@@ -38,8 +38,8 @@ export function startBench<Own extends Options>(name: string, own: Own): Bench<V
   } catch (error) {
     refuse((error as Error).message)
   }
-  // Of a checkout only the name is saved: its path means nothing elsewhere.
-  const shown = args.map((arg, i) => (/^--(against|checkout)$/.test(args[i - 1] ?? '') ? basename(arg) : arg))
+  // Of a directory only the name is saved: its path means nothing elsewhere.
+  const shown = args.map((arg, i) => (/^--(against|checkout|keep)$/.test(args[i - 1] ?? '') ? basename(arg) : arg))
   const run = thisRun([command, ...shown].join(' '))
   const lines: object[] = []
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))

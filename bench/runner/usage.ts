@@ -16,11 +16,14 @@ export function diskBytes(directory: string, suffix = ''): number {
  * Resident memory of this process. `anonymous` is the part that is not mapped files: heap, buffers, stacks (0 on other
  * systems than Linux).
  */
-export function residentBytes(): { rss: number; anonymous: number } {
-  const rss = process.memoryUsage.rss()
-  if (process.platform !== 'linux') return { rss, anonymous: 0 }
-  const kibibytes = /^RssAnon:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1]
-  return { rss, anonymous: Number(kibibytes ?? 0) * 1024 }
+export const residentBytes = (): { rss: number; anonymous: number } => ({
+  rss: process.memoryUsage.rss(),
+  anonymous: anonymousBytesOf(process.pid),
+})
+
+export function anonymousBytesOf(pid: number): number {
+  if (process.platform !== 'linux') return 0
+  return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0)
 }
 
 /** Processor time of this process in milliseconds: of all threads, and of the main thread. Needs Linux. */
