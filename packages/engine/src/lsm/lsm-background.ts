@@ -413,8 +413,7 @@ export class LsmBackground extends BackgroundWork {
 
   #compact(choice: CompactionChoice, aborted?: Int32Array, done?: (error: unknown) => void): void {
     const { outputLevel } = choice
-    const wanted = new Set(choice.inputs)
-    const inputs = [...this.#tree.version.tables()].map(({ meta }) => meta).filter(({ number }) => wanted.has(number))
+    const inputs = choice.inputs.map((number) => this.#tree.table(number)!.meta)
     if (choice.move) {
       try {
         this.#tree.apply({
@@ -452,10 +451,7 @@ export class LsmBackground extends BackgroundWork {
   ): void {
     const { directory, tables, tableBytes, clock } = this.#options
     const { inputs, from, to } = piece
-    const isWanted = () => {
-      const live = new Set([...this.#tree.version.tables()].map(({ meta }) => meta.number))
-      return inputs.every(({ number }) => live.has(number))
-    }
+    const isWanted = () => inputs.every(({ number }) => this.#tree.has(number))
     if (!isWanted()) {
       end(undefined)
       return

@@ -39,11 +39,12 @@ export class LsmLoader implements RecordLoader {
   /** Call it each second. Loads alone miss evictions: they skip a warm store, and a prefetch faults its blocks in before them. */
   lookForEvictions(): void {
     if (!this.#isUsed || !this.#tree.isLarge) return
-    const tables = [...this.#tree.version.tables()]
+    const { version } = this.#tree
+    const count = version.levels.reduce((sum, { length }) => sum + length, 0)
     for (let i = 0; i < sampledBlocks; i++) {
       // Multiples of an irrational number spread evenly. The fraction of `place` chooses the block.
-      const place = ((++this.#samples * Math.SQRT2) % 1) * tables.length
-      const { blocks, index } = tables[Math.floor(place)]!.reader.contents
+      const place = ((++this.#samples * Math.SQRT2) % 1) * count
+      const { blocks, index } = version.tableAt(Math.floor(place))!.reader.contents
       if (index.blocks > 0 && blocks.isEvicted(Math.floor((place % 1) * index.blocks))) this.#residency.noteEviction()
     }
   }

@@ -72,10 +72,16 @@ export class LsmReads {
     this.#sequences = sequences
     this.#clock = clock
     this.#onRelease = onRelease
-    this.#snapshots = new OpenSnapshots((releaseSequence) => {
-      releaseSequence()
-      onRelease()
-    })
+    this.#snapshots = new OpenSnapshots((release) => release())
+  }
+
+  /** Adds a snapshot sequence, and returns its release. One that sees all of every table holds back no compaction. */
+  #hold(sequence: number): () => void {
+    const remove = this.#sequences.add(sequence)
+    return () => {
+      remove()
+      if (sequence < this.#tree.version.largestSequence) this.#onRelease()
+    }
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
@@ -163,7 +169,7 @@ export class LsmReads {
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> {
     const sequenceMax = Math.min(this.#log.sequence, this.#sequenceMax(options))
-    const releaseSequence = this.#sequences.add(sequenceMax)
+    const releaseSequence = this.#hold(sequenceMax)
     const version = this.#tree.version.retain()
     try {
       await this.#fetch(cold, version)
@@ -172,7 +178,6 @@ export class LsmReads {
     } finally {
       version.release()
       releaseSequence()
-      this.#onRelease()
     }
   }
 
@@ -255,7 +260,7 @@ export class LsmReads {
   snapshot(): Snapshot {
     if (this.#log.inAtomic) throw new TypeError('snapshot() cannot be part of an atomic batch: call it before or after')
     const { sequence } = this.#log
-    return this.#snapshots.open(sequence, this.#sequences.add(sequence))
+    return this.#snapshots.open(sequence, this.#hold(sequence))
   }
 
   #sequenceMax(options: ReadOptions | undefined): number {

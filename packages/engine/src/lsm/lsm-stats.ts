@@ -1,6 +1,6 @@
 import type { WriteThrottle } from '../log/write-throttle.js'
 import type { StoreStats } from '../store.js'
-import { compactionDebt, type PolicyOptions } from './compaction/compaction-policy.js'
+import { debtOfSizes, type PolicyOptions } from './compaction/compaction-policy.js'
 import type { LsmBackground } from './lsm-background.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { Tree } from './tree.js'
@@ -16,12 +16,10 @@ export function lsmStats(
   { pauses }: WriteThrottle,
   policy: PolicyOptions,
 ): Omit<StoreStats, 'readOnlyReason' | 'writesRefused'> {
-  const { levels } = tree.version
+  const { levels, parts, bytes: tableBytes } = tree.version
   const memtables = [...log.sealed, log.active]
-  const tables = [...tree.version.tables()]
   const keptBytes = sum([...tree.keptSegments].map(({ bytes }) => bytes))
-  const levelBytes = levels.map((tables) => sum(tables.map(({ meta }) => meta.fileBytes)))
-  const tableBytes = sum(levelBytes)
+  const levelBytes = parts.map(({ bytes }) => bytes)
   const { counters } = background
   const details: Record<string, number> = {
     'lsm.memtables': memtables.length,
@@ -31,11 +29,8 @@ export function lsmStats(
     'lsm.longestStallMs': pauses.longestMs,
     'lsm.bytesWritten': log.bytesWritten,
     'lsm.kept.bytes': keptBytes,
-    'lsm.unmappedBytes': sum(tables.map(({ meta, reader }) => (reader.mapped ? 0 : meta.fileBytes))),
-    'lsm.debtBytes': compactionDebt(
-      levels.map((tables) => tables.map(({ meta }) => meta)),
-      policy,
-    ),
+    'lsm.unmappedBytes': sum(parts.map(({ unmappedBytes }) => unmappedBytes)),
+    'lsm.debtBytes': debtOfSizes(levelBytes, levels[0]!.length, policy),
     // Bytes written to files for each byte written to the store.
     'lsm.amplification.write': ratio(
       log.bytesWritten + counters.bytesFlushed + counters.bytesCompacted,
@@ -59,13 +54,12 @@ export function lsmStats(
     sequence: log.sequence,
     keysEstimate: Math.max(
       0,
-      sum(memtables.map(({ liveKeys }) => liveKeys)) +
-        sum(tables.map(({ meta }) => meta.entries - 2 * meta.tombstones - (meta.derivedKeys ?? 0))),
+      sum(memtables.map(({ liveKeys }) => liveKeys)) + sum(parts.map(({ keysEstimate }) => keysEstimate)),
     ),
     diskBytes: tableBytes + keptBytes + sum(memtables.map(({ file }) => file.capacity)),
     memoryBytes:
       sum(memtables.map(({ memoryBytes }) => memoryBytes)) +
-      sum(tables.map(({ reader }) => reader.memoryBytes)) +
+      sum(parts.map((part) => part.memoryBytes())) +
       log.spareCells.byteLength +
       tree.cache.stats.bytes,
     details,

@@ -11,7 +11,8 @@ import type { SnapshotSequences } from './snapshot-sequences.js'
 import { BlockCache } from './table/block-cache.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableReader } from './table/table-reader.js'
-import { LiveTable, levelCount, Version } from './version/version.js'
+import { LiveTable } from './version/live-table.js'
+import { levelCount, Version } from './version/version.js'
 
 export interface TreeChange {
   sequence?: number
@@ -86,7 +87,7 @@ export class Tree {
       for (const { reader } of this.#tables.values()) reader.close()
       throw error
     }
-    this.#version = new Version(this.#tables.values(), snapshots.distinct)
+    this.#version = new Version(undefined, [...this.#tables.values()], [], snapshots.distinct)
   }
 
   get version(): Version {
@@ -200,7 +201,10 @@ export class Tree {
       this.closeSome()
       throw error
     }
-    for (const { meta, reader } of opened) this.#setTable(meta, reader)
+    const removed = [...dropped, ...opened.map(({ meta }) => meta.number)].flatMap(
+      (number) => this.#tables.get(number) ?? [],
+    )
+    const added = opened.map(({ meta, reader }) => this.#setTable(meta, reader))
     for (const number of dropped) {
       const table = this.#tables.get(number)
       if (table !== undefined) this.#closing.push(table)
@@ -208,16 +212,16 @@ export class Tree {
       this.#tables.delete(number)
       this.cache.drop(number)
     }
-    if (change.addTables !== undefined || change.dropTables !== undefined) this.#publish()
+    if (change.addTables !== undefined || change.dropTables !== undefined) this.#publish(added, removed)
     this.closeSome()
     this.#prepared.delete(prepared)
     this.#mapLater()
   }
 
-  #publish(): void {
+  #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
-    this.#version = new Version(this.#tables.values(), this.#snapshots.distinct)
-    this.#bytes = bytesOf(Array.from(this.#tables.values(), ({ meta }) => meta))
+    this.#version = new Version(old, added, removed, this.#snapshots.distinct)
+    this.#bytes = this.#version.bytes
     old.release()
     this.onVersion?.()
   }
@@ -237,12 +241,14 @@ export class Tree {
   #nextToMap(): TableMeta | undefined {
     if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0 || !this.#mapping.fits(this.#bytes))
       return undefined
-    for (const { meta } of this.#tables.values()) if (!this.#mapping.has(meta.number)) return meta
+    if (this.#version.anyUnmapped)
+      for (const { meta } of this.#tables.values()) if (!this.#mapping.has(meta.number)) return meta
     return undefined
   }
 
   /** If this fails, the table keeps its reader. It still counts as mapped, so it is not tried again. */
   #map(meta: TableMeta): void {
+    const unmapped = this.#tables.get(meta.number)!
     this.#mapping.take(meta.number, meta.fileBytes, false)
     try {
       this.#setTable(meta, this.#open(meta, true))
@@ -251,7 +257,7 @@ export class Tree {
       if (error instanceof CorruptionError) this.cache.onDamage?.(error)
       return
     }
-    this.#publish()
+    this.#publish([this.#tables.get(meta.number)!], [unmapped])
   }
 
   /** Closes dropped tables that no read needs. The rest follows in later turns. */
@@ -302,11 +308,10 @@ export class Tree {
   }
 
   /** A table that only changes its level keeps its reader. */
-  #setTable(meta: TableMeta, reader: TableReader | undefined): void {
-    this.#tables.set(
-      meta.number,
-      reader === undefined ? this.#tables.get(meta.number)!.at(meta) : new LiveTable(meta, reader),
-    )
+  #setTable(meta: TableMeta, reader: TableReader | undefined): LiveTable {
+    const table = reader === undefined ? this.#tables.get(meta.number)!.at(meta) : new LiveTable(meta, reader)
+    this.#tables.set(meta.number, table)
+    return table
   }
 
   close(): void {

@@ -5,7 +5,8 @@ import type { StoreEvent } from '../store.js'
 import type { WarmupJob } from './lsm-jobs.js'
 import type { TableBlocks } from './table/table-blocks.js'
 import type { Tree } from './tree.js'
-import type { LiveTable } from './version/version.js'
+import type { Level } from './version/level.js'
+import type { LiveTable } from './version/live-table.js'
 
 export interface WarmupOptions {
   /** See `OpenOptions.warmupBytes`. */
@@ -30,8 +31,8 @@ export class Warmup {
   readonly #runner: JobRunner
   readonly #options: WarmupOptions
   readonly #queue: QueuedTable[] = []
-  /** The readers of all tables that were ever queued. */
-  readonly #seen = new WeakSet<LiveTable['reader']>()
+  /** The readers of all tables that were ever queued, and the levels that were searched for them. */
+  readonly #seen = new WeakSet<LiveTable['reader'] | Level>()
   #isRunning = false
   #isStopped = false
   /** Set during the warm-up that follows the open. */
@@ -61,8 +62,10 @@ export class Warmup {
   #addNewTables(): void {
     // In a store that is larger than memory, the warm-up would evict what clients read.
     if (this.#tree.bytes > this.#options.warmupBytes) return
+    const levels = this.#tree.version.parts.filter((level) => !this.#seen.has(level))
+    for (const level of levels) this.#seen.add(level)
     // The upper levels come first. They get the most reads for each byte.
-    for (const { meta, reader } of this.#tree.version.tables()) {
+    for (const { meta, reader } of levels.flatMap(({ tables }) => tables)) {
       if (!reader.mapped || this.#seen.has(reader)) continue
       this.#seen.add(reader)
       const { number, digest, fileBytes: bytes } = meta

@@ -21,7 +21,7 @@ export class FileWatch {
   readonly #lock: string
   /** By path: what `Storage.identify` said of the files that are written. */
   readonly #written = new Map<string, string>()
-  #nextFinished = 0
+  #unchecked: Iterator<string, undefined> | undefined
 
   constructor(storage: Storage, directory: string) {
     this.#storage = storage
@@ -55,17 +55,19 @@ export class FileWatch {
   }
 
   /** Goes on where the last call has stopped. */
-  checkSomeFinished({ tables, segments }: ManifestState): void {
-    const directory = this.#directory
-    const numbers = [...tables.keys(), ...segments.keys()]
-    const from = this.#nextFinished < numbers.length ? this.#nextFinished : 0
-    this.#nextFinished = from + filesPerLook
-    for (const number of numbers.slice(from, this.#nextFinished))
-      this.#check(
-        tables.has(number)
-          ? tablePath(directory, number)
-          : dataPath(directory, number, segments.get(number)!.merged ?? false),
-      )
+  checkSomeFinished(state: ManifestState): void {
+    this.#unchecked ??= this.#finishedPaths(state)
+    for (let i = 0; i < filesPerLook && this.#unchecked !== undefined; i++) {
+      const path = this.#unchecked.next().value
+      if (path === undefined) this.#unchecked = undefined
+      else this.#check(path)
+    }
+  }
+
+  /** The maps may change between two paths: their iterators skip what has been dropped. */
+  *#finishedPaths({ tables, segments }: ManifestState): Generator<string, undefined> {
+    for (const number of tables.keys()) yield tablePath(this.#directory, number)
+    for (const { number, merged = false } of segments.values()) yield dataPath(this.#directory, number, merged)
   }
 
   #check(path: string): void {

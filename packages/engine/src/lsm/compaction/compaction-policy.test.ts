@@ -334,6 +334,7 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
           for (const other of levels[choice.outputLevel]!) expect(overlap(output, other)).toBe(false)
           levels[choice.outputLevel]!.push(output)
         }
+        levels[choice.outputLevel]!.sort((a, b) => compareBytes(a.smallestKey, b.smallestKey))
       }
     }),
     { numRuns: 200 },

@@ -36,8 +36,10 @@ const overlapping = (tables: readonly PolicyTable[], inputs: readonly PolicyTabl
 }
 
 /** The bytes that the runs may have, as a share of the last level. */
-const runShareMax = (levels: Levels, { baseBytes, growth }: PolicyOptions): number =>
-  bytesOf(levels.at(-1)!) > baseBytes ? 1 / growth : 0
+const runShareFor = (lastBytes: number, { baseBytes, growth }: PolicyOptions): number =>
+  lastBytes > baseBytes ? 1 / growth : 0
+
+const runShareMax = (levels: Levels, options: PolicyOptions): number => runShareFor(bytesOf(levels.at(-1)!), options)
 
 const runBytesMax = (levels: Levels, options: PolicyOptions): number =>
   runShareMax(levels, options) * bytesOf(levels.at(-1)!)
@@ -49,9 +51,14 @@ const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
   Math.max(baseBytes / 2, bytesOf(levels.at(-1)!) / slicesMax)
 
 /** Bytes that compaction still has to move: level 0 if it is due, and level 1 or what the runs have too much. */
-export function compactionDebt(levels: Levels, options: PolicyOptions): number {
-  const level0 = levels[0]!.length < options.level0Tables ? 0 : bytesOf(levels[0]!)
-  return level0 + Math.max(bytesOf(levels[1]!), Math.ceil(runBytesOf(levels) - runBytesMax(levels, options)))
+export const compactionDebt = (levels: Levels, options: PolicyOptions): number =>
+  debtOfSizes(levels.map(bytesOf), levels[0]!.length, options)
+
+/** The same from the bytes of each level. */
+export function debtOfSizes(bytes: readonly number[], level0Tables: number, options: PolicyOptions): number {
+  const level0 = level0Tables < options.level0Tables ? 0 : bytes[0]!
+  const [runs, last] = [bytes.slice(1, -1).reduce((sum, each) => sum + each, 0), bytes.at(-1)!]
+  return level0 + Math.max(bytes[1]!, Math.ceil(runs - runShareFor(last, options) * last))
 }
 
 /**
@@ -83,6 +90,8 @@ function chooseForDebt(
   busy: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
+  const sinking = chooseSinking(levels)
+  if (sinking !== undefined) return sinking
   const slices = slicesOf(levels)
   const sliceBytes = sliceBytesOf(levels, options)
   const share = runShareMax(levels, options)
@@ -91,10 +100,8 @@ function chooseForDebt(
   const level0 = () =>
     level0Urgency >= 1 ? chooseLevel0(levels, busy, options, cutsOf(slices, sliceBytes)) : undefined
   const runs = () => (runsUrgency > 1 ? chooseFullest(slices, busy, share) : undefined)
-  const sinking = chooseSinking(slices, levels.length - 1)
-  if (options.isTableByTable) return sinking ?? level0()
+  if (options.isTableByTable) return level0()
   return (
-    sinking ??
     // From here on writers would be slowed, and a store of an earlier release has many tables to cut.
     (level0Urgency >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
     chooseCut(slices, busy, sliceBytes) ??

@@ -13,6 +13,7 @@ export interface PolicyTable extends SpannedTable, TableExpiry {
   olderVersions?: number
 }
 
+/** As in a `Version`: each level below 0 is in key order. */
 export type Levels = readonly (readonly PolicyTable[])[]
 
 export interface CompactionChoice {

@@ -77,12 +77,10 @@ export const crossesCut = ({ smallestKey, largestKey }: PolicyTable, cuts: reado
 const numbersOf = (tables: readonly PolicyTable[]): number[] => tables.map(({ number }) => number)
 
 /** Moves all tables of one level down that overlap nothing in the next. The deepest go first. */
-export function chooseSinking(slices: readonly Slice[], last: number): CompactionChoice | undefined {
+export function chooseSinking(levels: Levels): CompactionChoice | undefined {
+  const last = levels.length - 1
   for (let outputLevel = last; outputLevel > 1; outputLevel--) {
-    const sinking = slices
-      .flatMap(({ levels }) =>
-        levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table))),
-      )
+    const sinking = levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table)))
       // Tombstones are dropped on the way into the last level.
       .filter((table) => outputLevel < last || !hasDeletions(table))
     if (sinking.length > 0) return { inputs: numbersOf(sinking), outputLevel, bottom: false, move: true }

@@ -1,7 +1,7 @@
 import type { AccessPattern } from '../table/table-blocks.js'
 import { type DamageGuard, TableCursor } from '../table/table-cursor.js'
+import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
-import type { LiveTable } from './version.js'
 
 /** A cursor over all tables of one sorted level, of which there is at least one. */
 export class LevelCursor extends TableCursor {

@@ -1,4 +1,3 @@
-import { compareSlices } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { RecordFields } from '../../log/record.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
@@ -9,54 +8,12 @@ import type { RecordCursor } from '../record-cursor.js'
 import type { AccessPattern } from '../table/table-blocks.js'
 import type { DamageGuard } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
+import { Level } from './level.js'
 import { LevelCursor } from './level-cursor.js'
+import type { LiveTable } from './live-table.js'
 import { TableSearch } from './table-search.js'
 
 export const levelCount = 7
-
-/** The reader of an open table. It is closed when the last version that has it is released. */
-class SharedReader {
-  readonly reader: TableReader
-  #references = 0
-
-  constructor(reader: TableReader) {
-    this.reader = reader
-  }
-
-  retain(): void {
-    this.#references++
-  }
-
-  release(): void {
-    if (--this.#references === 0) this.reader.close()
-  }
-}
-
-/** An open table and its level. */
-export class LiveTable {
-  readonly meta: TableMeta
-  readonly reader: TableReader
-  readonly #shared: SharedReader
-
-  constructor(meta: TableMeta, reader: TableReader | SharedReader) {
-    this.meta = meta
-    this.#shared = reader instanceof SharedReader ? reader : new SharedReader(reader)
-    this.reader = this.#shared.reader
-  }
-
-  /** The same table at another level. */
-  at(meta: TableMeta): LiveTable {
-    return new LiveTable(meta, this.#shared)
-  }
-
-  retain(): void {
-    this.#shared.retain()
-  }
-
-  release(): void {
-    this.#shared.release()
-  }
-}
 
 let areCursorsSettled = false
 
@@ -73,6 +30,8 @@ function settleCursors(table: LiveTable): void {
  * open until it is released.
  */
 export class Version {
+  readonly parts: readonly Level[]
+  /** The tables of each part. */
   readonly levels: readonly (readonly LiveTable[])[]
   /** `levels` as the policies take them. */
   readonly metas: readonly (readonly TableMeta[])[]
@@ -81,34 +40,45 @@ export class Version {
   readonly ranges: RangeTombstones
   /** Whether some table is read with pread. */
   readonly anyUnmapped: boolean
-  /** The tables that were cold when `anyCold` last looked. */
-  readonly #cold: TableReader[]
+  readonly bytes: number
+  readonly largestSequence: number
+  /** The levels that were cold when `anyCold` last looked. */
+  readonly #cold: Level[]
   #keptCursors: readonly RecordCursor[] | undefined
   #references = 1
 
-  /** Keeps only deleted ranges that some read can see. `snapshots` are the snapshot sequences, ascending. */
-  constructor(tables: Iterable<LiveTable>, snapshots: readonly number[]) {
-    const levels: LiveTable[][] = Array.from({ length: levelCount }, () => [])
-    for (const table of tables) {
-      table.retain()
-      settleCursors(table)
-      levels[table.meta.level]!.push(table)
-    }
-    levels[0]!.sort((a, b) => b.meta.largestSequence - a.meta.largestSequence || b.meta.number - a.meta.number)
-    for (const level of levels.slice(1)) {
-      level.sort((a, b) => {
-        const x = a.meta.smallestKey
-        const y = b.meta.smallestKey
-        return compareSlices(x, 0, x.length, y, 0, y.length)
-      })
-    }
-    this.levels = levels
-    this.metas = levels.map((level) => level.map(({ meta }) => meta))
-    this.search = new TableSearch(levels)
-    this.#cold = levels.flatMap((level) => level.map(({ reader }) => reader))
-    const ranges = levels.flatMap((level) => level.map(({ reader }) => reader.ranges))
-    this.ranges = RangeTombstones.merged(ranges, snapshots)
-    this.anyUnmapped = levels.some((level) => level.some(({ reader }) => !reader.mapped))
+  /**
+   * Has the tables of `base`, with `added` and without `removed`. Keeps only deleted ranges that some read can see.
+   * `snapshots` are the snapshot sequences, ascending.
+   */
+  constructor(
+    base: Version | undefined,
+    added: readonly LiveTable[],
+    removed: readonly LiveTable[],
+    snapshots: readonly number[],
+  ) {
+    if (added.length > 0) settleCursors(added[0]!)
+    const gone = new Set(removed)
+    const parts = Array.from({ length: levelCount }, (_, depth) => {
+      const isHere = ({ meta }: LiveTable): boolean => meta.level === depth
+      const old = base?.parts[depth]
+      if (old !== undefined && !added.some(isHere) && !removed.some(isHere)) return old
+      const kept = old?.tables.filter((table) => !gone.has(table)) ?? []
+      return new Level(depth, kept.concat(added.filter(isHere)))
+    })
+    for (const part of parts) part.retain()
+    this.parts = parts
+    this.levels = parts.map(({ tables }) => tables)
+    this.metas = parts.map(({ metas }) => metas)
+    this.search = new TableSearch(this.levels)
+    this.#cold = [...parts]
+    this.ranges = RangeTombstones.merged(
+      parts.flatMap(({ ranges }) => ranges),
+      snapshots,
+    )
+    this.anyUnmapped = parts.some(({ unmappedBytes }) => unmappedBytes > 0)
+    this.bytes = parts.reduce((sum, { bytes }) => sum + bytes, 0)
+    this.largestSequence = Math.max(...parts.map(({ largestSequence }) => largestSequence))
   }
 
   retain(): this {
@@ -117,11 +87,20 @@ export class Version {
   }
 
   release(): void {
-    if (--this.#references === 0) for (const table of this.tables()) table.release()
+    if (--this.#references === 0) for (const part of this.parts) part.release()
   }
 
   *tables(): Generator<LiveTable> {
     for (const level of this.levels) yield* level
+  }
+
+  /** The table at this place of `tables()`. */
+  tableAt(place: number): LiveTable | undefined {
+    for (const level of this.levels) {
+      if (place < level.length) return level[place]
+      place -= level.length
+    }
+    return undefined
   }
 
   /**
@@ -164,9 +143,7 @@ export class Version {
 
   /** Bytes of the tables that hold the range, give or take a block at each of its ends in each table. */
   approximateSize(interval: KeyInterval): number {
-    let bytes = 0
-    for (const { reader } of this.tables()) bytes += reader.approximateSize(interval)
-    return bytes
+    return this.parts.reduce((sum, part) => sum + part.approximateSize(interval), 0)
   }
 
   /** Returns cursors that together have all records. */

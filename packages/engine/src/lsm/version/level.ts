@@ -1,0 +1,98 @@
+import { compareBytes } from '../../bytes/bytes.js'
+import type { TableMeta } from '../../manifest/manifest-state.js'
+import type { KeyInterval } from '../../scan-range.js'
+import type { RangeTombstones } from '../range/range-tombstones.js'
+import type { LiveTable } from './live-table.js'
+import { tableFor } from './table-search.js'
+
+/** A reader's memory grows a little with its reads, so each `memoryBytes` asks this many of them again. */
+const recountedMax = 16
+
+const newestFirst = ({ meta: a }: LiveTable, { meta: b }: LiveTable): number =>
+  b.largestSequence - a.largestSequence || b.number - a.number
+const byKey = (a: LiveTable, b: LiveTable): number => compareBytes(a.meta.smallestKey, b.meta.smallestKey)
+
+/**
+ * The immutable tables of one level, and their totals. Versions share the levels in which they do not differ, so neither a
+ * flush nor a call of `stats` visits the thousands of tables of the last level.
+ */
+export class Level {
+  /** In level 0 they may overlap, and the newest comes first. Below, they are sorted by key and do not overlap. */
+  readonly tables: readonly LiveTable[]
+  readonly metas: readonly TableMeta[]
+  /** Of the tables that have deleted ranges. */
+  readonly ranges: RangeTombstones[] = []
+  readonly bytes: number = 0
+  /** Of the tables that are read with pread. */
+  readonly unmappedBytes: number = 0
+  /** Each tombstone is taken to delete a key of another table. */
+  readonly keysEstimate: number = 0
+  readonly largestSequence: number = 0
+  readonly #isSorted: boolean
+  /** For each table, the bytes of those before it. */
+  readonly #bytesBefore: number[] = []
+  readonly #memory: number[] = []
+  #memoryBytes = 0
+  #recounted = 0
+  /** The tables from here on were warm when `anyCold` looked. */
+  #warmFrom: number
+  #references = 0
+
+  constructor(depth: number, tables: readonly LiveTable[]) {
+    this.#isSorted = depth > 0
+    this.tables = tables.toSorted(this.#isSorted ? byKey : newestFirst)
+    this.metas = this.tables.map(({ meta }) => meta)
+    this.#warmFrom = tables.length
+    for (const table of this.tables) {
+      const { meta, reader } = table
+      const { memoryBytes, ranges } = reader
+      table.retain()
+      this.#bytesBefore.push(this.bytes)
+      this.bytes += meta.fileBytes
+      if (!reader.mapped) this.unmappedBytes += meta.fileBytes
+      if (!ranges.isEmpty) this.ranges.push(ranges)
+      this.keysEstimate += meta.entries - 2 * meta.tombstones - (meta.derivedKeys ?? 0)
+      this.largestSequence = Math.max(this.largestSequence, meta.largestSequence)
+      this.#memory.push(memoryBytes)
+      this.#memoryBytes += memoryBytes
+    }
+  }
+
+  retain(): void {
+    this.#references++
+  }
+
+  release(): void {
+    if (--this.#references === 0) for (const table of this.tables) table.release()
+  }
+
+  /** Whether reads of some table may often wait for the disk. */
+  get anyCold(): boolean {
+    while (this.#warmFrom > 0 && !this.tables[this.#warmFrom - 1]!.reader.anyCold) this.#warmFrom--
+    return this.#warmFrom > 0
+  }
+
+  memoryBytes(): number {
+    const { tables } = this
+    for (let left = Math.min(tables.length, recountedMax); left > 0; left--) {
+      const i = this.#recounted++ % tables.length
+      const { memoryBytes } = tables[i]!.reader
+      this.#memoryBytes += memoryBytes - this.#memory[i]!
+      this.#memory[i] = memoryBytes
+    }
+    return this.#memoryBytes
+  }
+
+  /** See `TableReader.approximateSize`. */
+  approximateSize(interval: KeyInterval): number {
+    const { tables } = this
+    const sizeOf = (i: number): number => tables[i]?.reader.approximateSize(interval) ?? 0
+    if (!this.#isSorted) return tables.reduce((sum, _, i) => sum + sizeOf(i), 0)
+    const { lower, upper } = interval
+    const first = lower === undefined ? 0 : tableFor(tables, lower, 0, lower.length)
+    const last = upper === undefined ? tables.length : tableFor(tables, upper, 0, upper.length)
+    if (last <= first) return sizeOf(first)
+    const before = (i: number): number => this.#bytesBefore[i] ?? this.bytes
+    return sizeOf(first) + before(last) - before(first + 1) + sizeOf(last)
+  }
+}

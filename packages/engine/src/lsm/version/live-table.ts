@@ -1,0 +1,71 @@
+import type { TableMeta } from '../../manifest/manifest-state.js'
+import type { TableReader } from '../table/table-reader.js'
+
+/** The reader of an open table. It is closed when the last version that has it is released. */
+class SharedReader {
+  readonly reader: TableReader
+  #references = 0
+
+  constructor(reader: TableReader) {
+    this.reader = reader
+  }
+
+  retain(): void {
+    this.#references++
+  }
+
+  release(): void {
+    if (--this.#references === 0) this.reader.close()
+  }
+}
+
+/** V8 may give each result of a spread its own hidden class, which slows the policies' loops over all tables tenfold. */
+const inOneShape = (meta: TableMeta): TableMeta =>
+  ({
+    number: meta.number,
+    level: meta.level,
+    fileBytes: meta.fileBytes,
+    entries: meta.entries,
+    tombstones: meta.tombstones,
+    smallestKey: meta.smallestKey,
+    largestKey: meta.largestKey,
+    smallestSequence: meta.smallestSequence,
+    largestSequence: meta.largestSequence,
+    keyBytes: meta.keyBytes,
+    valueBytes: meta.valueBytes,
+    soonestExpiry: meta.soonestExpiry,
+    digest: meta.digest,
+    rangeSpan: meta.rangeSpan,
+    halfExpiry: meta.halfExpiry,
+    latestExpiry: meta.latestExpiry,
+    olderVersions: meta.olderVersions,
+    derivedKeys: meta.derivedKeys,
+    sequenceShift: meta.sequenceShift,
+    checked: meta.checked,
+  }) satisfies Record<keyof TableMeta, unknown>
+
+/** An open table and its level. */
+export class LiveTable {
+  readonly meta: TableMeta
+  readonly reader: TableReader
+  readonly #shared: SharedReader
+
+  constructor(meta: TableMeta, reader: TableReader | SharedReader) {
+    this.meta = inOneShape(meta)
+    this.#shared = reader instanceof SharedReader ? reader : new SharedReader(reader)
+    this.reader = this.#shared.reader
+  }
+
+  /** The same table at another level. */
+  at(meta: TableMeta): LiveTable {
+    return new LiveTable(meta, this.#shared)
+  }
+
+  retain(): void {
+    this.#shared.retain()
+  }
+
+  release(): void {
+    this.#shared.release()
+  }
+}
