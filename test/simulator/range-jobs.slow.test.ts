@@ -1,0 +1,224 @@
+import { hiddenPrefix, hiddenSpace, pageKeys } from '@caskade/engine'
+import { rounds } from '@caskade/engine/testing'
+import type { Router } from '@caskade/server/simulated'
+import { describe, expect, test, vi } from 'vitest'
+import { linkOf } from './network.js'
+import { cluster, stored } from './places.js'
+import type { World } from './world.js'
+
+type Place = Awaited<ReturnType<typeof cluster>>
+
+const nobody = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
+const keysOf = (count: number, name = (i: number) => `{${i}}marker`) => Array.from({ length: count }, (_, i) => name(i))
+const count = ({ use }: Place) => use((router) => router.count({ database: 0 }))
+const clear = ({ use }: Place) => use((router) => router.clear(undefined))
+
+function write({ use }: Place, keys: string[]) {
+  const put = { type: 'put' as const, value: Buffer.from('{"n":1}'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
+  const puts = keys.map((key) => ({ ...put, key: Buffer.from(key) }))
+  return use((router) => router.writeParts(puts, {}, nobody))
+}
+
+async function filled(seed: number, nodes: number, keys: string[]) {
+  const place = await cluster(seed, nodes)
+  await write(place, keys)
+  await place.advance(500)
+  return place
+}
+
+/** For each node: the records that it scans, and the keys in the frames that it receives. */
+async function workOf({ world }: Place, run: () => Promise<unknown>) {
+  const work = world.nodes.map((node) => {
+    const counts = { scanned: 0, received: 0 }
+    const { records } = node.strongDisk.store
+    const [borrowRange, receive] = [records.borrowRange, node.receive.bind(node)]
+    vi.spyOn(records, 'borrowRange').mockImplementation(function* (range) {
+      for (const record of borrowRange(range)) {
+        counts.scanned++
+        yield record
+      }
+    })
+    vi.spyOn(node, 'receive').mockImplementation((from, frame) => {
+      counts.received += Buffer.from(frame).toString('latin1').split('marker').length - 1
+      receive(from, frame)
+    })
+    return counts
+  })
+  await run().finally(() => vi.restoreAllMocks())
+  return { work, busiest: Math.max(...work.map(({ scanned, received }) => scanned + received)) }
+}
+
+async function buildIndex({ use, advance, routers }: Place) {
+  await use(({ indexes }) => indexes.create('by-n', { paths: ['n'] }))
+  for (let i = 0; i < 300 && routers[0]!.ground.catalog!.indexes![0]!.building; i++) await advance(100)
+  expect(routers[0]!.ground.catalog!.indexes![0]!.building).toBeUndefined()
+}
+
+test('the work of the busiest node for a count, an index and a clear falls with the number of nodes', async () => {
+  const busiest = async (nodes: number) => {
+    const place = await filled(1, nodes, keysOf(3000))
+    const counting = await workOf(place, async () => expect(await count(place)).toBe(3000))
+    expect(counting.work[0]!.received, 'only cursors travel').toBeLessThan(100)
+    const indexing = await workOf(place, () => buildIndex(place))
+    const clearing = await workOf(place, () => clear(place))
+    expect(await count(place)).toBe(0)
+    return [counting.busiest, indexing.busiest, clearing.busiest]
+  }
+  const [ofThree, ofTen] = [await busiest(3), await busiest(10)]
+  // The busiest of ten nodes has about 11 of the 32 partitions.
+  for (const [i, work] of ofTen.entries()) expect(work / ofThree[i]!).toBeLessThan(0.45)
+})
+
+describe('a listing at ten nodes', () => {
+  const list = async (place: Place, range: object) => {
+    const sizes: number[] = []
+    const listAll = async ({ partitions }: Router) => {
+      // The simulator would shorten the pages.
+      const { node } = partitions!
+      node.list = Object.getPrototypeOf(node).list
+      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+        const page: Awaited<ReturnType<Router['list']>> = await partitions!.page({ limit: 500, after, ...range })
+        sizes.push(page.entries.length)
+        after = page.last
+      }
+    }
+    const { work } = await workOf(place, () => place.use(listAll))
+    return { sizes, received: work[0]!.received, scanned: work.reduce((sum, { scanned }) => sum + scanned, 0) }
+  }
+
+  test('reads and sends little more than it uses, and filters at the leaders', async () => {
+    const place = await filled(1, 10, keysOf(3000))
+    const all = await list(place, {})
+    expect(all.sizes.reduce((a, b) => a + b)).toBe(3000)
+    expect(all.received).toBeLessThan(1.4 * 3000)
+    expect(all.scanned).toBeLessThan(1.5 * 3 * 3000)
+    const filter = { pattern: Buffer.from('*77}*'), skippedBytes: 0, tags: 1 }
+    const some = await list(place, { filter })
+    expect(some.sizes.reduce((a, b) => a + b)).toBe(30)
+    expect(some.received).toBeLessThan(50)
+    expect(Math.max(...(await list(place, { filter: { ...filter, tags: 2 } })).sizes)).toBe(0)
+  })
+
+  test.each([false, true])('has full pages if one leader has all keys (reverse: %s)', async (reverse) => {
+    const place = await filled(
+      1,
+      10,
+      keysOf(1200, (i) => `{tag}marker${i}`),
+    )
+    expect((await list(place, { reverse })).sizes).toEqual([500, 500, 200])
+  })
+})
+
+const linksOf = (world: World, node: number, others = world.nodes.map(({ index }) => index)) =>
+  new Set(others.flatMap((other) => [linkOf(node, other), linkOf(other, node)]))
+
+/** Each strikes the third node, and returns its repair. */
+const faults: Record<string, (world: World) => () => void> = {
+  killed({ nodes }) {
+    nodes[2]!.kill()
+    return () => nodes[2]!.start()
+  },
+  paused({ nodes }) {
+    nodes[2]!.pause()
+    return () => nodes[2]!.resume()
+  },
+  'suspended with its clocks': ({ nodes }) => nodes[2]!.suspend(),
+  'cut off': (world) => world.network.cut(linksOf(world, 2)),
+  'behind a link that delays frames': (world) =>
+    world.network.disturb(linksOf(world, 2, [0]), { loss: 0, reorder: 0, delay: 0.05, delayMs: 1500 }),
+  drained(world) {
+    world.change(0, { type: 'drain', member: 3 }, '0123456789abcdef', 5000)
+    return () => {}
+  },
+}
+
+/** Slows the slices down, and calls `strike` at the third node's `nth` page. */
+function atPage({ routers, world }: Place, nth: number, strike: () => void) {
+  let pages = 0
+  for (const [index, { partitions, runtime }] of routers.entries()) {
+    const list = partitions!.list.bind(partitions)
+    partitions!.list = async (range) => {
+      const page = await list({ ...range, limit: 10 })
+      if (index === 2 && ++pages === nth) world.after(0, strike)
+      await runtime.sleep(30)
+      return page
+    }
+  }
+}
+
+describe.each(Object.keys(faults))('with a leader that is %s', (name) => {
+  const keys = keysOf(800)
+  const seeds = Array.from({ length: rounds(8, 1) }, (_, i) => i + 1)
+
+  test.each(seeds)('a count is exact (seed %i)', async (seed) => {
+    const place = await filled(seed, 4, keys)
+    Object.assign(place.routers[0]!.partitions!, { requestTimeoutMs: 10_000 })
+    const strike = vi.fn(() => faults[name]!(place.world))
+    atPage(place, 5 + seed, strike)
+    expect(await count(place)).toBe(keys.length)
+    expect(strike).toHaveBeenCalled()
+  })
+
+  test.each(seeds)('an index gets all records (seed %i)', async (seed) => {
+    const place = await filled(seed, 4, keys)
+    const strike = vi.fn(() => faults[name]!(place.world))
+    atPage(place, 5 + seed, strike)
+    await buildIndex(place)
+    strike.mock.results[0]!.value()
+    await place.advance(5000)
+    let found = 0
+    const range = { prefix: hiddenPrefix(hiddenSpace.index), purpose: 'derived' as const }
+    await place.use((router) => router.visit(range, () => ++found > 0))
+    expect(found).toBe(keys.length)
+  })
+
+  test.each(seeds)('a clear deletes everything, and nothing after its reply (seed %i)', async (seed) => {
+    const place = await filled(seed, 4, keys)
+    for (let i = 0; i < 8; i++) await place.command('RPUSH', `{${i}}list`, ...keysOf(10 * i + 1))
+    await buildIndex(place)
+    await place.advance(1000)
+    let repair!: () => void
+    atPage(place, 5 + seed, () => (repair = faults[name]!(place.world)))
+    await clear(place)
+    if (name.includes('delays')) repair()
+    expect(await count(place)).toBe(0)
+    await write(place, keys)
+    repair()
+    await place.advance(15_000)
+    expect([await count(place), stored(place, pageKeys)]).toEqual([keys.length, 0])
+  })
+})
+
+test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after the reply', async (heldMs) => {
+  const keys = keysOf(200)
+  const place = await filled(1, 3, keys)
+  const { partitions, runtime } = place.routers[2]!
+  const ask = partitions!.ask.bind(partitions)
+  vi.spyOn(partitions!, 'ask').mockImplementationOnce(async (...command) => {
+    // The asking node loses track of this slice, and begins another one at the same leader.
+    vi.spyOn(partitions!.topics, 'get').mockReturnValueOnce(() => null)
+    await runtime.sleep(heldMs)
+    return ask(...command)
+  })
+  await clear(place)
+  await write(place, keys)
+  await place.advance(heldMs + 1000)
+  expect(await count(place)).toBe(keys.length)
+})
+
+test('without a majority a clear is refused without effect, or is uncertain if it has begun', async () => {
+  const place = await filled(1, 5, keysOf(800))
+  const lost = place.world.nodes.slice(2, 4)
+  const kill = () => {
+    for (const node of lost) node.kill()
+  }
+  kill()
+  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+  await expect(count(place)).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+  for (const node of lost) node.start()
+  await place.advance(20_000)
+  expect(await count(place)).toBe(800)
+  atPage(place, 3, kill)
+  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  expect(place.routers[0]!.ground.tasks.status('clear').state).toBe('idle')
+})
