@@ -1,4 +1,4 @@
-// The figures of `caskade size`, from the result of `capacity`.
+// The figures of `caskade size`, from the results of `capacity` and `bulk`.
 import { join } from 'node:path'
 import { rounded } from '../runner/turns.js'
 import { type Row, root, sizeFiguresFile } from './results.js'
@@ -30,9 +30,23 @@ export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
   return Object.values(figures).some(Number.isNaN) ? {} : figures
 }
 
+/** From the large run, in which the starts of processes hardly count. */
+export function bulkFiguresOf({ 'bulk-large': bulk }: Lines): Record<string, number> {
+  if (bulk === undefined) return {}
+  const usOf = (name: string, field: string): number => Number(bulk.lines.find((row) => row.bench === name)![field])
+  return {
+    backupNodesUs: usOf('backup', 'nodesUsPerKey'),
+    backupCommandUs: usOf('backup', 'commandUsPerKey'),
+    restoreNodesUs: usOf('restore', 'nodesUsPerKey'),
+    restoreCommandUs: usOf('restore', 'commandUsPerKey'),
+    // The fourth node gets three quarters of the keys.
+    copyUs: rounded(usOf('fourth node', 'nodesUsPerKey') / 0.75),
+  }
+}
+
 /** `source`: the text at `sizeFiguresPath`. */
 export function withSizeFigures(source: string, results: Lines): string {
-  const figures = sizeFiguresOf(results)
+  const figures = { ...sizeFiguresOf(results), ...bulkFiguresOf(results) }
   // No trial has passed.
   if (figures.below10MsPerSecond === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)

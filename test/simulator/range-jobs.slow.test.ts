@@ -132,7 +132,7 @@ const faults: Record<string, (world: World) => () => void> = {
   },
 }
 
-/** Slows the slices down, and calls `strike` at the third node's `nth` page. */
+/** Slows the subtasks down, and calls `strike` at the third node's `nth` page. */
 function atPage({ routers, world }: Place, nth: number, strike: () => void) {
   let pages = 0
   for (const [index, { partitions, runtime }] of routers.entries()) {
@@ -195,7 +195,7 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
   const { partitions, runtime } = place.routers[2]!
   const ask = partitions!.ask.bind(partitions)
   vi.spyOn(partitions!, 'ask').mockImplementationOnce(async (...command) => {
-    // The asking node loses track of this slice, and begins another one at the same leader.
+    // The asking node loses track of this subtask, and begins another one at the same leader.
     vi.spyOn(partitions!.topics, 'get').mockReturnValueOnce(() => null)
     await runtime.sleep(heldMs)
     return ask(...command)

@@ -199,7 +199,7 @@ export class Client implements AsyncDisposable {
     const isAlone = this.#map.hello.epoch === 0
     // A session needs the version of each deletion.
     let reply = isAlone || call.session !== undefined ? undefined : await this.#clearAtLeaders(bounds, call)
-    // Without a ticket a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
+    // Without a handle a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
     if (isAlone || bounds[1] === '')
       reply ??= await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)
     if (reply === 1) return
@@ -210,13 +210,13 @@ export class Client implements AsyncDisposable {
   /** Polls one node until the leaders have deleted the range. `undefined`: the node is of version 0.2, or the user lacks the right. */
   async #clearAtLeaders(bounds: readonly Argument[], call: CallOptions): Promise<Reply | undefined> {
     const slot = anySlot()
-    for (let ticket: Argument = ''; ; ) {
+    for (let handle: Argument = ''; ; ) {
       try {
-        const reply: Reply = await this.#ask(['CASKADE.CLEAR', ...bounds, ticket], 'read', call, slot)
+        const reply: Reply = await this.#ask(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
         if (typeof reply === 'number') return reply
-        ticket = reply as Buffer
+        handle = reply as Buffer
       } catch (error) {
-        if (ticket === '' && (hasCode(error, 'CASKADE_BAD_REQUEST') || hasCode(error, 'CASKADE_FORBIDDEN')))
+        if (handle === '' && (hasCode(error, 'CASKADE_BAD_REQUEST') || hasCode(error, 'CASKADE_FORBIDDEN')))
           return undefined
         throw error
       }

@@ -9,7 +9,7 @@ export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>
   'index-builder': 'records',
   count: 'records',
   clear: 'records',
-  'range-slice': 'records',
+  'range-subtask': 'records',
   trimmer: 'bytes',
   timelines: undefined,
   'clock-leads': undefined,

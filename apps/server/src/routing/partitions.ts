@@ -217,7 +217,7 @@ export class Partitions {
     return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
-  /** Whether all nodes run slices of range jobs, and filter listings. */
+  /** Whether all nodes run subtasks of range jobs, and filter listings. */
   get hasRangeJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
   }

@@ -72,7 +72,7 @@ export class SimulatedServer {
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const kept = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, kept, router.ground.tasks, (error) => this.#check(error))
-    // Short slices, so that faults come between them.
+    // Short subtasks, so that faults come between them.
     router.ground.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router

@@ -73,7 +73,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   }
 }
 
-/** CASKADE.CLEAR gte lt [ticket]. The reply 0 tells the client to delete what is left key by key. */
+/** CASKADE.CLEAR gte lt [handle]. The reply 0 tells the client to delete what is left key by key. */
 export function clear({ node, database, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 4) return void out.error(syntaxError)
   checkDatabase(database)
@@ -81,7 +81,7 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
   out.integer(Number(node.router.clearRanges(rangesOf(args))))
 }
 
-/** With a ticket, the client polls a range job: docs/cluster/range-jobs.md#the-clients-clear. */
+/** With a handle, the client polls a range job: docs/cluster/range-jobs.md#the-clients-clear. */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   if (args.count !== 4 || !session.node.partitions!.hasRangeJobs) return void clear(session, args, out)
   checkDatabase(session.database)
@@ -91,15 +91,15 @@ export function clearInCluster(session: Session, args: CommandArguments, out: Re
   return pollClear(session, { gte: bounds.lower, lt: bounds.upper }, args.text(3))
 }
 
-async function pollClear({ node, user, link }: Session, range: KeyRange, ticket: string): Promise<Reply> {
+async function pollClear({ node, user, link }: Session, range: KeyRange, handle: string): Promise<Reply> {
   const { runtime, partitions } = node.router
   const strong = node.router.strong!
-  const polled = await strong.clientClears.longPoll(ticket, clearPollMs)
+  const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid }) => {
-      // The node that has issued an unknown ticket may still be deleting, until its lease and then those of the leaders expire.
-      const earlier = ticket === '' ? undefined : runtime.sleep(2 * leaseWaitMs)
+      // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
+      const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs)
       let hasLapsed = false
       const isWanted = () => {
         hasLapsed ||= !isValid()
@@ -112,8 +112,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, ticket:
     return (out) => out.bulkText(first)
   }
   const { result } = polled
-  // The ticket of an ended job is unknown, so the next poll begins another one.
-  if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.ticket)
+  // The handle of an ended job is unknown, so the next poll begins another one.
+  if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
   if (result.error !== undefined) return failureReply(node, 'caskade.clear', result.error, false)
   return (out) => out.integer(Number(partitions!.listing.bucketsIn(range).length === 0))
 }

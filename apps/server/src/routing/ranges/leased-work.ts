@@ -1,7 +1,7 @@
 import type { Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
-/** A lease has surely expired this long after its ticket arrived at the asker. Clock rates may differ by 10 % in each direction. */
+/** A lease has surely expired this long after its handle arrived at the asker. Clock rates may differ by 10 % in each direction. */
 export const leaseWaitMs = 2500
 /** Work that has not been polled for this long is forgotten. */
 const forgetMs = 10_000
@@ -21,13 +21,13 @@ interface Work<Result> {
 
 export interface Polled<Result> {
   /** For the next poll. */
-  readonly ticket: string
+  readonly handle: string
   /** Absent while the work goes on. */
   readonly result?: Result | undefined
 }
 
 /**
- * Work that another process has asked for, and keeps alive by polling. A ticket has the id of the work and the time of this node.
+ * Work that another process has asked for, and keeps alive by polling. A handle has the id of the work and the time of this node.
  * A poll extends the lease from that time, not from its own arrival. So a delayed message cannot revive work that the asker has
  * given up, and the asker knows when the lease has expired.
  */
@@ -40,7 +40,7 @@ export class LeasedWork<Result extends object> {
     this.#runtime = runtime
   }
 
-  /** Returns the first ticket. The first poll calls `run`, which must not reject. */
+  /** Returns the first handle. The first poll calls `run`, which must not reject. */
   add(run: Work<Result>['run']): string {
     const nowMs = this.#runtime.nowMs()
     for (const [id, { polledAtMs }] of this.#works) {
@@ -52,9 +52,9 @@ export class LeasedWork<Result extends object> {
     return `${id} ${nowMs}`
   }
 
-  /** `undefined`: the ticket is of another process, or its work is forgotten. A result is given only once. */
-  poll(ticket: string): Polled<Result> | undefined {
-    const [id = '', issuedAt] = ticket.split(' ')
+  /** `undefined`: the handle is of another process, or its work is forgotten. A result is given only once. */
+  poll(handle: string): Polled<Result> | undefined {
+    const [id = '', issuedAt] = handle.split(' ')
     const work = this.#works.get(id)
     if (work === undefined) return undefined
     this.#works.delete(id)
@@ -65,18 +65,18 @@ export class LeasedWork<Result extends object> {
     work.running ??= work.run({ id, isValid: () => this.isValid(id) }).then((result) => {
       work.result = result
     })
-    return { ticket: `${id} ${work.polledAtMs}`, result: work.result }
+    return { handle: `${id} ${work.polledAtMs}`, result: work.result }
   }
 
   /** As `poll`, but waits up to `ms` for the result. */
-  async longPoll(ticket: string, ms: number): Promise<Polled<Result> | undefined> {
-    const polled = this.poll(ticket)
+  async longPoll(handle: string, ms: number): Promise<Polled<Result> | undefined> {
+    const polled = this.poll(handle)
     if (polled === undefined || polled.result !== undefined) return polled
     await new Promise<void>((resolve) => {
       const cancelTimer = this.#runtime.after(ms, resolve)
-      void this.#works.get(ticket.split(' ')[0]!)!.running!.then(cancelTimer).then(resolve)
+      void this.#works.get(handle.split(' ')[0]!)!.running!.then(cancelTimer).then(resolve)
     })
-    return this.poll(ticket)
+    return this.poll(handle)
   }
 
   /** Whether the work is still running here, and its lease has not expired. */

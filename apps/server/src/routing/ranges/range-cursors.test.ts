@@ -14,13 +14,13 @@ test('partitions of a failed leader catch up at the next one, and then share its
   cursors.end(first.get(1)!, { count: 5, completed: [0, 1], last: 'm' }, 10)
   cursors.end(first.get(2)!, { count: 5, completed: [2], last: 'c' }, 10)
   leaders.fill(1)
-  for (const slice of [
+  for (const subtask of [
     { partitions: [3], after: '', until: 'c' },
     { partitions: [2, 3], after: 'c', until: 'm' },
     { partitions: [0, 1, 2, 3], after: 'm', until: undefined },
   ]) {
-    expect([cursors.lowest, ...begin()]).toEqual([slice.after, [1, slice]])
-    cursors.end(slice, { count: 1, completed: slice.partitions, last: slice.until }, 10)
+    expect([cursors.lowest, ...begin()]).toEqual([subtask.after, [1, subtask]])
+    cursors.end(subtask, { count: 1, completed: subtask.partitions, last: subtask.until }, 10)
   }
   expect(cursors.lowest).toBeUndefined()
 })

@@ -1,14 +1,14 @@
-import type { SliceBounds, SliceResult } from './range-job-format.js'
+import type { SubtaskBounds, SubtaskResult } from './range-job-format.js'
 
 interface Cursor {
   /** The partition is complete up to this key. Latin1 strings compare as their bytes do. */
   after: string
   isRunning: boolean
-  /** Total time of its failed slices since its last progress. */
+  /** Total time of its failed subtasks since its last progress. */
   failedMs: number
 }
 
-/** The progress of a range job in each partition. It decides which slices run next. */
+/** The progress of a range job in each partition. It decides which subtasks run next. */
 export class RangeCursors {
   /** Of the partitions that are not complete. */
   readonly #cursors = new Map<number, Cursor>()
@@ -25,27 +25,27 @@ export class RangeCursors {
   }
 
   /**
-   * One slice for each idle leader, with its partitions that are furthest behind. The slice ends where the next ones stand. So
+   * One subtask for each idle leader, with its partitions that are furthest behind. The subtask ends where the next ones stand. So
    * partitions from another leader catch up, and then share one pass over the store with the rest.
    */
-  begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SliceBounds> {
-    const slices = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()
+  begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SubtaskBounds> {
+    const subtasks = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()
     for (const [partition, { after, isRunning }] of this.#cursors) {
       const leader = leaderOf(partition)
       if (isRunning || isBusy(leader)) continue
-      const slice = slices.get(leader)
-      if (slice === undefined || after < slice.after)
-        slices.set(leader, { partitions: [partition], after, until: slice?.after })
-      else if (after === slice.after) slice.partitions.push(partition)
-      else if (slice.until === undefined || after < slice.until) slice.until = after
+      const subtask = subtasks.get(leader)
+      if (subtask === undefined || after < subtask.after)
+        subtasks.set(leader, { partitions: [partition], after, until: subtask?.after })
+      else if (after === subtask.after) subtask.partitions.push(partition)
+      else if (subtask.until === undefined || after < subtask.until) subtask.until = after
     }
-    for (const { partitions } of slices.values())
+    for (const { partitions } of subtasks.values())
       for (const partition of partitions) this.#cursors.get(partition)!.isRunning = true
-    return slices
+    return subtasks
   }
 
-  /** Returns the longest time for which a partition of the slice has been failing. */
-  end({ partitions }: SliceBounds, { completed, last, count }: SliceResult, tookMs: number): number {
+  /** Returns the longest time for which a partition of the subtask has been failing. */
+  end({ partitions }: SubtaskBounds, { completed, last, count }: SubtaskResult, tookMs: number): number {
     const isComplete = new Set(completed)
     let failedMs = 0
     for (const partition of partitions) {

@@ -11,31 +11,31 @@ export type RangeAction =
   | { readonly name: 'index'; readonly number: number }
   | { readonly name: 'unindex' }
 
-export interface SliceBounds {
+export interface SubtaskBounds {
   readonly partitions: readonly number[]
-  /** The slice begins after this key. Empty: at the first key. */
+  /** The subtask begins after this key. Empty: at the first key. */
   readonly after: string
   /** It ends with this key at the latest. */
   readonly until?: string | undefined
 }
 
-/** Asks a leader for about a second of work. The answer is a ticket of `LeasedWork`. */
-export interface SliceOrder extends SliceBounds {
-  readonly about: 'range-slice'
+/** Asks a leader for about a second of work. The answer is a handle of `LeasedWork`. */
+export interface SubtaskOrder extends SubtaskBounds {
+  readonly about: 'range-subtask'
   readonly action: RangeAction
   /** Ascending, without overlap. */
   readonly ranges: readonly { readonly gte: string; readonly lt?: string | undefined }[]
-  /** False before protocol 8: the asking node runs the slice itself, with commands that all leaders know. */
+  /** False before protocol 8: the asking node runs the subtask itself, with commands that all leaders know. */
   readonly isAtLeader: boolean
 }
 
-/** The answer is `Polled<SliceResult>`, or `null` for an unknown ticket. */
-export interface SlicePoll {
+/** The answer is `Polled<SubtaskResult>`, or `null` for an unknown handle. */
+export interface SubtaskPoll {
   readonly about: 'range-poll'
-  readonly ticket: string
+  readonly handle: string
 }
 
-export interface SliceResult {
+export interface SubtaskResult {
   /** Number of keys that were counted or written. */
   readonly count: number
   /** The partitions that are complete up to `last`. */
@@ -46,7 +46,7 @@ export interface SliceResult {
   readonly error?: { readonly code: string; readonly message: string } | undefined
 }
 
-/** A command that runs only at the node that has this slice, and only while its lease is valid. */
+/** A command that runs only at the node that has this subtask, and only while its lease is valid. */
 export function encodeLeased(id: string, command: Uint8Array): Uint8Array {
   const writer = new ByteWriter(3 + id.length + command.length)
   writer.u8(commandKind.leased)

@@ -11,11 +11,11 @@ import { RangeCursors } from './range-cursors.js'
 import {
   decodeLeased,
   type RangeAction,
-  type SliceOrder,
-  type SlicePoll,
-  type SliceResult,
+  type SubtaskOrder,
+  type SubtaskPoll,
+  type SubtaskResult,
 } from './range-job-format.js'
-import { failedSlice, isRepeatable, type SliceHost, SliceRun, sliceLimits } from './slice-run.js'
+import { failedSubtask, isRepeatable, type SubtaskHost, SubtaskRun, subtaskLimits } from './subtask-run.js'
 
 export interface RangeJob {
   readonly action: RangeAction
@@ -35,16 +35,16 @@ export interface RangeProgress {
   readonly last: Uint8Array | undefined
 }
 
-/** What the slices of a job share at the asking node. */
+/** What the subtasks of a job share at the asking node. */
 interface Run {
   readonly isWanted: () => boolean
-  /** Until then, a slice without a result may still have a valid lease. */
+  /** Until then, a subtask without a result may still have a valid lease. */
   leasedUntilMs: number
 }
 
 const pollMsMax = 20
 const retryMs = 50
-/** A slice is given up if its leader has not answered for this long. */
+/** A subtask is given up if its leader has not answered for this long. */
 const silenceMsMax = 5000
 /** A job that writes waits this many request timeouts for a failing partition, and a count waits one. */
 const writeTimeouts = 6
@@ -53,22 +53,22 @@ const patienceMsMax = 60_000
 const unavailable = (): RequestError => partitionError('unavailable')
 
 /** Work over a range of keys, at all leaders at once: docs/cluster/range-jobs.md. */
-export class RangeJobs implements SliceHost {
+export class RangeJobs implements SubtaskHost {
   readonly partitions: Partitions
   /** The simulator lowers them. */
-  limits = sliceLimits
-  collect!: SliceHost['collect']
+  limits = subtaskLimits
+  collect!: SubtaskHost['collect']
   readonly #tasks: Tasks
-  readonly #slices: LeasedWork<SliceResult>
+  readonly #subtasks: LeasedWork<SubtaskResult>
 
   constructor(partitions: Partitions, tasks: Tasks) {
     this.partitions = partitions
     this.#tasks = tasks
-    this.#slices = new LeasedWork(partitions.runtime)
+    this.#subtasks = new LeasedWork(partitions.runtime)
     partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
     partitions.topics
-      .set('range-slice', (order: SliceOrder) => this.#slices.add((lease) => this.#runSlice(order, lease)))
-      .set('range-poll', ({ ticket }: SlicePoll) => this.#slices.poll(ticket) ?? null)
+      .set('range-subtask', (order: SubtaskOrder) => this.#subtasks.add((lease) => this.#runSubtask(order, lease)))
+      .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
   // At the asking node
@@ -92,7 +92,7 @@ export class RangeJobs implements SliceHost {
     return total
   }
 
-  /** Reports after each slice. When a clear has ended in any way, none of its slices can delete any more. */
+  /** Reports after each subtask. When a clear has ended in any way, none of its subtasks can delete any more. */
   async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
     const { partitions } = this
     const { runtime, node } = partitions
@@ -110,7 +110,7 @@ export class RangeJobs implements SliceHost {
     let count = 0
     let failure: Error | undefined
 
-    const work = async (leader: number, order: SliceOrder) => {
+    const work = async (leader: number, order: SubtaskOrder) => {
       const startMs = runtime.nowMs()
       const result = await this.#askFor(leader, order, run)
       const { error } = result
@@ -129,7 +129,7 @@ export class RangeJobs implements SliceHost {
         const leaderOf = (partition: number) =>
           isAtLeader ? node.topology!.rows[partition]!.at(-1)!.leader : node.member
         for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
-          running.set(leader, work(leader, { about: 'range-slice', action, ranges, isAtLeader, ...bounds }))
+          running.set(leader, work(leader, { about: 'range-subtask', action, ranges, isAtLeader, ...bounds }))
         if (running.size > 0) await Promise.race(running.values())
         last = cursors.lowest
         const progress = { count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
@@ -145,49 +145,51 @@ export class RangeJobs implements SliceHost {
     }
   }
 
-  async #askFor(leader: number, order: SliceOrder, run: Run): Promise<SliceResult> {
+  async #askFor(leader: number, order: SubtaskOrder, run: Run): Promise<SubtaskResult> {
     const { partitions } = this
     const { runtime, node } = partitions
     const isHere = leader === node.member
     const isAlive = () => isHere || partitions.livingOthers.includes(leader)
     const first = isAlive() ? await partitions.askMember<string>(leader, order) : undefined
-    if (first === undefined) return failedSlice(unavailable())
-    let ticket = first
+    if (first === undefined) return failedSubtask(unavailable())
+    let handle = first
     const beganMs = runtime.nowMs()
     let heardAtMs = beganMs
     while (run.isWanted() && isAlive() && runtime.nowMs() < heardAtMs + silenceMsMax) {
-      const poll: SlicePoll = { about: 'range-poll', ticket }
+      const poll: SubtaskPoll = { about: 'range-poll', handle }
       const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
       const polled = await (isHere
-        ? this.#slices.longPoll(ticket, pollMsMax)
-        : partitions.askNode<Polled<SliceResult> | null>(leader, poll))
+        ? this.#subtasks.longPoll(handle, pollMsMax)
+        : partitions.askNode<Polled<SubtaskResult> | null>(leader, poll))
       if (polled === null) break
       if (polled?.result !== undefined) return polled.result
-      if (polled !== undefined) [ticket, heardAtMs] = [polled.ticket, runtime.nowMs()]
+      if (polled !== undefined) [handle, heardAtMs] = [polled.handle, runtime.nowMs()]
       if (!isHere || polled === undefined) await runtime.sleep(pauseMs)
     }
     run.leasedUntilMs = Math.max(run.leasedUntilMs, heardAtMs + leaseWaitMs)
-    return failedSlice(order.action.name === 'clear' ? partitionError('uncertain') : unavailable())
+    return failedSubtask(order.action.name === 'clear' ? partitionError('uncertain') : unavailable())
   }
 
   // At a leader
 
-  async #runSlice(order: SliceOrder, lease: Lease): Promise<SliceResult> {
-    let result!: SliceResult
+  async #runSubtask(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
+    let result!: SubtaskResult
     const isBackground = order.action.name === 'index' || order.action.name === 'unindex'
-    await this.#tasks.runOnce('range-slice', isBackground ? 'shared' : 'full', async (round) => {
-      result = await new SliceRun(this, order, lease, round).run()
+    await this.#tasks.runOnce('range-subtask', isBackground ? 'shared' : 'full', async (round) => {
+      result = await new SubtaskRun(this, order, lease, round).run()
     })
     return result
   }
 
   #runLeased(store: PartitionStore, bytes: Uint8Array, partition: number): Uint8Array {
     const { id, command } = decodeLeased(bytes)
-    return this.#slices.isValid(id) ? this.partitions.runHere(store, command, partition) : encodeFailure(unavailable())
+    return this.#subtasks.isValid(id)
+      ? this.partitions.runHere(store, command, partition)
+      : encodeFailure(unavailable())
   }
 }
 
-function errorOf({ code, message }: NonNullable<SliceResult['error']>): Error {
+function errorOf({ code, message }: NonNullable<SubtaskResult['error']>): Error {
   if (code === 'CASKADE_CLOSED') return unavailable()
   return code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_UNCERTAIN'
     ? new RequestError(code, message)

@@ -8,14 +8,14 @@ import type { Partitions } from '../partitions.js'
 import { orInHalves, WriteSteps } from '../write-steps.js'
 import type { Lease } from './leased-work.js'
 import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
-import type { SliceOrder, SliceResult } from './range-job-format.js'
+import type { SubtaskOrder, SubtaskResult } from './range-job-format.js'
 
-/** A slice ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
-export const sliceLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
+/** A subtask ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
+export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
 
-export interface SliceHost {
+export interface SubtaskHost {
   readonly partitions: Partitions
-  readonly limits: typeof sliceLimits
+  readonly limits: typeof subtaskLimits
   /** See `Collector.collect`. */
   collect(ownerKeys: readonly Uint8Array[], round: Round): Promise<void>
 }
@@ -27,22 +27,22 @@ const collectionsPerStep = 128
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
-export const failedSlice = ({ code = 'CASKADE_INTERNAL', message }: Error & { code?: string }): SliceResult => ({
+export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { code?: string }): SubtaskResult => ({
   count: 0,
   completed: [],
   error: { code, message },
 })
 
 /** Without a lease, an uncertain deletion could still run after the reply. */
-export const isRepeatable = ({ action, isAtLeader }: SliceOrder, code: string): boolean =>
+export const isRepeatable = ({ action, isAtLeader }: SubtaskOrder, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
     ? isAtLeader || action.name !== 'clear'
     : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
 
-/** One slice of a range job: lists the keys of some partitions, and counts or writes them. */
-export class SliceRun {
-  readonly #host: SliceHost
-  readonly #order: SliceOrder
+/** One subtask of a range job: lists the keys of some partitions, and counts or writes them. */
+export class SubtaskRun {
+  readonly #host: SubtaskHost
+  readonly #order: SubtaskOrder
   readonly #lease: Lease
   readonly #round: Round
   readonly #beganMs: number
@@ -54,9 +54,9 @@ export class SliceRun {
   #collections: Uint8Array[] = []
   #batch = { keys: 0, bytes: 0 }
   #listed = 0
-  #error: SliceResult['error']
+  #error: SubtaskResult['error']
 
-  constructor(host: SliceHost, order: SliceOrder, lease: Lease, round: Round) {
+  constructor(host: SubtaskHost, order: SubtaskOrder, lease: Lease, round: Round) {
     const { runtime, node } = host.partitions
     this.#host = host
     this.#order = order
@@ -65,10 +65,10 @@ export class SliceRun {
     this.#beganMs = runtime.nowMs()
     this.#steps = new WriteSteps(runtime, keysPerStep)
     this.#intact = new Set(order.partitions.filter((each) => !order.isAtLeader || node.strong?.status(each)?.leads))
-    if (this.#intact.size < order.partitions.length) this.#error = failedSlice(partitionError('unavailable')).error
+    if (this.#intact.size < order.partitions.length) this.#error = failedSubtask(partitionError('unavailable')).error
   }
 
-  async run(): Promise<SliceResult> {
+  async run(): Promise<SubtaskResult> {
     try {
       // The node is still handling the poll.
       await this.#round.pause(0)
@@ -77,7 +77,7 @@ export class SliceRun {
       return { count: this.#round.done, completed: [...this.#intact], last: last && keyName(last), error: this.#error }
     } catch (error) {
       // The next attempt finds all keys again, except the deleted ones.
-      return { ...failedSlice(error as Error), count: this.#order.action.name === 'clear' ? this.#round.done : 0 }
+      return { ...failedSubtask(error as Error), count: this.#order.action.name === 'clear' ? this.#round.done : 0 }
     }
   }
 
@@ -164,7 +164,7 @@ export class SliceRun {
     if (!this.#lease.isValid()) throw partitionError('unavailable')
   }
 
-  /** A partition that fails, perhaps because it has another leader now, is left to a later slice. */
+  /** A partition that fails, perhaps because it has another leader now, is left to a later subtask. */
   async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
     const { partitions } = this.#host
     const failures: Error[] = []
@@ -179,7 +179,7 @@ export class SliceRun {
     }
     await Promise.all(byPartition(keys, (key) => partitions.of(key, 0, key.length)).map(writeIn))
     for (const failure of failures) {
-      this.#error = failedSlice(failure).error
+      this.#error = failedSubtask(failure).error
       if (!isRepeatable(this.#order, this.#error!.code)) throw failure
     }
     // Otherwise each later step might wait for its timeout too.
