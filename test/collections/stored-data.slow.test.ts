@@ -10,6 +10,7 @@ import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { bulkStrings } from '../backup/bulk-strings.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
 
 const patience = { timeout: 45_000, interval: 50 }
@@ -126,13 +127,14 @@ test.each([
 
   // The pages come first, and a collector that runs before the heads are there must leave them.
   const server = await startTarget()
-  const { rawClient } = server.db as unknown as { rawClient: { rawCommand(args: unknown[], call: unknown): unknown } }
+  const { rawClient } = server.db as unknown as { rawClient: { rawCommand(args: unknown, call: unknown): unknown } }
   const ask = rawClient.rawCommand.bind(rawClient)
-  vi.spyOn(rawClient, 'rawCommand').mockImplementation(async (args, options) => {
-    if (args[0] !== 'CASKADE.LOAD') return ask(args, options)
+  vi.spyOn(rawClient, 'rawCommand').mockImplementation(async (command, options) => {
+    if (!(command instanceof Uint8Array)) return ask(command, options)
+    const args = bulkStrings(command)
     const records = Array.from({ length: (args.length - 1) / 4 }, (_, i) => args.slice(1 + 4 * i, 5 + 4 * i))
     for (const isPage of [true, false]) {
-      const part = records.filter(([, , tag]) => (tag === 13) === isPage).flat()
+      const part = records.filter(([, , tag]) => (String(tag) === '13') === isPage).flat()
       if (part.length > 0) await ask([args[0], ...part], options)
       await server.node.collectPages()
     }

@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, createHash, diffieHellman, hkdfSync, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
-import { deflateRaw, inflateRaw } from 'node:zlib'
+import { deflateRaw, deflateRawSync, inflateRaw, inflateRawSync, type ZlibOptions } from 'node:zlib'
 import { damaged } from './errors.js'
 import { type BackupKey, newPrivateKey, publicKeyOf, rawPublicKey } from './keys.js'
 
@@ -42,8 +42,24 @@ const objectKey = (key: BackupKey, shared: Buffer, header: Buffer) =>
 const checksum = (bound: Buffer, body: Buffer) =>
   createHash('sha256').update(bound).update(body).digest().subarray(0, tagBytes)
 
-export async function sealObject(content: Uint8Array, place: ObjectPlace): Promise<Buffer> {
-  const body = await promisify(deflateRaw)(content, { level: 1, chunkSize })
+export const sha256Of = (object: Uint8Array): string => createHash('sha256').update(object).digest('hex')
+
+export function checkSha256(object: Uint8Array, name: string, sha256: string | undefined): void {
+  if (sha256 !== undefined && sha256Of(object) !== sha256) throw damaged(name, 'is cut or changed, or is another one')
+}
+
+/** Jobs use `sync`: all threads of a process share the four that run the asynchronous calls. */
+const zlib = {
+  async: { deflate: promisify(deflateRaw), inflate: promisify(inflateRaw) },
+  sync: {
+    deflate: async (bytes: Uint8Array, options: ZlibOptions) => deflateRawSync(bytes, options),
+    inflate: async (bytes: Uint8Array, options: ZlibOptions) => inflateRawSync(bytes, options),
+  },
+}
+type Way = 'async' | 'sync'
+
+export async function sealObject(content: Uint8Array, place: ObjectPlace, way: Way = 'async'): Promise<Buffer> {
+  const body = await zlib[way].deflate(content, { level: 1, chunkSize })
   const header = Buffer.alloc(headerBytes)
   header.write(magic)
   header.set([version, modeOf(place)], magic.length)
@@ -57,7 +73,7 @@ export async function sealObject(content: Uint8Array, place: ObjectPlace): Promi
 }
 
 /** Throws `CASKADE_CORRUPTION` with the name of the object. */
-export async function openObject(object: Buffer, place: ObjectPlace): Promise<Buffer> {
+export async function openObject(object: Buffer, place: ObjectPlace, way: Way = 'async'): Promise<Buffer> {
   const { name, key } = place
   if (object.length < headerBytes + tagBytes || object.toString('latin1', 0, magic.length) !== magic)
     throw damaged(name, 'is cut, or is no object of a backup')
@@ -69,7 +85,9 @@ export async function openObject(object: Buffer, place: ObjectPlace): Promise<Bu
   if (object[5] === modeOf(place))
     checked = key ? decrypt(key, header, bound, body, tag) : checksum(bound, body).equals(tag) ? body : undefined
   if (checked === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
-  return promisify(inflateRaw)(checked, { maxOutputLength: contentBytesMax, chunkSize }).catch(() => {
+  // A short content is a view of its chunk, and keeps all of that in memory.
+  const options = { maxOutputLength: contentBytesMax, chunkSize: Math.min(chunkSize, 64 + 2 * checked.length) }
+  return zlib[way].inflate(checked, options).catch(() => {
     throw damaged(name, 'cannot be decompressed')
   })
 }

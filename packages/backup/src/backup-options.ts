@@ -4,8 +4,11 @@ import type { TargetOptions } from './repository.js'
 export type BackupEvent =
   /** Where it writes: a URL or an absolute path. */
   | { readonly type: 'begun'; readonly place: string }
-  /** So many records of a base are listed. */
-  | { readonly type: 'progress'; readonly records: number }
+  /**
+   * So many records of a base are in the target. `fraction` estimates their share, from 0 to 1: of the strong buckets, or of
+   * the multi-master `bucket` that is being listed.
+   */
+  | { readonly type: 'progress'; readonly records: number; readonly fraction?: number; readonly bucket?: string }
   | { readonly type: 'base'; readonly records: number; readonly at: Date }
   /** The newest moment that can be restored. */
   | { readonly type: 'restorable'; readonly at: Date }
@@ -28,24 +31,19 @@ export interface BackupOptions extends TargetOptions {
   baseEveryMs?: number | undefined
   /** Default 5 s. */
   pieceEveryMs?: number | undefined
-  /** So fast a base is read. Default 32 MiB. 0: no limit. */
+  /** So fast a base is read. Default 32 MiB for each leader. 0: no limit. */
   bytesPerSecond?: number | undefined
   /** Of the records in one object of a base. Default 8 MiB. */
   partBytes?: number | undefined
-  /** So often a base notes how far it is, for the next run. Default a minute. */
+  /** So often a base notes how far it is, for the next run. Default: a second at first, and a minute in a large base. */
   progressEveryMs?: number | undefined
+  /** Threads that merge, compress and encrypt a base. Default: the number of cores, at most 8. */
+  jobs?: number | undefined
   onEvent?: ((event: BackupEvent) => void) | undefined
 }
 
-export type Timing = Record<'baseEveryMs' | 'pieceEveryMs' | 'bytesPerSecond' | 'partBytes' | 'progressEveryMs', number>
-
-const defaults: Timing = {
-  baseEveryMs: 86_400_000,
-  pieceEveryMs: 5000,
-  bytesPerSecond: 32 << 20,
-  partBytes: 8 << 20,
-  progressEveryMs: 60_000,
-}
+export type Timing = Record<'baseEveryMs' | 'pieceEveryMs' | 'partBytes' | 'jobs', number> &
+  Pick<BackupOptions, 'bytesPerSecond' | 'progressEveryMs'>
 
 export function checkAmount(name: string, value: unknown): void {
   if (value !== undefined && !(typeof value === 'number' && value >= 0))
@@ -59,11 +57,28 @@ export function jobsOf(jobs: number = Math.min(availableParallelism(), 8)): numb
 }
 
 export function timingOf(options: BackupOptions): Timing {
-  const timing = { ...defaults }
-  for (const name of [...(Object.keys(defaults) as (keyof Timing)[]), 'keepMs'] as const) {
+  for (const name of [
+    'baseEveryMs',
+    'pieceEveryMs',
+    'bytesPerSecond',
+    'partBytes',
+    'progressEveryMs',
+    'keepMs',
+  ] as const)
     checkAmount(name, options[name])
-    if (name !== 'keepMs') timing[name] = options[name] ?? defaults[name]
+  const {
+    baseEveryMs = 86_400_000,
+    pieceEveryMs = 5000,
+    partBytes = 8 << 20,
+    bytesPerSecond,
+    progressEveryMs,
+  } = options
+  return {
+    baseEveryMs,
+    pieceEveryMs,
+    partBytes: partBytes || 1,
+    bytesPerSecond,
+    progressEveryMs,
+    jobs: jobsOf(options.jobs),
   }
-  timing.partBytes ||= 1
-  return timing
 }

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
-import { copyBytes, type Entry, versionMin } from '@caskade/engine'
+import { copyBytes, type Entry, versionMin, viewOf } from '@caskade/engine'
+import { compareSlices, recordIs, tagIs } from '@caskade/engine/internal'
 
 /*
  * docs/operations/backup-formats.md#backup-record-format
@@ -61,26 +62,113 @@ export function encodeRecords(records: readonly BackupRecord[]): Uint8Array {
   return bytes
 }
 
+/** A record whose value follows its key in `bytes`. */
+interface PlacedRecord extends Pick<BackupRecord, 'tag' | 'expiresAt'> {
+  readonly bytes: Uint8Array
+  readonly keyStart: number
+  readonly keyEnd: number
+  readonly valueEnd: number
+}
+
+export const bytesOfPut = ({ keyStart, valueEnd }: PlacedRecord): number => headerBytes + valueEnd - keyStart
+
+/** Writes a put without an object for it, and returns its end. `view` is of `list`. */
+export function writePut(record: PlacedRecord, stamp: number, list: Uint8Array, view: DataView, at: number): number {
+  const { bytes, keyStart, keyEnd, valueEnd } = record
+  list[at] = record.tag << 4
+  view.setUint32(at + 1, keyEnd - keyStart, true)
+  view.setUint32(at + 5, valueEnd - keyEnd, true)
+  view.setFloat64(at + 9, record.expiresAt, true)
+  view.setFloat64(at + 17, stamp, true)
+  return copyBytes(bytes, keyStart, valueEnd, list, at + headerBytes)
+}
+
+/** Goes through a list of records without allocating. The value is between `keyEnd` and `end`. */
+export class RecordCursor {
+  readonly bytes: Uint8Array
+  kind: BackupRecord['kind'] = 'put'
+  start = 0
+  keyStart = 0
+  keyEnd = 0
+  end = 0
+  readonly #view: DataView
+
+  constructor(list: Uint8Array) {
+    // Views of a Buffer take longer to make.
+    this.bytes = new Uint8Array(list.buffer, list.byteOffset, list.length)
+    this.#view = viewOf(list)
+  }
+
+  next(): boolean {
+    if (this.end >= this.bytes.length) return false
+    this.moveTo(this.end)
+    return true
+  }
+
+  /** Throws a `RangeError` if no record begins there. */
+  moveTo(at: number): void {
+    const flags = this.bytes[at]!
+    const kind = kinds[flags & 7]
+    this.start = at
+    this.keyStart = at + headerBytes + (flags & hasTime)
+    this.keyEnd = this.keyStart + this.#view.getUint32(at + 1, true)
+    this.end = this.keyEnd + this.#view.getUint32(at + 5, true)
+    if (this.end > this.bytes.length || kind === undefined) throw new RangeError(`there is no record at byte ${at}`)
+    this.kind = kind
+  }
+
+  get key(): Uint8Array {
+    return this.bytes.subarray(this.keyStart, this.keyEnd)
+  }
+
+  get tag(): number {
+    return this.bytes[this.start]! >> 4
+  }
+
+  get expiresAt(): number {
+    return this.#view.getFloat64(this.start + 9, true)
+  }
+
+  get stamp(): number {
+    return this.#view.getFloat64(this.start + 17, true)
+  }
+
+  get time(): number {
+    return this.bytes[this.start]! & hasTime ? this.#view.getFloat64(this.start + headerBytes, true) : 0
+  }
+
+  /** For a put or sibling. */
+  get isCounted(): boolean {
+    return tagIs.counted(this.tag) || recordIs('counted', this)
+  }
+
+  compareKey(key: Uint8Array): number {
+    return compareSlices(this.bytes, this.keyStart, this.keyEnd, key, 0, key.length)
+  }
+
+  hasPrefix(prefix: Uint8Array): boolean {
+    const end = Math.min(this.keyEnd, this.keyStart + prefix.length)
+    return compareSlices(this.bytes, this.keyStart, end, prefix, 0, prefix.length) === 0
+  }
+}
+
 /** Keys and values are parts of `list`. Throws a `RangeError` if it is no list of records. */
 export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefined> {
-  const { buffer, byteOffset, length } = list
-  const view = new DataView(buffer, byteOffset, length)
-  for (let at = 0; at < length; ) {
-    const flags = list[at]!
-    const keyStart = at + headerBytes + (flags & hasTime)
-    const valueStart = keyStart + view.getUint32(at + 1, true)
-    const end = valueStart + view.getUint32(at + 5, true)
-    const kind = kinds[flags & 7]
-    if (end > length || kind === undefined) throw new RangeError(`there is no record at byte ${at}`)
-    yield {
-      kind,
-      key: new Uint8Array(buffer, byteOffset + keyStart, valueStart - keyStart),
-      value: new Uint8Array(buffer, byteOffset + valueStart, end - valueStart),
-      tag: flags >> 4,
-      expiresAt: view.getFloat64(at + 9, true),
-      stamp: view.getFloat64(at + 17, true),
-      time: flags & hasTime ? view.getFloat64(at + headerBytes, true) : 0,
-    }
-    at = end
+  for (const cursor = new RecordCursor(list); cursor.next(); ) {
+    const { kind, key, bytes, keyEnd, end, tag, expiresAt, stamp, time } = cursor
+    yield { kind, key, value: bytes.subarray(keyEnd, end), tag, expiresAt, stamp, time }
   }
+}
+
+/** The number of records without pages, and a copy of the key of the last put. */
+export function tallyRecords(list: Uint8Array): { records: number; lastKey: Uint8Array | undefined } {
+  const cursor = new RecordCursor(list)
+  let [records, lastPut] = [0, -1]
+  while (cursor.next()) {
+    if (cursor.isCounted) records++
+    if (cursor.kind === 'put') lastPut = cursor.start
+  }
+  if (lastPut < 0) return { records, lastKey: undefined }
+  cursor.moveTo(lastPut)
+  return { records, lastKey: cursor.key.slice() }
 }

@@ -208,8 +208,8 @@ export class BackupRun {
     const fromMin = Math.max(chainStart, this.#finishedFrom + 1)
     const unfinished = await unfinishedBase(this.#repository, this.#past, fromMin, settingsHash)
     const begun = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
-    const onRecords = (records: number) => this.#options.onEvent?.({ type: 'progress', records })
-    return listBase(this.#source, this.#past, this.#repository, settings, begun, { ...this.#timing, signal, onRecords })
+    const { onEvent } = this.#options
+    return listBase(this.#source, this.#past, this.#repository, settings, begun, { ...this.#timing, signal, onEvent })
   }
 
   /** Writes the summary of a base that is listed and has its pieces, and resolves to that base. */

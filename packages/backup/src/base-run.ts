@@ -1,23 +1,22 @@
 import { Buffer } from 'node:buffer'
 import { createHash, randomBytes } from 'node:crypto'
-import { wallMsOf } from '@caskade/engine'
-import { definitionsIn, recordIs } from '@caskade/engine/internal'
-import { decodeRecords } from './backup-record-format.js'
+import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
+import { definitionsIn } from '@caskade/engine/internal'
+import type { BackupEvent, BackupOptions, Timing } from './backup-options.js'
+import { listSegments, placeOfKey } from './base-listing.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
+import { InOrder } from './in-order.js'
+import { JobPool } from './job-pool.js'
 import { type Base, baseName, type Point, partName } from './object-name-format.js'
 import { Pace } from './pace.js'
+import { bytesOfWindow, type MergeWindow } from './record-merge.js'
 import type { Part, Repository, Settings, Summary } from './repository.js'
 import type { Source } from './source.js'
 import type { SourcePast } from './source-past.js'
 
-export interface BaseOptions {
-  readonly partBytes: number
-  readonly bytesPerSecond: number
-  /** So often it notes how far it is. */
-  readonly progressEveryMs: number
+export interface BaseOptions extends Timing, Pick<BackupOptions, 'onEvent'> {
   readonly signal: AbortSignal
-  readonly onRecords: (records: number) => void
 }
 
 /** How far a base is. The write key can read it, so that another run can go on. */
@@ -37,8 +36,13 @@ export interface ListedBase {
   readonly summary: Summary
 }
 
-/** Parts that are compressed and sent at a time. */
-const uploadsMax = 3
+const leaderBytesPerSecond = 32 << 20
+/** Parts that are on their way to the target while all jobs are busy. */
+const uploadsMax = 2
+const estimateEveryMs = 500
+
+/** A note of progress lists all parts, so notes get rarer as a base grows. */
+const noteEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
 export function settingsHashOf({ catalog, buckets }: Settings): string {
   return createHash('sha256')
@@ -73,6 +77,30 @@ export async function unfinishedBase(
   }
 }
 
+const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
+
+type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
+
+/** Tells how far a listing is at a key. */
+function estimator(source: Source, { buckets }: Settings): (after: Uint8Array | undefined) => Promise<Estimate> {
+  let fraction: number | undefined
+  let dueMs = 0
+  return async (after) => {
+    if (after === undefined) return { fraction: 1 }
+    const bucket = buckets.find(
+      ({ kind, prefix }) => kind === 'multi-master' && placeOfKey(after, Buffer.from(prefix)) === 0,
+    )
+    // Such a bucket is listed partition by partition.
+    if (bucket !== undefined) return { bucket: bucket.prefix, fraction: slotOfKey(after, 0, after.length) / slotCount }
+    if (performance.now() >= dueMs) {
+      const told = await source.fractionAt(after)
+      if (told !== undefined) fraction = Math.max(told, fraction ?? 0)
+      dueMs = performance.now() + estimateEveryMs
+    }
+    return fraction === undefined ? {} : { fraction }
+  }
+}
+
 /** Lists the records into parts. The history must have been closed up to `begun.from` before the first one was listed. */
 export async function listBase(
   source: Source,
@@ -80,7 +108,7 @@ export async function listBase(
   repository: Repository,
   settings: Settings,
   begun: BaseProgress,
-  { partBytes, bytesPerSecond, progressEveryMs, signal, onRecords }: BaseOptions,
+  { partBytes, bytesPerSecond, progressEveryMs, jobs, signal, onEvent }: BaseOptions,
 ): Promise<ListedBase> {
   const { from, settingsHash } = begun
   const parts = [...begun.parts]
@@ -92,53 +120,53 @@ export async function listBase(
     await past.confirm()
     return latest
   }
-  const pace = new Pace(bytesPerSecond)
-  const uploads: Promise<Part>[] = []
-  const awaitUploads = async (left: number) => {
-    while (uploads.length > left) parts.push(await uploads.shift()!)
-  }
-  let lastKey = parts.at(-1)?.lastKey ?? ''
+  const limiter = new Pace(bytesPerSecond ?? leaderBytesPerSecond)
+  const pace = (bytes: number, leaders: number) =>
+    limiter.after(bytesPerSecond === undefined ? bytes / leaders : bytes, signal)
+  const estimate = estimator(source, settings)
   let total = parts.reduce((sum, { records }) => sum + records, 0)
-  let notedAtMs = performance.now()
-  try {
-    for (let after: Uint8Array | undefined = Buffer.from(begun.after, 'base64'); after !== undefined; ) {
-      const pages: Uint8Array[] = []
-      let records = 0
-      for (let bytes = 0; bytes < partBytes && after !== undefined; ) {
-        const page = await source.dump(after)
-        let key: Uint8Array | undefined
-        for (const record of decodeRecords(page.records)) {
-          if (recordIs('counted', record)) records++
-          if (record.kind === 'put') key = record.key
-        }
-        if (key !== undefined) lastKey = Buffer.from(key).toString('base64')
-        pages.push(page.records)
-        bytes += page.records.length
-        after = page.last
-        onRecords(total + records)
-        await pace.after(page.records.length, signal)
-      }
-      total += records
-      const part = { name: nameOf(parts.length + uploads.length), records, lastKey }
-      uploads.push(repository.write(part.name, Buffer.concat(pages)).then((sha256) => ({ ...part, sha256 })))
-      uploads.at(-1)!.catch(() => {})
-      await awaitUploads(uploadsMax - 1)
-      if (after === undefined || performance.now() - notedAtMs < progressEveryMs) continue
-      await awaitUploads(0)
-      const progress: BaseProgress = {
-        from,
-        settingsHash,
-        parts,
-        after: Buffer.from(after).toString('base64'),
-        latest: past.pointAt(await latestTime()),
-      }
-      await repository.write(`${nameOf(parts.length)}.progress`, Buffer.from(JSON.stringify(progress)))
-      notedAtMs = performance.now()
-    }
-    await awaitUploads(0)
-  } finally {
-    await Promise.allSettled(uploads)
+  let notedAtMs = Number.NEGATIVE_INFINITY
+  const noteIfDue = async (after: Uint8Array) => {
+    if (performance.now() - notedAtMs < (progressEveryMs ?? noteEveryMs(parts.length))) return
+    const latest = past.pointAt(await latestTime())
+    const progress: BaseProgress = { from, settingsHash, parts, after: base64Of(after), latest }
+    await repository.write(`${nameOf(parts.length)}.progress`, Buffer.from(JSON.stringify(progress)))
+    notedAtMs = performance.now()
   }
+  await using pool = new JobPool(jobs)
+  await using uploads = new InOrder(jobs + uploadsMax)
+  const upload = (name: string, windows: MergeWindow[], inputBytes: number, after: Uint8Array | undefined) =>
+    uploads.add(
+      async () => {
+        const { bytes, ...part } = await pool.run(
+          'sealPart',
+          { windows, place: repository.plainPlaceOf(name) },
+          inputBytes,
+        )
+        await repository.target.put(name, bytes)
+        return part
+      },
+      async ({ sha256, records, lastKey }) => {
+        parts.push({ name, records, lastKey: lastKey ? base64Of(lastKey) : (parts.at(-1)?.lastKey ?? ''), sha256 })
+        total += records
+        if (after !== undefined) await noteIfDue(after)
+        onEvent?.({ type: 'progress', records: total, ...(await estimate(after)) })
+        signal.throwIfAborted()
+      },
+    )
+  const start = Buffer.from(begun.after, 'base64')
+  const windows: MergeWindow[] = []
+  let [number, bytes] = [parts.length, 0]
+  for await (const { window, after } of listSegments(source, start, { ...settings, windowBytes: partBytes, pace })) {
+    const added = bytesOfWindow(window)
+    if (added > 0) windows.push(window)
+    bytes += added
+    // A full window may have a little less than `partBytes`.
+    if (bytes < 0.9 * partBytes && after !== undefined) continue
+    await upload(nameOf(number++), windows.splice(0), bytes, after)
+    bytes = 0
+  }
+  await uploads.finish()
   // Partitions can be ahead of the clock. Moments are whole milliseconds.
   const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))
   const { timeline } = past.pointAt(to)

@@ -1,12 +1,15 @@
 import type { Catalog, StoreIndexes } from '@caskade/engine'
 import { type CopyWay, copyCatalog, stuckIndex } from '@caskade/engine/internal'
-import type { BackupRecord } from './backup-record-format.js'
 import { BackupError } from './errors.js'
+import type { Batch } from './load-commands.js'
+import type { MomentPlace } from './moment-reader.js'
 import { pause } from './pace.js'
 import type { Settings } from './repository.js'
 
 /** What a restore is to do, and how far it is. Its destination keeps it until the end. */
-export interface RestorePlan {
+export interface RestorePlan extends MomentPlace {
+  /** Random. It names the folder of the sorted changes. */
+  readonly id: string
   readonly databaseId: string
   /** The name of its summary. */
   readonly base: string
@@ -14,23 +17,26 @@ export interface RestorePlan {
   readonly time: number
   /** That of `time`. */
   readonly timeline?: string | undefined
-  /** So many slices and their records are written. */
-  readonly slices: number
+  /** So many are written. */
   readonly records: number
 }
 
 /** A directory or a running database, which was empty. */
 export interface Destination extends AsyncDisposable {
   readonly way: CopyWay
-  /** For the changes that a restore collects. */
-  readonly workDirectory: string
-  /** So many bytes of slices it wants at a time. */
+  /** For the changes that a restore sorts. */
+  workDirectoryOf(plan: RestorePlan): string
+  /** Only of a server: by partition, its leader. */
+  leaders?(): number[]
+  /** So many calls of `write` may run at once. */
+  readonly writesMax: number
+  /** So many bytes of batches it wants at a time. */
   readonly batchBytes: number
   /** The plan of a restore that was interrupted. Throws `CASKADE_BAD_DESTINATION` if it has anything else. */
   unfinished(): Promise<RestorePlan | undefined>
   begin(plan: RestorePlan, settings: Settings): Promise<void>
-  /** Writing the same records again changes nothing. Resolves to their number. */
-  write(records: Iterable<BackupRecord>): Promise<number>
+  /** Writing the same records again changes nothing. */
+  write(batches: readonly Batch[]): Promise<void>
   note(plan: RestorePlan): Promise<void>
   finish(settings: Settings): Promise<void>
 }

@@ -9,10 +9,10 @@ import {
   type Store,
   versionMin,
 } from '@caskade/engine'
-import { recordIs } from '@caskade/engine/internal'
-import type { BackupRecord } from './backup-record-format.js'
+import { decodeRecords } from './backup-record-format.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
+import type { Batch } from './load-commands.js'
 import type { Settings } from './repository.js'
 import { ifMissing } from './target.js'
 import { syncDirectory, writeWhole } from './whole-file.js'
@@ -24,6 +24,7 @@ const workName = 'restoring'
 /** Builds a store in a folder of the directory, and then moves its files up. */
 export class DirectoryDestination implements Destination {
   readonly way = 'targetToDirectory'
+  readonly writesMax = 1
   readonly batchBytes = 32 << 20
   readonly #directory: string
   readonly #signal: AbortSignal | undefined
@@ -36,7 +37,7 @@ export class DirectoryDestination implements Destination {
     this.#signal = signal
   }
 
-  get workDirectory(): string {
+  workDirectoryOf(): string {
     return this.#inWork('changes')
   }
 
@@ -66,19 +67,16 @@ export class DirectoryDestination implements Destination {
     await writeWhole(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
   }
 
-  async write(records: Iterable<BackupRecord>): Promise<number> {
-    let count = 0
+  async write(batches: readonly Batch[]): Promise<void> {
     function* ingested(): Generator<IngestRecord> {
-      for (const { kind, key, value, tag, expiresAt, stamp } of records) {
-        if (kind === 'sibling') continue
-        if (recordIs('counted', { key, tag })) count++
-        yield stamp < versionMin
-          ? { key, value, tag, expiresAt, writtenAt: stamp }
-          : { key, value, tag, expiresAt, version: stamp }
-      }
+      for (const { bytes } of batches)
+        for (const { key, value, tag, expiresAt, stamp } of decodeRecords(bytes)) {
+          yield stamp < versionMin
+            ? { key, value, tag, expiresAt, writtenAt: stamp }
+            : { key, value, tag, expiresAt, version: stamp }
+        }
     }
     await this.#store!.ingest(ingested(), this.#signal && { signal: this.#signal })
-    return count
   }
 
   note(plan: RestorePlan): Promise<void> {

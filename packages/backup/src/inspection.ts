@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { damagedCollections, openStore, type Store, type TimeSpan } from '@caskade/engine'
+import { damagedCollections, newEncryptionKey, openStore, type Store, type TimeSpan } from '@caskade/engine'
 import { joinedSpans, recordIs } from '@caskade/engine/internal'
-import { checkAmount } from './backup-options.js'
+import { checkAmount, jobsOf } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import {
   basesOn,
@@ -17,11 +17,13 @@ import {
 } from './coverage-policy.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
-import { MomentReader, type RestoreProgress, workEncryption } from './moment-reader.js'
+import { JobPool } from './job-pool.js'
+import { allBuckets, momentWindows, type RestoreProgress } from './moment-reader.js'
 import type { Contents } from './object-name-format.js'
 import { pieceStart } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
 import { ahead } from './read-ahead.js'
+import { mergeWindow } from './record-merge.js'
 import { Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
 
@@ -178,7 +180,8 @@ async function damageIn(store: Store): Promise<string[]> {
 /** Restores the newest moment, checks the store, and compares it with what the base before gives, or the same base if it is the only one. */
 async function prove(repository: Repository, contents: Contents, work: string, options: VerifyOptions) {
   const { key, signal, onProgress } = options
-  const encryption = workEncryption(key)
+  // The restored store gets a key that only this process has.
+  const encryption = key === undefined ? undefined : { keys: [newEncryptionKey()] }
   const { base, chain, time } = chooseMoment(contents, undefined)
   const directory = join(work, 'restored')
   await using destination = new DirectoryDestination(directory, signal, encryption)
@@ -197,17 +200,20 @@ async function prove(repository: Repository, contents: Contents, work: string, o
   for await (const entry of entries) found.add(entry)
 
   const other = basesOn(contents, chain).findLast((each) => each.base !== base)?.base ?? base
-  await using reader = await MomentReader.open(
+  await using pool = new JobPool(jobsOf())
+  const reading = {
     repository,
-    await repository.summaryOf(other),
-    join(work, 'changes'),
-    encryption,
-  )
-  await reader.readChanges({ base: other, chain, time }, signal, onProgress)
-  for await (const slice of reader.slices(0)) {
-    signal?.throwIfAborted()
-    for (const record of slice.records) if (record.kind === 'put') wanted.add(record)
+    moment: { base: other, chain, time },
+    summary: await repository.summaryOf(other),
+    pool,
+    directory: join(work, 'changes'),
+    secret: key,
+    omittedBuckets: allBuckets,
+    signal,
+    onProgress,
   }
+  for await (const { window } of momentWindows(reading, { slices: 0 }))
+    for (const record of decodeRecords(mergeWindow(window))) wanted.add(record)
   const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
   if (found.end() !== wanted.end())
     problems.push(`a restore from ${base.name} has other records than ${other.name} gives`)

@@ -1,7 +1,8 @@
-import { createHash } from 'node:crypto'
 import type { Catalog } from '@caskade/engine'
-import { type ObjectPlace, openObject, sealObject } from './backup-object-format.js'
+import { checkSha256, type ObjectPlace, openObject, sealObject } from './backup-object-format.js'
 import { BackupError, damaged } from './errors.js'
+import type { JobPool } from './job-pool.js'
+import type { PlainPlace } from './jobs.js'
 import { type BackupKey, parseKey } from './keys.js'
 import { type Base, type Contents, contentsOf, timeText } from './object-name-format.js'
 import { ahead } from './read-ahead.js'
@@ -51,16 +52,16 @@ interface Description {
   readonly keyFingerprint: string | null
 }
 
-const sha256Of = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex')
-
 /** The objects of one database in a target: docs/operations/backup-formats.md. */
 export class Repository implements Disposable {
   readonly place: string
   readonly target: Target
   readonly #key: BackupKey | undefined
+  readonly #keyText: string | undefined
   #databaseId = ''
 
-  private constructor(target: Target, key: BackupKey | undefined) {
+  private constructor(target: Target, key: BackupKey | undefined, keyText: string | undefined) {
+    this.#keyText = keyText
     this.place = target.place
     this.target = target
     this.#key = key
@@ -69,7 +70,7 @@ export class Repository implements Disposable {
   /** Call `claim` or `attach` next. */
   static async open(place: string, { key, s3, signal }: TargetOptions): Promise<Repository> {
     const parsed = key === undefined ? undefined : parseKey(key)
-    return new Repository(await openTarget(place, s3, signal), parsed)
+    return new Repository(await openTarget(place, s3, signal), parsed, key)
   }
 
   get databaseId(): string {
@@ -171,18 +172,31 @@ export class Repository implements Disposable {
     return { databaseId: this.#databaseId, name, key: this.#key, isForWriter: name.endsWith('.progress') }
   }
 
-  /** Resolves to the SHA-256 of the object. */
-  async write(name: string, content: Uint8Array): Promise<string> {
-    const object = await sealObject(content, this.#placeOf(name))
-    await this.target.put(name, object)
-    return sha256Of(object)
+  /** For a job that seals or opens the object. */
+  plainPlaceOf(name: string): PlainPlace {
+    return { ...this.#placeOf(name), key: this.#keyText }
+  }
+
+  async write(name: string, content: Uint8Array): Promise<void> {
+    await this.target.put(name, await sealObject(content, this.#placeOf(name)))
+  }
+
+  async #get(name: string): Promise<Buffer> {
+    const object = await this.target.get(name)
+    if (object === undefined) throw damaged(name, 'is missing')
+    return object
   }
 
   async read(name: string, sha256?: string): Promise<Buffer> {
-    const object = await this.target.get(name)
-    if (object === undefined) throw damaged(name, 'is missing')
-    if (sha256 !== undefined && sha256Of(object) !== sha256) throw damaged(name, 'is cut or changed, or is another one')
+    const object = await this.#get(name)
+    checkSha256(object, name, sha256)
     return openObject(object, this.#placeOf(name))
+  }
+
+  /** As `read`, in a job. */
+  async readIn(pool: JobPool, name: string, sha256?: string): Promise<Uint8Array> {
+    const bytes = await this.#get(name)
+    return (await pool.run('open', { bytes, sha256, place: this.plainPlaceOf(name) }, bytes.length)).bytes
   }
 
   async summaryOf({ name }: Base): Promise<Summary> {

@@ -1,17 +1,22 @@
 import { Buffer } from 'node:buffer'
+import { randomBytes } from 'node:crypto'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import type { EncryptionOptions } from '@caskade/engine'
 import { copyRules } from '@caskade/engine/internal'
-import { checkAmount } from './backup-options.js'
-import type { BackupRecord } from './backup-record-format.js'
+import { checkAmount, jobsOf } from './backup-options.js'
 import { timelineIn } from './chain-policy.js'
 import { chooseMoment, type Moment, momentText, sureUpTo, usableBases, wholeMsOf } from './coverage-policy.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { DirectoryDestination } from './directory-destination.js'
 import { BackupError } from './errors.js'
-import { MomentReader, type RestoreProgress, settingsAt, workEncryption } from './moment-reader.js'
+import { InOrder } from './in-order.js'
+import { JobPool } from './job-pool.js'
+import type { Batch } from './load-commands.js'
+import { allBuckets, type MomentOptions, momentWindows, type RestoreProgress, settingsAt } from './moment-reader.js'
 import type { Contents } from './object-name-format.js'
+import { bytesOfWindow } from './record-merge.js'
 import { Repository, type Settings, type TargetOptions } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
@@ -25,10 +30,12 @@ export interface RestoreOptions extends TargetOptions {
   buckets?: boolean | undefined
   /** So fast records are sent to a server. Default 0: no limit. */
   bytesPerSecond?: number | undefined
-  /** For a server: where the changes since the base are collected. Default: the directory for temporary files. */
+  /** For a server: where the changes since the base are sorted. Default: the directory for temporary files. */
   workDirectory?: string | undefined
   /** The keys for the files of a directory, as in the option `encryption` of a store. */
   fileEncryption?: EncryptionOptions | undefined
+  /** Threads that decrypt, sort and merge. Default: the number of cores, at most 8. */
+  jobs?: number | undefined
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
@@ -72,14 +79,14 @@ export async function restoreTo(
   destination: Destination,
   repository: Repository,
   contents: Contents,
-  { at, inexact, buckets = true, key, fileEncryption, signal, onProgress }: RestoreOptions,
+  { at, inexact, buckets = true, key, fileEncryption, jobs, signal, onProgress }: RestoreOptions,
 ): Promise<Restored> {
+  await using pool = new JobPool(jobsOf(jobs))
   const { databaseId } = repository
   const begun = await destination.unfinished()
   const moment = begun ? momentOf(begun, databaseId, contents, at) : chooseMoment(contents, at?.getTime(), inexact)
   const summary = await repository.summaryOf(moment.base)
   const settings = (await settingsAt(repository, moment)) ?? summary
-  const deleted = deletedBuckets(summary, settings)
   const omittedBuckets =
     copyRules[destination.way].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)
@@ -89,42 +96,36 @@ export async function restoreTo(
         '--no-buckets, their settings and the keys of multi-master buckets are left out',
     )
   const { base, chain, time } = moment
-  let plan: RestorePlan = begun ?? {
+  const plan: RestorePlan = {
     databaseId,
     base: base.name,
     time,
     timeline: timelineIn(chain, time),
     slices: 0,
     records: 0,
+    ...begun,
+    // The plans of earlier releases have none.
+    id: /^[0-9a-f]{12}$/.exec(begun?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
   await destination.begin(plan, settings)
-  if (plan.slices <= summary.parts.length) {
-    await using reader = await MomentReader.open(
-      repository,
-      summary,
-      destination.workDirectory,
-      workEncryption(key ?? fileEncryption),
-    )
-    await reader.readChanges(moment, signal, onProgress)
-    let batch: Iterable<BackupRecord>[] = []
-    let batchBytes = 0
-    for await (const { bytes, records } of reader.slices(plan.slices)) {
-      signal?.throwIfAborted()
-      const slices = plan.slices + batch.push(records)
-      batchBytes += bytes
-      if (batchBytes < destination.batchBytes && slices < reader.sliceCount) continue
-      plan = { ...plan, slices, records: plan.records + (await destination.write(inTurn(batch, deleted))) }
-      await destination.note(plan)
-      onProgress?.(reader.progress(slices, plan.records))
-      batch = []
-      batchBytes = 0
-    }
-  }
+  const directory = destination.workDirectoryOf(plan)
+  const records = await writeRecords(destination, plan, {
+    repository,
+    moment,
+    summary,
+    pool,
+    directory,
+    secret: key?.trim() ?? fileEncryption?.keys[0],
+    omittedBuckets: destination.leaders ? deletedBuckets(summary, settings) : allBuckets,
+    signal,
+    onProgress,
+  })
+  await rm(directory, { recursive: true, force: true })
   await destination.finish(settings)
   const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }
   const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
-  return { at: new Date(wholeMsOf(sure)), ...beyond, records: plan.records, omittedBuckets, ...eviction }
+  return { at: new Date(wholeMsOf(sure)), ...beyond, records, omittedBuckets, ...eviction }
 }
 
 /** Prefixes of the multi-master buckets that were deleted after the base. Each was empty then. */
@@ -135,11 +136,37 @@ function deletedBuckets(base: Settings, { buckets }: Settings): Buffer[] {
     .map(({ prefix }) => Buffer.from(prefix))
 }
 
-/** Without the values that the base has of the `deleted` buckets. */
-function* inTurn(lists: readonly Iterable<BackupRecord>[], deleted: readonly Buffer[]): Generator<BackupRecord> {
-  const isDeleted = (key: Uint8Array) => deleted.some((prefix) => prefix.equals(key.subarray(0, prefix.length)))
-  for (const list of lists)
-    for (const record of list) if (record.kind !== 'sibling' || !isDeleted(record.key)) yield record
+/** Merges in the jobs and writes, both in parallel. The plan advances in key order. Resolves to the number of all records. */
+async function writeRecords(destination: Destination, plan: RestorePlan, options: MomentOptions): Promise<number> {
+  const { pool, signal, onProgress } = options
+  await using writes = new InOrder(destination.writesMax)
+  await using merges = new InOrder(pool.size)
+  const waiting: Batch[] = []
+  let { records } = plan
+  for await (const { window, place, progress } of momentWindows(options, plan)) {
+    const write = (batches: readonly Batch[]) =>
+      writes.add(
+        () => destination.write(batches),
+        async () => {
+          for (const batch of batches) records += batch.records
+          await destination.note({ ...plan, ...place, records })
+          onProgress?.({ ...progress, records })
+          signal?.throwIfAborted()
+        },
+      )
+    await merges.add(
+      () => pool.run('batch', { window, leaders: destination.leaders?.() }, bytesOfWindow(window)),
+      async (batch) => {
+        waiting.push(batch)
+        // A merge that drops most records still holds the memory for all.
+        const heldBytes = waiting.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
+        if (heldBytes >= destination.batchBytes || progress.done === progress.total) await write(waiting.splice(0))
+      },
+    )
+  }
+  await merges.finish()
+  await writes.finish()
+  return records
 }
 
 /** That of an interrupted restore, which must be the one that is asked for. */

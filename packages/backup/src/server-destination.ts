@@ -1,19 +1,16 @@
-import { Buffer } from 'node:buffer'
-import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { compareBytes, valueTag } from '@caskade/engine'
-import { recordIs } from '@caskade/engine/internal'
-import { type BackupRecord, bytesOfRecord, decodeRecords } from './backup-record-format.js'
+import { valueTag } from '@caskade/engine'
+import { decodeRecords } from './backup-record-format.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
+import type { Batch } from './load-commands.js'
 import { restoreKey } from './node-side.js'
 import { Pace, pause } from './pace.js'
 import type { BucketSettings, Settings } from './repository.js'
 import { callWith, clientSource, type RawClient } from './source.js'
 
-const restoreKeyBytes = Buffer.from(restoreKey)
-const commandBytes = 512 << 10
-const commandsMax = 4
+/** So many commands of one batch are under way to each leader. */
+const commandsMax = 2
 /** Errors that end with a change of the leader, or when a node is back or less busy. */
 const passingCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
 /** So long one step is tried again. */
@@ -29,17 +26,28 @@ export interface ServerOptions {
 /** Loads a node or a cluster. Each key is written with one value only, so a write that is repeated or late does no harm. */
 export class ServerDestination implements Destination {
   readonly way = 'targetToServer'
-  readonly batchBytes = 1
-  readonly workDirectory: string
+  readonly batchBytes = 0
+  /** Leaders that have finished a batch go on with the next. */
+  readonly writesMax = 2
+  readonly #workDirectory: string
   readonly #client: RawClient
   readonly #pace: Pace
   readonly #signal: AbortSignal | undefined
 
   constructor(client: RawClient, { workDirectory, bytesPerSecond, signal }: ServerOptions) {
     this.#client = client
-    this.workDirectory = join(workDirectory, `caskade-restore-${randomBytes(6).toString('hex')}`)
+    this.#workDirectory = workDirectory
     this.#pace = new Pace(bytesPerSecond)
     this.#signal = signal
+  }
+
+  workDirectoryOf({ id }: RestorePlan): string {
+    return join(this.#workDirectory, `caskade-restore-${id}`)
+  }
+
+  leaders(): number[] {
+    const leaders = this.#client.rawLeaders()
+    return leaders.length > 0 ? leaders : [0]
   }
 
   async unfinished(): Promise<RestorePlan | undefined> {
@@ -71,36 +79,20 @@ export class ServerDestination implements Destination {
       if (bucket.kind === 'multi-master') await this.#putBucket({ ...bucket, ttlSeconds: 0 })
   }
 
-  async write(records: Iterable<BackupRecord>): Promise<number> {
-    const sent: Promise<unknown>[] = []
-    let args: (number | Uint8Array)[] = []
-    let [count, bytes] = [0, 0]
-    let before: Uint8Array = restoreKeyBytes
-    const send = async () => {
-      sent.push(this.#ask(['CASKADE.LOAD', ...args]))
-      sent.at(-1)!.catch(() => {})
-      if (sent.length === commandsMax) await sent.shift()
-      await this.#pace.after(bytes, this.#signal)
-      args = []
-      bytes = 0
-    }
-    try {
-      for (const record of records) {
-        const { kind, key, value, tag, expiresAt } = record
-        if (compareBytes(key, restoreKeyBytes) === 0) continue
-        const isSameKey = kind === 'sibling' && compareBytes(key, before) === 0
-        if (bytes > 0 && bytes + bytesOfRecord(record) > commandBytes && !isSameKey) await send()
-        args.push(key, value, tag, expiresAt)
-        bytes += bytesOfRecord(record)
-        if (!isSameKey && recordIs('counted', record)) count++
-        before = key
+  async write(batches: readonly Batch[]): Promise<void> {
+    const errors: unknown[] = []
+    const send = async (bytes: Uint8Array, queue: Batch['commands'][number][number][]): Promise<void> => {
+      while (queue.length > 0 && errors.length === 0) {
+        const { slot, start, end } = queue.shift()!
+        await this.#ask(bytes.subarray(start, end), slot)
+        await this.#pace.after(end - start, this.#signal)
       }
-      if (bytes > 0) await send()
-      await Promise.all(sent)
-    } finally {
-      await Promise.allSettled(sent)
     }
-    return count
+    const senders = batches.flatMap(({ bytes, commands }) =>
+      commands.flatMap(([...queue]) => Array.from({ length: commandsMax }, () => send(bytes, queue))),
+    )
+    await Promise.all(senders.map((sender) => sender.catch((error: unknown) => errors.push(error))))
+    if (errors.length > 0) throw errors[0]
   }
 
   async note(plan: RestorePlan): Promise<void> {
@@ -119,8 +111,8 @@ export class ServerDestination implements Destination {
     return this.#ask(['CASKADE.BACKUP', 'BUCKET', prefix, JSON.stringify(settings)])
   }
 
-  async #ask(args: readonly (string | number | Uint8Array)[]): Promise<unknown> {
-    return this.#patiently(() => this.#client.rawCommand(args, callWith(this.#signal)))
+  async #ask(args: readonly (string | number | Uint8Array)[] | Uint8Array, slot?: number): Promise<unknown> {
+    return this.#patiently(() => this.#client.rawCommand(args, callWith(this.#signal), slot))
   }
 
   async #patiently<T>(step: () => Promise<T>): Promise<T> {

@@ -3,6 +3,7 @@ import { historyOf, type Store, type StoreHistory, type StoreIndexes } from '@ca
 import { inTurns, realRuntime, recordIs, visiting, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
+import { listedFraction } from './listed-fraction.js'
 import type { Settings } from './repository.js'
 
 /** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
@@ -22,7 +23,8 @@ export const callWith = (signal: AbortSignal | undefined): Call => ({ timeoutMs:
 export interface RawClient {
   history(call: Call): StoreHistory
   indexes(call: Call): StoreIndexes
-  rawCommand(args: readonly (string | number | Uint8Array)[], call: Call): Promise<unknown>
+  rawCommand(args: readonly (string | number | Uint8Array)[] | Uint8Array, call: Call, slot?: number): Promise<unknown>
+  rawLeaders(): number[]
 }
 
 export interface DumpPage {
@@ -50,14 +52,28 @@ export interface Source {
   clockMs(): number
   settings(): Promise<Settings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
+  /** About which part of the strong buckets a listing has passed at this key. `undefined`: the database does not tell. */
+  fractionAt(after: Uint8Array): Promise<number | undefined>
+  /** Absent for a directory. */
+  readonly cluster?: {
+    /** By partition. Empty for a node alone. */
+    leaders(): number[]
+    /** CASKADE.DUMP with these arguments, at the leader of the slot if that is reachable. */
+    dump(slot: number, args: readonly (string | Uint8Array)[]): Promise<DumpPage>
+  }
   /** For the metrics of its nodes. */
   report(state: BackupState): Promise<void>
 }
 
 const pageBytes = 1 << 20
 
-export const clientOf = (database: Database): RawClient | undefined =>
-  'rawCommand' in database ? (database as unknown as RawClient) : (database as { rawClient?: RawClient }).rawClient
+export function clientOf(database: Database): RawClient | undefined {
+  const client =
+    'rawCommand' in database ? (database as unknown as RawClient) : (database as { rawClient?: RawClient }).rawClient
+  if (client !== undefined && client.rawLeaders === undefined)
+    throw new TypeError('this client is of an earlier release than @caskade/backup: upgrade the package caskade too')
+  return client
+}
 
 export function sourceOf(database: Database, signal: AbortSignal | undefined): Source {
   const isObject = typeof database === 'object' && database !== null
@@ -70,14 +86,21 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
 
 export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
   const call = callWith(signal)
+  async function dump(slot: number | undefined, args: readonly (string | Uint8Array)[]): Promise<DumpPage> {
+    const [last, records] = (await client.rawCommand(['CASKADE.DUMP', ...args], call, slot)) as [Buffer, Buffer]
+    return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
+  }
   return {
     history: client.history(call),
     clockMs: () => Date.now(),
     settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS'], call))),
-    async dump(after) {
-      const [last, records] = (await client.rawCommand(['CASKADE.DUMP', after], call)) as [Buffer, Buffer]
-      return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
-    },
+    dump: (after) => dump(undefined, [after]),
+    fractionAt: (after) =>
+      client.rawCommand(['CASKADE.DUMP', after, 'FRACTION'], call).then(
+        (reply) => Number(String(reply)),
+        () => undefined,
+      ),
+    cluster: { leaders: () => client.rawLeaders(), dump },
     async report({ restorableAt, provenAt, ...health }) {
       const args = ['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt]
       if (health.failures + health.problems.length === 0) return void (await client.rawCommand(args, call))
@@ -110,6 +133,7 @@ function storeSource(store: Store): Source {
       await inTurns(realRuntime, steps)
       return { records: encodeRecords(records), last }
     },
+    fractionAt: (after) => listedFraction(store, realRuntime, after),
     async report() {},
   }
 }

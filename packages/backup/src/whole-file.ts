@@ -11,13 +11,14 @@ export async function syncDirectory(path: string): Promise<void> {
   await directory.sync().finally(() => directory.close())
 }
 
+type Fill = (append: (bytes: Uint8Array) => Promise<void>) => Promise<void>
+
 /** Atomically and durably. */
-export async function writeWhole(path: string, bytes: Uint8Array | string): Promise<void> {
+export async function writeWhole(path: string, content: Uint8Array | string | Fill): Promise<void> {
   const temporary = `${path}.${randomBytes(8).toString('hex')}.tmp`
   try {
     const file = await open(temporary, 'wx', 0o600)
-    await file
-      .writeFile(bytes)
+    await (typeof content === 'function' ? content((bytes) => file.writeFile(bytes)) : file.writeFile(content))
       .then(() => file.sync())
       .finally(() => file.close())
     await rename(temporary, path)

@@ -73,7 +73,8 @@ async function load(router: Router, blocks: BucketBlocks, signal: AbortSignal | 
     signal?.throwIfAborted()
     if (buckets !== undefined) {
       const puts: Operation[] = []
-      for (const { key, value, tag, expiresAt } of decodeRecords(block)) puts.push(putOf(key, value, tag, expiresAt))
+      for (const { key, value, tag, expiresAt } of decodeRecords(block))
+        puts.push(putOf(Buffer.from(key), Buffer.from(value), tag, expiresAt))
       await loadRecords(router, puts)
       continue
     }

@@ -1,11 +1,12 @@
-import { encodeRecords, recordOf } from '@caskade/backup/node-side'
-import { WriteCursor } from '@caskade/cluster'
+import { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from '@caskade/backup/node-side'
+import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
+import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { entryAt } from '../keyspace/passed-command-format.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { BucketAnswer } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/bucket-settings.js'
-import type { ListedRange } from '../routing/partitions.js'
+import type { ListedRange, Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 
 /** The next records of all databases, with their stored keys and the pages of collections. Those of strong buckets ascend. */
@@ -36,6 +37,58 @@ export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
         : (entry.siblings ?? [entry]).map((each) => recordOf(each, 'sibling')),
     ),
   )
+
+/** Its records are in the format of backups. */
+export type DumpPage = Pick<ListedPage, 'records' | 'last'>
+
+const pageBytes = 512 << 10
+const noBytes = new Uint8Array()
+
+/** The next records of some strong partitions. If this node leads them, no other one takes part. */
+export async function partitionsPage(
+  partitions: Partitions,
+  after: Uint8Array,
+  wanted: ReadonlySet<number>,
+): Promise<DumpPage> {
+  const page = await partitions.list({ after, partitions: wanted, keysOnly: false, limit: 10_000, bytesMax: pageBytes })
+  const cursor = new WriteCursor()
+  let bytes = 0
+  for (cursor.begin(page.records); cursor.next(); ) if (tagIs.copied(cursor.tag)) bytes += bytesOfPut(cursor)
+  const records = Buffer.allocUnsafe(bytes)
+  const view = viewOf(records)
+  cursor.begin(page.records)
+  for (let at = 0; cursor.next(); )
+    if (tagIs.copied(cursor.tag)) at = writePut(cursor, sharedVersionOf(cursor), records, view, at)
+  return { records, last: page.last }
+}
+
+/** The next keys of a multi-master bucket, as records without values. An `after` outside of the bucket means its start. */
+export async function bucketKeysPage(
+  partitions: Partitions,
+  after: Uint8Array,
+  prefix: Uint8Array,
+  bytesMax: number,
+): Promise<DumpPage> {
+  const bucket = partitions.buckets?.multiMasterOf(prefix)
+  if (bucket === undefined) throw new RangeError('no multi-master bucket has this prefix')
+  const isInside = compareBytes(after.subarray(0, prefix.length), prefix) === 0
+  const keys = await partitions.listing.keys(bucket, prefix, isInside ? after : undefined, 1000)
+  const fields = { kind: 'sibling', value: noBytes, tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
+  for (; ; keys.length >>= 1) {
+    const records = encodeRecords(keys.map((key) => ({ ...fields, key })))
+    if (records.length <= bytesMax || keys.length <= 1) return { records, last: keys.at(-1) }
+  }
+}
+
+/** The values of the keys that follow `after` in a list of `bucketKeysPage`, as many as fit into a page. */
+export async function siblingsPage(partitions: Partitions, after: Uint8Array, list: Uint8Array): Promise<DumpPage> {
+  const all = Array.from(decodeRecords(list), ({ key }) => key)
+  const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)
+  const [bucket, ...others] = new Set(keys.map((key) => partitions.buckets?.multiMasterOf(key)))
+  if (bucket === undefined || others.length > 0) throw new RangeError('these are not keys of one multi-master bucket')
+  const { entries, last } = await partitions.listing.read(bucket, keys, { keysOnly: false, bytesMax: 2 * pageBytes })
+  return { records: encodeEntries(entries), last }
+}
 
 export function bucketSettingsOf({ partitions }: Router): Omit<BucketAnswer, 'state'>[] {
   const buckets = partitions?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []

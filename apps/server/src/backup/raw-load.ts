@@ -4,15 +4,14 @@ import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { admitCollections } from '../routing/collection-gate.js'
 import type { SessionAsker } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
-import { orInHalves } from '../routing/write-steps.js'
+import { orInHalves, WriteSteps } from '../routing/write-steps.js'
 
 const nobody: SessionAsker = { session: undefined, context: undefined, sawSession() {}, sawContext() {} }
 
-/** With copies of the bytes. */
-export const putOf = (key: Uint8Array, value: Uint8Array, tag: number, expiresAt: number): Operation => ({
+export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number): Operation => ({
   type: 'put',
-  key: Buffer.from(key),
-  value: Buffer.from(value),
+  key,
+  value,
   tag,
   expiresAt,
   ttlMs: 0,
@@ -37,5 +36,8 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
       operations.push(withoutValue('delete', put.key), { ...put, siblings })
     }
   }
-  await orInHalves(operations, (some) => router.writeParts(some, {}, nobody))
+  const write = (some: readonly Operation[]) => router.writeParts(some, {}, nobody)
+  // A restore creates its indexes last, but the database may have some already.
+  const isIndexed = (router.ground.catalog?.indexes?.length ?? 0) > 0
+  await (isIndexed ? new WriteSteps(router.runtime).run(operations, write) : orInHalves(operations, write))
 }

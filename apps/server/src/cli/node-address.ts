@@ -65,7 +65,8 @@ function tlsFor(scheme: string, config: Config): Pems | undefined {
 
 export const httpPortSetting = (tls: Pems | undefined) => (tls ? 'http-tls-port' : 'http-port')
 
-export async function nodeAccess(config: Config): Promise<NodeAccess> {
+/** Without `needsHttp`, an address of a Redis port gives only the host in `url`, and `respPort`. */
+export async function nodeAccess(config: Config, needsHttp = true): Promise<NodeAccess> {
   const given = (config.optionalText('url') ?? reachable(config.text('http-host'))).trim()
   const [, scheme = '', login = '', hosts = ''] = /^(?:([\w+]+):\/\/)?(?:(.*)@)?(.*)$/s.exec(given)!
   let password = await passwordFrom(config)
@@ -90,7 +91,7 @@ export async function nodeAccess(config: Config): Promise<NodeAccess> {
   let failure: unknown
   for (const seed of hosts.split(',').map((host) => httpUrl(host, respPort, given, tls)))
     try {
-      return await accessThrough({ url: seed, user, password, tls, credentials }, config)
+      return await accessThrough({ url: seed, user, password, tls, credentials }, config, needsHttp)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       failure ??= error
@@ -127,7 +128,7 @@ export function authText(login: Login): string {
 }
 
 /** Asks the Redis port for the HTTP port. */
-async function accessThrough(access: NodeAccess, config: Config): Promise<NodeAccess> {
+async function accessThrough(access: NodeAccess, config: Config, needsHttp: boolean): Promise<NodeAccess> {
   const { url: seed, password, tls } = access
   const info = await askInfo(access, config.number('timeout-ms'))
   if (info.startsWith('HTTP/')) return access
@@ -135,7 +136,7 @@ async function accessThrough(access: NodeAccess, config: Config): Promise<NodeAc
   const place = `${seed.hostname}:${respPort}`
   // A name in the URL may be that of no user, and then means `default`.
   if (info.startsWith('-WRONGPASS') && access.user !== undefined && !config.has('user'))
-    return accessThrough({ ...access, user: undefined }, config)
+    return accessThrough({ ...access, user: undefined }, config, needsHttp)
   if (/^-NOPERM/m.test(info))
     throw new CliError(
       exitCode.failed,
@@ -154,6 +155,7 @@ async function accessThrough(access: NodeAccess, config: Config): Promise<NodeAc
       exitCode.failed,
       `${place} does not answer as a Caskade node: ${info.split('\r')[0]!.slice(0, 100)}`,
     )
+  if (!needsHttp) return { ...access, respPort }
   const setting = httpPortSetting(tls)
   const [respField, httpField] = tls ? ['tls_port', 'http_tls_port'] : ['tcp_port', 'http_port']
   const isGiven = config.resolved.get(setting)?.source !== 'default'

@@ -28,7 +28,8 @@ class Speed {
 
   add(sample: Sample): void {
     // The next phase or base has begun.
-    if (sample.records < (this.#samples.at(-1)?.records ?? 0)) this.#samples = []
+    const last = this.#samples.at(-1) ?? sample
+    if (sample.records < last.records || (last.records === 0 && sample.records > 0)) this.#samples = []
     const samples = this.#samples
     if (samples.length === 0 || sample.atMs - samples.at(-1)!.atMs >= 1000) samples.push(sample)
     while (samples.length > 2 && sample.atMs - samples[1]!.atMs >= windowMs) samples.shift()
@@ -47,6 +48,23 @@ class Speed {
   }
 }
 
+/** Shows a line every two seconds. */
+export function lineProgress(verb: string, err: Output, clock: () => number): Progress {
+  const speed = new Speed()
+  let last = clock()
+  return {
+    update(done, total, records) {
+      const sample = { atMs: clock(), done, records }
+      speed.add(sample)
+      if (sample.atMs - last < plainEveryMs) return
+      last = sample.atMs
+      const part = total === 0 ? '' : ` ${Math.floor((100 * done) / total)} %,`
+      err.write(`${verb}:${part} ${speed.figures(sample, total).join(', ')}\n`)
+    },
+    stop() {},
+  }
+}
+
 /** Shows a bar on a terminal, else a line every two seconds. `clock`: monotonic milliseconds. */
 export async function createProgress(
   verb: string,
@@ -54,22 +72,9 @@ export async function createProgress(
   shown: boolean,
   clock: () => number,
 ): Promise<Progress> {
-  const speed = new Speed()
   if (!shown) return { update() {}, stop() {} }
-  if (err.isTTY !== true) {
-    let last = clock()
-    return {
-      update(done, total, records) {
-        const sample = { atMs: clock(), done, records }
-        speed.add(sample)
-        if (sample.atMs - last < plainEveryMs) return
-        last = sample.atMs
-        const part = total === 0 ? '' : ` ${Math.floor((100 * done) / total)} %,`
-        err.write(`${verb}:${part} ${speed.figures(sample, total).join(', ')}\n`)
-      },
-      stop() {},
-    }
-  }
+  if (err.isTTY !== true) return lineProgress(verb, err, clock)
+  const speed = new Speed()
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
     stream: err,

@@ -12,17 +12,14 @@ import {
   type TargetOptions,
   verifyBackup,
 } from '@caskade/backup'
-import { type Client, connect } from '@caskade/client'
 import { leftOutBy } from '@caskade/engine/internal'
 import { encryptionFrom } from '../config/encryption-config.js'
-import type { Config } from '../config/resolve-config.js'
 import { keyLinesOf, readSecretFile } from '../config/secret-file.js'
 import { countOf } from '../number-text.js'
+import { clientFrom } from './backup-client.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
-import { nodeAccess } from './node-address.js'
-import { NodeClient } from './node-client.js'
-import { createProgress } from './progress.js'
+import { createProgress, lineProgress, type Progress } from './progress.js'
 import { stopSignal } from './stop-signals.js'
 import { escapingOutput, warn } from './terminal-text.js'
 
@@ -49,19 +46,6 @@ async function targetOptions(
   return { key, s3: { endpoint: config.optionalText('s3-endpoint') }, signal: stopSignal(stopped) }
 }
 
-/** Backups use the Redis port. */
-async function clientFrom(config: Config): Promise<Client> {
-  const access = await nodeAccess(config)
-  const http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
-  try {
-    const { user, tls, credentials } = access
-    const port = access.respPort ?? (await http.respPort())
-    return await connect(`caskade${tls ? 's' : ''}://${access.url.hostname}:${port}`, { user, credentials })
-  } finally {
-    http.close()
-  }
-}
-
 function print({ config, out }: CommandContext, result: object, lines: readonly string[]): void {
   out.write(
     config.text('output') === 'table' ? lines.map((line) => `${line}\n`).join('') : `${JSON.stringify(result)}\n`,
@@ -75,9 +59,21 @@ async function withProgress<T>(
 ): Promise<T> {
   const progress = await createProgress(verb, err, config.boolean('progress'), () => performance.now())
   try {
-    return await work(({ done, total, records }) => progress.update(done, total, records))
+    return await work(({ done, total, records, fraction = done / total }) => progress.update(fraction, 1, records))
   } finally {
     progress.stop()
+  }
+}
+
+/** In lines, since a bar would be in the way of the runner's other output. Each multi-master bucket has its own estimate. */
+function baseProgress({ config, err }: CommandContext): (event: Extract<BackupEvent, { type: 'progress' }>) => void {
+  let shown: { readonly verb: string; readonly progress: Progress } | undefined
+  return ({ records, fraction, bucket }) => {
+    if (!config.boolean('progress')) return
+    const verb = bucket === undefined ? 'base' : `base, bucket ${JSON.stringify(bucket)}`
+    if (shown?.verb !== verb)
+      shown = { verb, progress: lineProgress(verb, escapingOutput(err), () => performance.now()) }
+    shown.progress.update(fraction ?? 0, fraction === undefined ? 0 : 1, records)
   }
 }
 
@@ -105,30 +101,25 @@ export const run: Command = async (context) => {
     throw usage('give either --key-file with the write.key of "caskade key new --backup", or --no-encryption')
   const options = await targetOptions(context, 'stopped before the base was complete: the same command goes on')
   const keepDays = config.optionalNumber('keep-days')
-  // A bar would be in the way of the other lines.
-  const plain = Object.assign(Object.create(err) as typeof err, {
-    isTTY: false,
-    write: (text: string) => err.write(text),
-  })
+  const onProgress = baseProgress(context)
   await using client = await clientFrom(config)
-  await withProgress({ ...context, err: plain }, 'base', (onProgress) =>
-    backup(client, args[0]!, {
-      ...options,
-      encryption,
-      once: config.boolean('once'),
-      keepMs: keepDays === undefined ? undefined : keepDays * dayMs,
-      baseEveryMs: config.number('base-hours') * 3_600_000,
-      bytesPerSecond: config.optionalNumber('bytes-per-second'),
-      onEvent(event) {
-        if (event.type === 'progress') return onProgress({ done: 0, total: 0, records: event.records })
-        if (event.type === 'begun') return void escapingOutput(err).write(`backing up to ${event.place}\n`)
-        const text = eventText(event)
-        if (text === undefined) return
-        if (['failure', 'gap', 'unsure'].includes(event.type)) escapingOutput(err).write(`warning: ${text}\n`)
-        else print(context, event, [text])
-      },
-    }),
-  )
+  await backup(client, args[0]!, {
+    ...options,
+    encryption,
+    once: config.boolean('once'),
+    keepMs: keepDays === undefined ? undefined : keepDays * dayMs,
+    baseEveryMs: config.number('base-hours') * 3_600_000,
+    bytesPerSecond: config.optionalNumber('bytes-per-second'),
+    jobs: config.optionalNumber('jobs'),
+    onEvent(event) {
+      if (event.type === 'progress') return onProgress(event)
+      if (event.type === 'begun') return void escapingOutput(err).write(`backing up to ${event.place}\n`)
+      const text = eventText(event)
+      if (text === undefined) return
+      if (['failure', 'gap', 'unsure'].includes(event.type)) escapingOutput(err).write(`warning: ${text}\n`)
+      else print(context, event, [text])
+    },
+  })
   return exitCode.ok
 }
 
@@ -196,6 +187,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const options = {
     at: at === undefined ? undefined : momentFrom(at),
     ...(await targetOptions(context, 'stopped: the same command goes on')),
+    jobs: config.optionalNumber('jobs'),
     inexact: config.boolean('inexact'),
     buckets: config.boolean('buckets'),
     fileEncryption: await encryptionFrom(config),

@@ -850,7 +850,7 @@ export const settings = [
   {
     name: 'bytes-per-second',
     type: 'bytes',
-    unset: '32MiB for a base, no limit for a restore',
+    unset: '32MiB for each leader in a base, no limit for a restore',
     help: 'how fast records are read from a cluster, or written to it; 0 is no limit',
     commands: ['backup run', 'restore'],
   },

@@ -11,6 +11,7 @@ import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspac
 import type { RequestError } from '../keyspace/request-error.js'
 import { argumentsOf, blockingMs } from '../redis/blocking/waiter.js'
 import { Waiters } from '../redis/blocking/waiters.js'
+import { dump, load } from '../redis/client/dump-commands.js'
 import { type CollectionRules, collectionRules, collectionsWith } from '../redis/collections/collection-rules.js'
 import { LeaderWork } from '../redis/collections/leader-work.js'
 import { LeaderContext } from '../redis/command.js'
@@ -170,6 +171,15 @@ export class SimulatedServer {
       () => this.#reply(words),
       (reply, error) => answered(error === undefined ? reply : `-${errorReply(error)}`),
     )
+  }
+
+  /** Runs CASKADE.DUMP or CASKADE.LOAD, and resolves to the reply in RESP2. */
+  async backupCommand(words: readonly Uint8Array[]): Promise<Uint8Array> {
+    const args = argumentsOf(words)
+    const reply = await (args.is(0, 'caskade.dump') ? dump : load)(new Session(0, this.#node, noConnection), args)
+    const out = new ReplyWriter(defaultLimits.outputBytesMax)
+    reply(out)
+    return Buffer.from(out.cut(0))
   }
 
   /** The commands as one EXEC. Resolves to their replies, and rejects if it is undone. */

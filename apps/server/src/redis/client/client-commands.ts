@@ -126,7 +126,7 @@ export const clientCommands: readonly CommandSpec[] = [
     },
   ]),
   {
-    ...described('dump', 2, 'admin readonly skip_slowlog', 'Get the next records of all databases, for a backup'),
+    ...described('dump', -2, 'admin readonly skip_slowlog', 'Get the next records of all databases, for a backup'),
     actsAs: ['scan', 'get'],
     uses: readsAllKeys,
     runSliced: dump,

@@ -1,6 +1,15 @@
+import { listedFraction } from '@caskade/backup/node-side'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { withoutUsers } from '@caskade/engine/internal'
-import { bucketSettingsOf, encodeEntries, rawPage } from '../../backup/raw-listing.js'
+import {
+  bucketKeysPage,
+  bucketSettingsOf,
+  type DumpPage,
+  encodeEntries,
+  partitionsPage,
+  rawPage,
+  siblingsPage,
+} from '../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../backup/raw-load.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Operation } from '../../keyspace/operations.js'
@@ -25,12 +34,41 @@ const ok: Reply = (out) => out.ok()
 const copyOf = (args: CommandArguments, at: number) => Buffer.from(args.view(at))
 const timeAt = (args: CommandArguments, at: number) => wholeNumber(args, at, 'a time', Number.MAX_SAFE_INTEGER)
 
-/** CASKADE.DUMP after */
+async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandArguments): Promise<DumpPage> {
+  const { router } = node
+  if (args.count === 2) {
+    const { entries, last } = await rawPage(router, after, true)
+    return { records: encodeEntries(entries), last }
+  }
+  const { partitions } = router
+  if (args.count === 4 && partitions?.areShared === true) {
+    const argument = copyOf(args, 3)
+    // The list comes back as one argument.
+    if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
+    if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
+    if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
+  }
+  throw new RangeError(
+    'after its key, CASKADE.DUMP takes FRACTION, or in a cluster PARTITIONS digits, KEYS prefix or SIBLINGS keys',
+  )
+}
+
+function partitionsIn(digits: Buffer, count: number): Set<number> {
+  if (digits.length !== count || !/^0*1[01]*$/.test(digits.toString('latin1')))
+    throw new RangeError(`PARTITIONS takes a 0 or 1 for each of the ${count} partitions, and at least one 1`)
+  return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
+}
+
+/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | KEYS prefix | SIBLINGS keys] */
 export const dump = answering('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
   if (after.length > keyBytesMax) throw new RangeError('no page ends at this key')
-  const { entries, last } = await rawPage(node.router, after, true)
-  const records = encodeEntries(entries)
+  const { router } = node
+  if (args.count === 3 && args.is(2, 'fraction')) {
+    const fraction = await listedFraction(router.store, router.runtime, after)
+    return (out) => out.bulkBytes(Buffer.from(String(fraction)))
+  }
+  const { records, last } = await dumpPage(node, after, args)
   return (out) => {
     out.array(2)
     out.bulkBytes(last ?? new Uint8Array())
@@ -51,9 +89,13 @@ export function mayLoad({ node, user, authenticated }: Session, args: CommandArg
 export const load = answering('caskade.load', async ({ node }, args) => {
   if (args.count % 4 !== 1) throw new RangeError('CASKADE.LOAD takes key, value, tag and expires-at for each record')
   const puts: Operation[] = []
+  // The connection uses the bytes of the arguments again.
+  const offset = args.start(1)
+  const bytes = Buffer.from(args.bytes.subarray(offset, args.end(args.count - 1)))
+  const partAt = (at: number) => bytes.subarray(args.start(at) - offset, args.end(at) - offset)
   for (let at = 1; at < args.count; at += 4) {
     const tag = wholeNumber(args, at + 2, 'the tag', valueTag.derived - 1)
-    puts.push(putOf(args.view(at), args.view(at + 1), tag, timeAt(args, at + 3)))
+    puts.push(putOf(partAt(at), partAt(at + 1), tag, timeAt(args, at + 3)))
   }
   await loadRecords(node.router, puts)
   return ok

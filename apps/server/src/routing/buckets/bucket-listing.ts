@@ -78,15 +78,16 @@ export class BucketListing {
         if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
       }
       const keys = await this.keys(bucket, prefix, place === 0 ? range.after : undefined, range.limit)
-      if (keys.length > 0) return this.#read(bucket, keys, range)
+      if (keys.length > 0) return this.read(bucket, keys, range)
     }
     return strong ?? listStrong()
   }
 
-  async #read(
+  /** Reads the first of the keys at a quorum, up to about `bytesMax`. */
+  async read(
     bucket: MultiMasterBucket,
     keys: Uint8Array[],
-    { bytesMax, keysOnly, partitions, gte = noBytes, lt }: PageRange,
+    { bytesMax, keysOnly, partitions, gte = noBytes, lt }: Omit<PageRange, 'after' | 'prefix' | 'limit'>,
   ): Promise<EntryPage> {
     const { multiMaster } = this.#partitions
     const isWanted = (key: Uint8Array) =>

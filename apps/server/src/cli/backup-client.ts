@@ -1,0 +1,69 @@
+import { type Client, connect } from '@caskade/client'
+import type { ClusterReport, SlotsReport } from '../admin/cluster-schema.js'
+import type { Config } from '../config/resolve-config.js'
+import { portsFor } from '../routing/client-ports.js'
+import { CliError, exitCode } from './exit-code.js'
+import { nodeAccess } from './node-address.js'
+import { NodeClient } from './node-client.js'
+
+/** If no leader is reachable, the commands for all of them share the connections to one address. */
+const poolSize = 12
+
+/** Backups and restores use the Redis ports. For an HTTP address, this finds one that belongs to the same database. */
+export async function clientFrom(config: Config): Promise<Client> {
+  const access = await nodeAccess(config, false)
+  const { url, user, tls, credentials, respPort } = access
+  const scheme = tls ? 'caskades' : 'caskade'
+  const connectTo = (address: string) => connect(`${scheme}://${address}`, { user, credentials, poolSize })
+  if (respPort !== undefined) return connectTo(`${url.hostname}:${respPort}`)
+  const http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
+  try {
+    let problem: string | undefined
+    for await (const address of redisAddresses(http)) {
+      let client: Client | undefined
+      try {
+        client = await connectTo(address)
+        if (await isSameDatabase(http, client)) return client
+        problem ??= `${address} belongs to another database than ${url.origin}`
+      } catch (error) {
+        problem ??= (error as Error).message
+      }
+      await client?.close()
+    }
+    throw new CliError(
+      exitCode.failed,
+      `${problem}. Backups and restores need a Redis port: name one with --url ${scheme}://HOST:PORT`,
+    )
+  } finally {
+    http.close()
+  }
+}
+
+/** The node's own port at the given host, and then the advertised addresses. */
+async function* redisAddresses(http: NodeClient): AsyncGenerator<string, undefined> {
+  yield `${http.url.hostname}:${await http.respPort()}`
+  for (const node of (await http.json<ClusterReport>('/api/v1/cluster')).nodes) {
+    const address = portsFor(node, http.access.tls !== undefined)?.resp
+    if (node.state === 'alive' && address !== undefined) yield address
+  }
+}
+
+/**
+ * Behind a port forward, the node's own port number may lead to another database. Behind a load balancer, it leads to
+ * another node of the same one. A cluster that does not tell its ids, as that of an earlier release, is trusted.
+ */
+async function isSameDatabase(http: NodeClient, client: Client): Promise<boolean> {
+  const hello: { epoch: number; nodes: { id: string }[] } = JSON.parse(
+    String(await client.rawCommand(['CASKADE.HELLO', ''])),
+  )
+  if (hello.epoch === 0) {
+    const { pid, directory } = await http.json<{ pid: number; directory: string }>('/api/v1/status')
+    const info = String(await client.rawCommand(['INFO']))
+    return info.includes(`\nprocess_id:${pid}\r`) && info.includes(`\ndata_directory:${directory}\r`)
+  }
+  const slots = await http.json<SlotsReport>('/api/v1/cluster/slots').catch(() => undefined)
+  if (slots === undefined) return true
+  return (
+    slots.epoch !== 0 && slots.nodes.some(({ id }) => id === undefined || hello.nodes.some((node) => node.id === id))
+  )
+}

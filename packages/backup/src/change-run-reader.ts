@@ -1,0 +1,63 @@
+import { Buffer } from 'node:buffer'
+import { type FileHandle, open, rm } from 'node:fs/promises'
+import { lengthBytes, openRunBlock, rangesOfRunStart } from './change-run-format.js'
+import { BackupError } from './errors.js'
+import { type DeletedRange, type MergeWindow, rangesWithin } from './record-merge.js'
+import { SortedStreams } from './sorted-streams.js'
+import type { DumpPage } from './source.js'
+
+/** Reads sorted runs of changes side by side, as the layers of merges. */
+export class ChangeRunReader implements AsyncDisposable {
+  /** By run. */
+  readonly ranges: DeletedRange[][] = []
+  bytes = 0
+  bytesRead = 0
+  readonly #files: FileHandle[] = []
+  #streams: SortedStreams | undefined
+
+  /** Call it once. The oldest run is first. */
+  async open(paths: readonly string[], key: Uint8Array, after: Uint8Array): Promise<void> {
+    const reads: (() => Promise<DumpPage>)[] = []
+    for (const path of paths) {
+      const read = await this.#openFile(path, key)
+      this.ranges.push(rangesOfRunStart(await read()))
+      reads.push(read)
+    }
+    this.#streams = new SortedStreams(reads, after)
+  }
+
+  async #openFile(path: string, key: Uint8Array): Promise<() => Promise<DumpPage>> {
+    const file = await open(path, 'r')
+    this.#files.push(file)
+    const { size } = await file.stat()
+    this.bytes += size
+    let position = 0
+    const next = async (length: number): Promise<Buffer> => {
+      const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(length), position })
+      position += bytesRead
+      this.bytesRead += bytesRead
+      return buffer
+    }
+    // Each read includes the length of the next block.
+    let bytes = await next(lengthBytes)
+    return async () => {
+      bytes = await next(Math.min(bytes.readUInt32LE(bytes.length - lengthBytes), size - position) + lengthBytes)
+      const page = openRunBlock(bytes.subarray(0, -lengthBytes), key)
+      if (page !== undefined) return page
+      await rm(path, { force: true })
+      throw new BackupError('CASKADE_CORRUPTION', `the work file ${path} was damaged: run the restore again`)
+    }
+  }
+
+  /** See `SortedStreams.take`. */
+  async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
+    const window = await this.#streams!.take(bytesMax, limit)
+    const layers = window.layers.map(({ lists }, run) => ({ lists, ranges: rangesWithin(this.ranges[run]!, window) }))
+    return { ...window, layers }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#streams?.[Symbol.asyncDispose]()
+    for (const file of this.#files) await file.close()
+  }
+}

@@ -1,0 +1,117 @@
+import { createHash } from 'node:crypto'
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { TimeSpan } from '@caskade/engine'
+import { encodeRunEnd, encodeRunStart, runVersion } from './change-run-format.js'
+import { ChangeRunReader } from './change-run-reader.js'
+import type { PieceChanges } from './change-sort.js'
+import { InOrder } from './in-order.js'
+import type { JobPool } from './job-pool.js'
+import { bytesOfWindow, joinedRanges } from './record-merge.js'
+import { writeWhole } from './whole-file.js'
+
+export interface RunOptions {
+  /** It has only the runs of this restore. */
+  readonly directory: string
+  /** 32 bytes. */
+  readonly key: Uint8Array
+  readonly pool: JobPool
+  /** So many bytes are sorted or merged in one job. */
+  readonly jobBytes: number
+  /** So many runs are read side by side. */
+  readonly fanIn: number
+  readonly signal: AbortSignal | undefined
+}
+
+/** An external merge sort of the changes since a base. Each run is a file with the commits of a span of time, in key order. */
+export class ChangeRuns {
+  readonly #options: RunOptions
+  readonly #suffix: string
+  /** Consecutive spans. */
+  #runs: TimeSpan[] = []
+
+  constructor(options: RunOptions) {
+    this.#options = options
+    this.#suffix = `${createHash('sha256').update(options.key).digest('hex').slice(0, 8)}.run${runVersion}`
+  }
+
+  readonly #pathOf = ({ from, to }: TimeSpan): string => join(this.#options.directory, `${from}-${to}-${this.#suffix}`)
+
+  /** Takes over the runs of an interrupted restore, and resolves to the time up to which they have all commits after `from`. */
+  async resume(from: number): Promise<number> {
+    const { directory } = this.#options
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+    const names = await readdir(directory)
+    const ends = new Map<number, number>()
+    for (const [start, end, suffix] of names.map((name) => name.split('-')))
+      if (suffix === this.#suffix) ends.set(Number(start), Math.max(Number(end), ends.get(Number(start)) ?? 0))
+    let time = from
+    for (; (ends.get(time) ?? 0) > time; time = ends.get(time)!) this.#runs.push({ from: time, to: ends.get(time)! })
+    const kept = new Set(this.#runs.map(this.#pathOf))
+    for (const path of names.map((name) => join(directory, name)))
+      if (!kept.has(path) && /\.run\d+(\.\w+\.tmp)?$/.test(path)) await rm(path, { force: true })
+    return time
+  }
+
+  /** Sorts the remaining pieces, and merges runs until they can be read side by side. */
+  async add(pieces: AsyncIterable<PieceChanges>): Promise<void> {
+    const { fanIn } = this.#options
+    await this.#sort(pieces)
+    for (let at = 0; this.#runs.length > fanIn; at++) {
+      if (at >= this.#runs.length - 1) at = 0
+      const group = this.#runs.slice(at, at + Math.min(fanIn, this.#runs.length - fanIn + 1))
+      this.#runs.splice(at, group.length, await this.#merge(group))
+    }
+  }
+
+  async #sort(all: AsyncIterable<PieceChanges>): Promise<void> {
+    const { pool, key, jobBytes, signal } = this.#options
+    await using sorts = new InOrder(pool.size)
+    const sort = (pieces: PieceChanges[], inputBytes: number) => {
+      const span = { from: pieces[0]!.from, to: pieces.at(-1)!.to }
+      return sorts.add(
+        async () => writeWhole(this.#pathOf(span), (await pool.run('sortRun', { pieces, key }, inputBytes)).bytes),
+        () => this.#runs.push(span),
+      )
+    }
+    const group: PieceChanges[] = []
+    let bytes = 0
+    for await (const piece of all) {
+      signal?.throwIfAborted()
+      group.push(piece)
+      bytes += piece.records.length
+      if (bytes < jobBytes) continue
+      await sort(group.splice(0), bytes)
+      bytes = 0
+    }
+    if (group.length > 0) await sort(group, bytes)
+    await sorts.finish()
+  }
+
+  async #merge(group: readonly TimeSpan[]): Promise<TimeSpan> {
+    const { pool, key, jobBytes, signal } = this.#options
+    const span = { from: group[0]!.from, to: group.at(-1)!.to }
+    await writeWhole(this.#pathOf(span), async (append) => {
+      await using reader = new ChangeRunReader()
+      await reader.open(group.map(this.#pathOf), key, new Uint8Array())
+      await append(encodeRunStart(joinedRanges(reader.ranges.flat()), key))
+      await using merges = new InOrder(pool.size + 1)
+      for (let isDone = false; !isDone; ) {
+        signal?.throwIfAborted()
+        const window = await reader.take(jobBytes)
+        const merge = () => pool.run('mergeRuns', { window, key }, bytesOfWindow(window))
+        await merges.add(merge, ({ bytes }) => append(bytes))
+        isDone = window.last === undefined
+      }
+      await merges.finish()
+      await append(encodeRunEnd(key))
+    })
+    for (const run of group) await rm(this.#pathOf(run))
+    return span
+  }
+
+  /** Opens all runs in `reader`, for the keys after `after`. */
+  openIn(reader: ChangeRunReader, after: Uint8Array): Promise<void> {
+    return reader.open(this.#runs.map(this.#pathOf), this.#options.key, after)
+  }
+}

@@ -1,0 +1,18 @@
+import { compareBytes, derivedKeys, type Store } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
+
+/** Writes may come faster than they are sorted. */
+const sortTurnsMax = 200
+
+/** About which part of a store's records, from 0 to 1, has keys up to `last`. It reads only the indexes of tables. */
+export async function listedFraction(store: Store, runtime: Runtime, last: Uint8Array): Promise<number> {
+  if (last.length === 0) return 0
+  for (let turn = 0; turn < sortTurnsMax && !store.prepareScan(); turn++) await runtime.nextTurn()
+  const [below, above] = [{ lt: derivedKeys.gte }, { gte: derivedKeys.lt }]
+  const belowBytes = store.approximateSize(below)
+  const listedBytes =
+    compareBytes(last, below.lt) < 0
+      ? store.approximateSize({ lte: last })
+      : belowBytes + store.approximateSize({ ...above, lte: last })
+  return Math.min(1, listedBytes / Math.max(1, belowBytes + store.approximateSize(above)))
+}

@@ -1,0 +1,119 @@
+import { Buffer } from 'node:buffer'
+import { copyBytes, slotCount, slotOfKey } from '@caskade/engine'
+import { restoreKey } from '@caskade/engine/internal'
+import { RecordCursor } from './backup-record-format.js'
+import { groupsOf } from './leader-groups.js'
+
+/** Records that are ready for their destination. */
+export interface Batch {
+  /** A list of records for a directory, or commands for a server. */
+  readonly bytes: Uint8Array
+  /** Keys, without the pages of collections. */
+  readonly records: number
+  /** For each leader, where its commands are in `bytes`, and a slot of each. */
+  readonly commands: readonly (readonly { readonly slot: number; readonly start: number; readonly end: number }[])[]
+}
+
+/** A node runs a command in one turn of its event loop. A record counts at least `recordBytesMin`. */
+const commandBytes = 256 << 10
+const recordBytesMin = 256
+/** Each key of a multi-master bucket takes two quorum writes. */
+const siblingBytesMin = 2048
+/** In RESP, a record or the start of a command takes at most so many bytes more than in a list. */
+const framingBytesMax = 40
+
+const restoreKeyBytes = Buffer.from(restoreKey)
+
+/**
+ * Encodes a list of records as commands CASKADE.LOAD. Each has the records of few partitions of one leader, so that each
+ * partition gets them in one entry of its journal. `leaders`: by partition.
+ */
+export function loadCommands(list: Uint8Array, leaders: readonly number[]): Batch {
+  const cursor = new RecordCursor(list)
+  const startsByPartition = leaders.map((): number[] => [])
+  let count = 0
+  for (; cursor.next(); count++) {
+    const slot = slotOfKey(list, cursor.keyStart, cursor.keyEnd)
+    if (cursor.compareKey(restoreKeyBytes) !== 0)
+      startsByPartition[Math.floor((slot * leaders.length) / slotCount)]!.push(cursor.start)
+  }
+  const writer = new CommandWriter(list, list.length + 2 * framingBytesMax * count)
+  let records = 0
+  const commands = groupsOf(leaders).map(({ partitions }) => {
+    const lists: number[][] = []
+    let bytes = commandBytes
+    let siblingKey: Uint8Array | undefined
+    for (const partition of partitions)
+      for (const start of startsByPartition[partition]!) {
+        cursor.moveTo(start)
+        // The values of a key in one command replace all that it has.
+        const isSameKey = siblingKey !== undefined && cursor.compareKey(siblingKey) === 0
+        siblingKey = cursor.kind === 'sibling' ? cursor.key : undefined
+        const weight = Math.max(cursor.end - start, siblingKey ? siblingBytesMin : recordBytesMin)
+        if (bytes + weight > commandBytes && !isSameKey) {
+          lists.push([])
+          bytes = 0
+        }
+        lists[lists.length - 1]!.push(start)
+        bytes += weight
+        if (!isSameKey && cursor.isCounted) records++
+      }
+    return lists.map((starts) => writer.add(starts))
+  })
+  return { bytes: writer.bytes, records, commands }
+}
+
+class CommandWriter {
+  readonly #cursor: RecordCursor
+  readonly #buffer: Buffer
+  #length = 0
+
+  constructor(list: Uint8Array, bytesMax: number) {
+    this.#cursor = new RecordCursor(list)
+    this.#buffer = Buffer.allocUnsafe(bytesMax)
+  }
+
+  get bytes(): Uint8Array {
+    return this.#buffer.subarray(0, this.#length)
+  }
+
+  /** Appends a command with the records at these places of the list. */
+  add(starts: readonly number[]): Batch['commands'][number][number] {
+    const [cursor, start] = [this.#cursor, this.#length]
+    this.#line(`*${1 + 4 * starts.length}`)
+    this.#text('CASKADE.LOAD')
+    for (const at of starts) {
+      cursor.moveTo(at)
+      this.#slice(cursor.keyStart, cursor.keyEnd)
+      this.#slice(cursor.keyEnd, cursor.end)
+      this.#text(String(cursor.tag))
+      this.#text(String(cursor.expiresAt))
+    }
+    return { slot: slotOfKey(cursor.bytes, cursor.keyStart, cursor.keyEnd), start, end: this.#length }
+  }
+
+  #slice(start: number, end: number): void {
+    this.#bulkLength(end - start)
+    this.#length = copyBytes(this.#cursor.bytes, start, end, this.#buffer, this.#length)
+    this.#line('')
+  }
+
+  #text(text: string): void {
+    this.#bulkLength(text.length)
+    this.#line(text)
+  }
+
+  #bulkLength(length: number): void {
+    this.#buffer[this.#length++] = 0x24
+    this.#line(String(length))
+  }
+
+  #line(text: string): void {
+    const buffer = this.#buffer
+    let at = this.#length
+    for (let i = 0; i < text.length; i++) buffer[at++] = text.charCodeAt(i)
+    buffer[at] = 0x0d
+    buffer[at + 1] = 0x0a
+    this.#length = at + 2
+  }
+}
