@@ -266,9 +266,13 @@ test('indexes come back with every kind of restore', async () => {
   await expect.poll(() => inOslo(copied), { timeout: 60_000 }).toEqual(wanted)
 })
 
-test('the commands for backups refuse wrong arguments', async () => {
-  const { cluster } = await clusterOf(1)
+test.each([1, 2])('the commands for backups refuse wrong arguments at %i nodes', async (nodes) => {
+  const { cluster } = await clusterOf(nodes)
   for (const command of [
+    'CASKADE.DUMP a OTHER',
+    'CASKADE.DUMP a PARTITIONS 101',
+    'CASKADE.DUMP a KEYS cart:',
+    'CASKADE.DUMP a SIBLINGS x',
     'CASKADE.LOAD a b 0 0 c',
     'CASKADE.LOAD a b 14 0',
     'CASKADE.LOAD a b 0 -1',

@@ -129,7 +129,11 @@ test('a missing, cut, changed or swapped object is named, and no directory opens
       ),
     swapped: (path) => cpSync(inside(`whole/${of(path.includes('/parts/') ? 'parts' : 'changes')[0]}`), path),
   }
-  for (const name of [of('parts').at(-1)!, of('changes').at(-2)!, of('bases')[0]!])
+  for (const name of [
+    of('parts').findLast((each) => !each.endsWith('.progress'))!,
+    of('changes').at(-2)!,
+    of('bases')[0]!,
+  ])
     for (const [kind, harm] of Object.entries(harms)) {
       cpSync(inside('whole'), inside('target'), { recursive: true })
       harm(inside(`target/${name}`))

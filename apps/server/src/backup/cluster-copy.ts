@@ -1,8 +1,10 @@
-import { readdir } from 'node:fs/promises'
+import { readdir, statfs } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { listedFraction } from '@caskade/backup/node-side'
 import { presentMembers } from '@caskade/cluster'
 import {
   type AbortOptions,
+  CaskadeError,
   cursorOf,
   destroyStore,
   type EncryptionOptions,
@@ -21,6 +23,7 @@ import { admitCollections } from '../routing/collection-gate.js'
 import { asRequestError } from '../routing/node-ground.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
+import { spaceProblem } from './copy-space-policy.js'
 import { catchUpWithLeaders, checkOwnsAll } from './own-copy.js'
 import { rawPage } from './raw-listing.js'
 
@@ -143,6 +146,7 @@ export class ClusterCopy {
       }))
       if (ingested.some(({ tag }) => isOfCollection(tag))) admitCollections({ store, partitions: undefined })
       if (ingested.length > 0) await store.ingest(ingested, { signal })
+      if (after !== undefined) await this.#checkSpace(store, after)
       const { latest } = await history.read({ signal })
       for (let isThrough = false; !isThrough; ) {
         const page = await history.read({ since, limit: 10_000, signal })
@@ -154,6 +158,14 @@ export class ClusterCopy {
         if (!isThrough) this.#checkClock(latest, page)
       }
     }
+  }
+
+  /** A large cluster has more records than one disk takes, and a full disk would make this node refuse writes. */
+  async #checkSpace(copy: Store, listed: Uint8Array): Promise<void> {
+    const fraction = await listedFraction(this.#router.store, this.#router.runtime, listed)
+    const { bavail, bsize } = await statfs(copy.directory)
+    const problem = spaceProblem(copy.approximateSize({}), fraction, bavail * bsize)
+    if (problem !== undefined) throw new CaskadeError('CASKADE_DISK_FULL', problem)
   }
 
   /** The history has a commit only when the clocks have reached its time. */
