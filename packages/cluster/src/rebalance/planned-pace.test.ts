@@ -82,6 +82,15 @@ test('two slow seconds just before a move are no baseline', () => {
   expect(pass(10, 15)).toBe(1 / 32)
 })
 
+test('slow gaps within a move are no baseline', () => {
+  const { pass } = pacedNode()
+  for (let i = 0; i < 20; i++) {
+    pass(1, 30)
+    pass(2, 30, 'none')
+  }
+  expect(pass(10, 30)).toBe(1 / 32)
+})
+
 test('missing copies get at least the base rate', () => {
   expect(pacedNode().pass(20, 30, 'lacking')).toBe(1)
 })

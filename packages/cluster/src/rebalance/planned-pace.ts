@@ -10,6 +10,8 @@ const [busyCommands, busyPartMin] = [200, 1 / 40]
 const peakSeconds = 60
 /** A move starts at so many times that part of the base rate, and never above the base rate. */
 const startFactor = 4
+/** A shorter gap is part of the move, which may be sorting or between two plans. It must not raise the baseline. */
+const gapSecondsMax = 3
 /** The pace is adjusted at most this often. */
 const periodMs = 500
 /** Round trips may always rise by this part: those of a slow network vary by more than the target. */
@@ -71,6 +73,8 @@ export class PlannedPace {
   #isAtFloor = false
   #quietSeconds = 0
   #peakPerSecond = 0
+  /** Since the last period with work for a move. */
+  #stillSeconds = gapSecondsMax
   #before: Activity = { commands: 0, beats: 0, beatsMs: 0, movedBytes: 0, epoch: 0 }
   #beforeMs = Number.NEGATIVE_INFINITY
 
@@ -122,7 +126,9 @@ export class PlannedPace {
     this.#quietSeconds = commandsPerSecond > commandsMin ? 0 : this.#quietSeconds + seconds
     this.hasClients = this.#quietSeconds < quietSecondsMin
     const isMoving = movedBytes > before.movedBytes || epoch > before.epoch
-    const faded = isMoving && this.hasClients ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds) : 0
+    this.#stillSeconds = isMoving ? 0 : this.#stillSeconds + seconds
+    const faded =
+      this.#stillSeconds < gapSecondsMax && this.hasClients ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds) : 0
     this.#peakPerSecond = Math.max(commandsPerSecond, faded)
     // Clients that wait for each reply lose throughput to every delay, so a busy node allows less.
     const part = Math.max(busyPartMin, Math.min(1, busyCommands / this.#peakPerSecond))
@@ -142,8 +148,9 @@ export class PlannedPace {
     const baselineMs = this.#baselineMs ?? ms
     const allowedMs = Math.max(targetMs, jitterPart * baselineMs)
     const addedMs = ms - baselineMs
+    const isIdle = !isMoving && (addedMs < 0 || this.#stillSeconds >= gapSecondsMax)
     // At the lowest pace, a delay probably has another cause, such as a higher load.
-    const weight = !isMoving ? idleWeight : this.#isAtFloor ? movingWeight : 0
+    const weight = isIdle ? idleWeight : this.#isAtFloor ? movingWeight : 0
     // The baseline may be from a bad moment, such as the start of the node. A few slow seconds must not raise it much.
     if (baselineMs > wrongFactor * ms) this.#baselineMs = (baselineMs + ms) / 2
     else this.#baselineMs = baselineMs + Math.min(addedMs, allowedMs) * weight
