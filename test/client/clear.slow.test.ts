@@ -90,6 +90,30 @@ test('the clear of a client lists no key, and goes on at another node if its own
   await cluster.ready()
 })
 
+test('many clears at once all end', async () => {
+  await fill('c:', 30)
+  await Promise.all(
+    Array.from({ length: 29 }, (_, i) => Buffer.from(`c:${i}`)).map((key) =>
+      client.clear({ gte: key, lte: key }, call),
+    ),
+  )
+  expect(await keys()).toEqual(['c:29'])
+})
+
+test('a clear that is aborted while the leaders work is uncertain', async () => {
+  const aborting = new AbortController()
+  for (const { server } of cluster.nodes)
+    vi.spyOn(server.partitions!, 'askMember').mockImplementationOnce(async () => aborting.abort())
+  const clearing = client.clear({ prefix: Buffer.from('d:') }, { ...call, signal: aborting.signal })
+  await expect(clearing).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+})
+
+test('one SCAN reads one page of a multi-master bucket, also if no key matches', async () => {
+  await fill('a:multi:', 30)
+  const [cursor] = (await redis('SCAN', '0', 'MATCH', 'a:multi:nobody*')) as Buffer[]
+  expect(String(cursor)).not.toBe('0')
+})
+
 test('DBSIZE does not share a count that began before a write of its client', async () => {
   const { server, port } = cluster.node(1)
   const [first, second] = [await RespClient.connect(port), await RespClient.connect(port)]

@@ -222,3 +222,11 @@ test('without a majority a clear is refused without effect, or is uncertain if i
   await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   expect(place.routers[0]!.ground.tasks.status('clear').state).toBe('idle')
 })
+
+test('clears at all nodes at once, as cluster clients send them, delete each key once', async () => {
+  const place = await filled(1, 3, keysOf(600))
+  for (const { process } of place.world.nodes.slice(1)) process!.server!.use((router) => router.clear(0))
+  await place.use((router) => router.clear(0))
+  await place.advance(2000)
+  expect(place.routers.reduce((sum, { ground }) => sum + ground.tasks.status('clear').done, 0)).toBe(600)
+})

@@ -14,6 +14,7 @@ import {
   slotCount,
   slotOfKey,
 } from '@caskade/engine'
+import { ClusterClears } from './cluster-clears.js'
 import { ClusterMap } from './cluster-map.js'
 import { closed, hasCode } from './errors.js'
 import { HistoryRequests } from './history.js'
@@ -63,6 +64,7 @@ export class Client implements AsyncDisposable {
   readonly #requests: PendingRequests
   readonly #lanes: WriteLanes | undefined
   readonly #watches = new Set<Watch>()
+  readonly #clears = new ClusterClears()
   readonly #history: HistoryRequests
   #closing: Promise<void> | undefined
 
@@ -197,30 +199,16 @@ export class Client implements AsyncDisposable {
     const bounds = boundsOf(range)
     if (bounds === undefined) return
     const isAlone = this.#map.hello.epoch === 0
+    const slot = anySlot()
+    const poll = (handle: string) => this.#ask(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
     // A session needs the version of each deletion.
-    let reply = isAlone || call.session !== undefined ? undefined : await this.#clearAtLeaders(bounds, call)
+    let reply = isAlone || call.session !== undefined ? undefined : await this.#clears.run(poll)
     // Without a handle a cluster deletes nothing. It checks the right to delete all keys, and logs who does.
     if (isAlone || bounds[1] === '')
       reply ??= await this.#ask(['CASKADE.CLEAR', ...bounds], isAlone ? 'write' : 'read', call)
     if (reply === 1) return
     for await (const records of this.pages({ ...range, keysOnly: true }, call))
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
-  }
-
-  /** Polls one node until the leaders have deleted the range. `undefined`: the node is of version 0.2, or the user lacks the right. */
-  async #clearAtLeaders(bounds: readonly Argument[], call: CallOptions): Promise<Reply | undefined> {
-    const slot = anySlot()
-    for (let handle: Argument = ''; ; ) {
-      try {
-        const reply: Reply = await this.#ask(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
-        if (typeof reply === 'number') return reply
-        handle = reply as Buffer
-      } catch (error) {
-        if (handle === '' && (hasCode(error, 'CASKADE_BAD_REQUEST') || hasCode(error, 'CASKADE_FORBIDDEN')))
-          return undefined
-        throw error
-      }
-    }
   }
 
   /**

@@ -258,12 +258,8 @@ function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWr
   out.integer(atOnce(countIn(node.store, { purpose: 'counted', database })))
 }
 
-/** A count is reused until the next write to the store. */
-async function dbsize({ node, database }: Session): Promise<Reply> {
-  const counted = node.counted.get(database)
-  return counted?.sequence === node.store.stats().sequence
-    ? (out) => out.integer(counted.keys)
-    : sharedCount(node, database, () => countAllKeys(node, database))
+function dbsize({ node, database }: Session): Promise<Reply> {
+  return sharedCount(node, database, () => countAllKeys(node, database))
 }
 
 function dbsizeInCluster(session: Session): Promise<Reply> {
@@ -275,15 +271,18 @@ function dbsizeInCluster(session: Session): Promise<Reply> {
 
 /** Clients that ask during a count share the next one, because the running one may lack their writes. */
 async function sharedCount({ counting }: RespNode, database: number, begin: () => Promise<number>): Promise<Reply> {
-  if (counting.has(database)) await counting.get(database)
+  if (counting.has(database)) await counting.get(database)!.catch(() => {})
   const count = counting.get(database) ?? begin().finally(() => counting.delete(database))
   counting.set(database, count)
   const keys = await count
   return (out) => out.integer(keys)
 }
 
+/** At a node alone. A count is reused until the next write to the store. */
 async function countAllKeys(node: RespNode, database: number): Promise<number> {
   const { sequence } = node.store.stats()
+  const counted = node.counted.get(database)
+  if (counted?.sequence === sequence) return counted.keys
   let keys = 0
   let expiring = false
   await node.router.visit({ purpose: 'counted', database }, (entry) => {

@@ -152,7 +152,8 @@ export class MultiMasterRoute {
           keys.at(-1),
           deletedAtOnce,
         )
-        const results = await Promise.all(keys.map(remove))
+        const removals = keys.map(remove)
+        const results = await Promise.all(removals).finally(() => Promise.allSettled(removals))
         reportTo(watcher, results.filter(({ status }) => status !== 'notFound').length)
       } while (keys.length > 0)
     }

@@ -257,10 +257,13 @@ export class Router {
 
   /** Deletes the keys of database 0 with this prefix. `quorum` is for those in multi-master buckets. */
   async deletePrefix(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
-    if (this.partitions?.listing.bucketsIn({ prefix }).length) await this.multiMaster!.clear(prefix, quorum, watcher)
-    else checkStrong({}, quorum)
+    const buckets = this.partitions?.listing.bucketsIn({ prefix }) ?? []
+    const deletion = withoutValue('delete', Buffer.from(prefix))
+    if (buckets.length === 0) checkStrong(deletion, quorum)
+    for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
     if (this.multiMasterOf(prefix) === undefined) await this.route.deleteKeys({ database: 0, prefix }, watcher)
     this.garbage.wake()
+    await this.multiMaster?.clear(prefix, quorum, watcher).catch(partlyCleared)
   }
 
   /** Deletes the records of a database, or of all. */
@@ -284,7 +287,7 @@ const needsMultiMaster = (what: string) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, and the key is in a strong one`)
 
 /** A majority of the owners acknowledges each write to a strong bucket. */
-function checkStrong({ context, siblings }: Partial<Operation>, { consistency, w }: Quorum): void {
+function checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum): void {
   if (w !== undefined) throw needsMultiMaster('w')
   if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')
   if (context !== undefined) throw needsMultiMaster('a context')

@@ -277,9 +277,14 @@ export class StrongRoute implements Route {
     return this.#jobs.total('count', { action: { name: 'count', slot }, ranges, partitions, isWanted }, onProgress)
   }
 
-  async deleteKeys(keys: KeySelection, { isWanted, onProgress }: RangeWatcher): Promise<void> {
-    // No key is below a zero byte. If a partition has no leader, this refuses the request before anything is deleted.
+  /** Throws if a partition has no leader, so that a clear is refused before it has deleted anything. */
+  async checkLeaders(): Promise<void> {
+    // No key is below a zero byte.
     await this.#partitions.list({ lt: Uint8Array.of(0) })
+  }
+
+  async deleteKeys(keys: KeySelection, { isWanted, onProgress }: RangeWatcher): Promise<void> {
+    await this.checkLeaders()
     const ranges = selectedRanges(keys)
     await this.#jobs.total('clear', { action: { name: 'clear' }, ranges, isWanted }, onProgress).catch(partlyCleared)
   }

@@ -4,9 +4,9 @@ import { latin1Of, storeFailure } from '../error-replies.js'
 import type { RespNode } from '../session.js'
 
 /** Errors of buckets keep their codes, except those after which the client tries again. */
-export function failureReply(node: RespNode, command: string, error: unknown, mayRetry = true): Reply {
+export function failureReply(node: RespNode, command: string, error: unknown): Reply {
   const forRedis = storeFailure(node, command, error)
-  const isFinal = error instanceof RequestError && !(mayRetry && forRedis.startsWith('TRYAGAIN'))
+  const isFinal = error instanceof RequestError && !forRedis.startsWith('TRYAGAIN')
   node.counters.errorReplies++
   return (out) => out.error(isFinal ? `ERR ${error.code} ${latin1Of(error.message)}` : forRedis)
 }

@@ -88,7 +88,9 @@ export function clearInCluster(session: Session, args: CommandArguments, out: Re
   const [gte, lt] = [1, 2].map((at) => Buffer.from(args.view(at))) as [Buffer, Buffer]
   const bounds = keysWithin({ lower: gte, upper: lt.length > 0 ? lt : undefined })
   if (bounds === undefined) return void out.integer(1)
-  return pollClear(session, { gte: bounds.lower, lt: bounds.upper }, args.text(3))
+  return pollClear(session, { gte: bounds.lower, lt: bounds.upper }, args.text(3)).catch((error: unknown) =>
+    failureReply(session.node, 'caskade.clear', error),
+  )
 }
 
 async function pollClear({ node, user, link }: Session, range: KeyRange, handle: string): Promise<Reply> {
@@ -96,6 +98,7 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
   const strong = node.router.strong!
   const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
+    await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid }) => {
       // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
@@ -114,6 +117,6 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
   const { result } = polled
   // The handle of an ended job is unknown, so the next poll begins another one.
   if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
-  if (result.error !== undefined) return failureReply(node, 'caskade.clear', result.error, false)
+  if (result.error !== undefined) throw result.error
   return (out) => out.integer(Number(partitions!.listing.bucketsIn(range).length === 0))
 }

@@ -63,7 +63,8 @@ export class BucketListing {
     let strong: EntryPage | undefined
     for (const bucket of this.bucketsIn(range)) {
       const { bytes } = bucket
-      const prefix = range.prefix.length > bytes.length ? range.prefix : bytes
+      // A page of SCAN must end, also if no key of the bucket has the prefix. Its caller filters again.
+      const prefix = range.prefix.length > bytes.length && range.filter === undefined ? range.prefix : bytes
       if (range.reverse)
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',

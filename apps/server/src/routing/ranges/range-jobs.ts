@@ -59,6 +59,8 @@ export class RangeJobs implements SubtaskHost {
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
   readonly #tasks: Tasks
+  /** By their ranges. */
+  readonly #lastClears = new Map<string, Promise<SubtaskResult>>()
   readonly #subtasks: LeasedWork<SubtaskResult>
 
   constructor(partitions: Partitions, tasks: Tasks) {
@@ -67,7 +69,7 @@ export class RangeJobs implements SubtaskHost {
     this.#subtasks = new LeasedWork(partitions.runtime)
     partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
     partitions.topics
-      .set('range-subtask', (order: SubtaskOrder) => this.#subtasks.add((lease) => this.#runSubtask(order, lease)))
+      .set('range-subtask', (order: SubtaskOrder) => this.#subtasks.add((lease) => this.#runInTurn(order, lease)))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
@@ -116,7 +118,8 @@ export class RangeJobs implements SubtaskHost {
       const { error } = result
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
-      const failedMs = cursors.end(order, result, runtime.nowMs() - startMs)
+      // A long subtask has done useful work for most of its time.
+      const failedMs = cursors.end(order, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
       const hasTime = failedMs < Math.max(patienceMs, Math.min(runtime.nowMs() - failedMs - beganMs, patienceMsMax))
       if (error !== undefined && !(hasTime && isRepeatable(order, error.code))) failure ??= errorOf(error)
       running.delete(leader)
@@ -171,6 +174,16 @@ export class RangeJobs implements SubtaskHost {
   }
 
   // At a leader
+
+  /** Cluster clients send FLUSHALL to every node. These jobs take turns, so that each key is deleted once. */
+  #runInTurn(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
+    const run = () => this.#runSubtask(order, lease)
+    if (order.action.name !== 'clear') return run()
+    const name = JSON.stringify(order.ranges)
+    const running = this.#lastClears.get(name)?.then(run) ?? run()
+    this.#lastClears.set(name, running)
+    return running.finally(() => this.#lastClears.get(name) === running && this.#lastClears.delete(name))
+  }
 
   async #runSubtask(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
     let result!: SubtaskResult

@@ -94,7 +94,8 @@ export class SubtaskRun {
         this.#take(records, until)
         if (last === undefined) break
         if (until !== undefined && compareBytes(last, until) >= 0) return until
-        if (this.#batch.keys >= limits.batchKeys || this.#batch.bytes >= limits.batchBytes) await this.#writeBatch()
+        const isFull = this.#batch.keys >= limits.batchKeys || this.#batch.bytes >= limits.batchBytes
+        if (isFull || this.#collections.length >= keysPerStep) await this.#writeBatch()
         if (this.#listed >= limits.keys || this.#elapsedMs >= limits.ms) return last
         after = last
         await this.#round.pause()
