@@ -283,10 +283,12 @@ export class StrongRoute implements Route {
     await this.#partitions.list({ lt: Uint8Array.of(0) })
   }
 
-  async deleteKeys(keys: KeySelection, { isWanted, onProgress }: RangeWatcher): Promise<void> {
+  async deleteKeys(keys: KeySelection, { isWanted, confirm, onProgress }: RangeWatcher): Promise<void> {
     await this.checkLeaders()
     const ranges = selectedRanges(keys)
-    await this.#jobs.total('clear', { action: { name: 'clear' }, ranges, isWanted }, onProgress).catch(partlyCleared)
+    await this.#jobs
+      .total('clear', { action: { name: 'clear' }, ranges, isWanted, confirm }, onProgress)
+      .catch(partlyCleared)
   }
 
   /** For one database, it leaves the pages of large collections to the collector. */

@@ -100,17 +100,15 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
   if (polled === undefined) {
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
-    const first = strong.clientClears.add(async ({ isValid }) => {
+    const first = strong.clientClears.add(async ({ isValid, confirm }) => {
       // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs)
-      let hasLapsed = false
-      const isWanted = () => {
-        hasLapsed ||= !isValid()
-        return !hasLapsed
-      }
-      const error = await strong.deleteKeys({ database: 0, ...range }, { isWanted }).catch((error: unknown) => error)
+      const error = await strong
+        .deleteKeys({ database: 0, ...range }, { isWanted: isValid, confirm })
+        .catch((error: unknown) => error)
+      const mustRestart = error !== undefined && (!isValid() || partitions!.isClosed)
       await earlier
-      return { error, mustRestart: hasLapsed || partitions!.isClosed }
+      return { error, mustRestart }
     })
     return (out) => out.bulkText(first)
   }

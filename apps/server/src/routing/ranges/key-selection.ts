@@ -22,6 +22,8 @@ export interface CountedKeys extends KeySelection {
 export interface RangeWatcher {
   /** When it returns false, the work stops with an error. */
   readonly isWanted?: () => boolean
+  /** See `RangeJob.confirm`. */
+  readonly confirm?: () => Promise<void>
   /** Gets the number of keys since the previous call. */
   readonly onProgress?: (count: number) => void
 }

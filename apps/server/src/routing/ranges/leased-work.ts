@@ -1,4 +1,4 @@
-import type { Runtime } from '@caskade/engine/internal'
+import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
 /** A lease has surely expired this long after its handle arrived at the asker. Clock rates may differ by 10 % in each direction. */
@@ -9,6 +9,8 @@ const forgetMs = 10_000
 export interface Lease {
   readonly id: string
   readonly isValid: () => boolean
+  /** Resolves when the asker has returned a handle from after this call, or when the lease has expired. */
+  readonly confirm: () => Promise<void>
 }
 
 interface Work<Result> {
@@ -17,6 +19,9 @@ interface Work<Result> {
   result?: Result
   validUntilMs: number
   polledAtMs: number
+  /** The calls of `confirm` that wait, with their times. */
+  readonly unconfirmed: Map<() => void, number>
+  endLongPoll?: () => void
 }
 
 export interface Polled<Result> {
@@ -48,7 +53,7 @@ export class LeasedWork<Result extends object> {
       this.#works.delete(id)
     }
     const id = this.#runtime.uniqueName()
-    this.#works.set(id, { run, validUntilMs: Number.NEGATIVE_INFINITY, polledAtMs: nowMs })
+    this.#works.set(id, { run, validUntilMs: nowMs + leaseMs, polledAtMs: nowMs, unconfirmed: new Map() })
     return `${id} ${nowMs}`
   }
 
@@ -61,10 +66,14 @@ export class LeasedWork<Result extends object> {
     if (work.result === undefined) this.#works.set(id, work)
     work.polledAtMs = this.#runtime.nowMs()
     const untilMs = Math.min(Number(issuedAt), work.polledAtMs) + leaseMs
-    if (untilMs > work.validUntilMs) work.validUntilMs = untilMs
-    work.running ??= work.run({ id, isValid: () => this.isValid(id) }).then((result) => {
-      work.result = result
-    })
+    if (this.isValid(id) && untilMs > work.validUntilMs) work.validUntilMs = untilMs
+    for (const [confirmed, sinceMs] of work.unconfirmed) if (Number(issuedAt) > sinceMs) confirmed()
+    work.running ??= work
+      .run({ id, isValid: () => this.isValid(id), confirm: () => this.#confirm(work) })
+      .then((result) => {
+        work.result = result
+        work.endLongPoll?.()
+      })
     return { handle: `${id} ${work.polledAtMs}`, result: work.result }
   }
 
@@ -72,11 +81,28 @@ export class LeasedWork<Result extends object> {
   async longPoll(handle: string, ms: number): Promise<Polled<Result> | undefined> {
     const polled = this.poll(handle)
     if (polled === undefined || polled.result !== undefined) return polled
+    const work = this.#works.get(handle.split(' ')[0]!)!
+    if (work.unconfirmed.size > 0) return polled
+    let cancelTimer!: Cancel
     await new Promise<void>((resolve) => {
-      const cancelTimer = this.#runtime.after(ms, resolve)
-      void this.#works.get(handle.split(' ')[0]!)!.running!.then(cancelTimer).then(resolve)
+      cancelTimer = this.#runtime.after(ms, resolve)
+      work.endLongPoll = resolve
     })
+    cancelTimer()
     return this.poll(handle)
+  }
+
+  #confirm(work: Work<Result>): Promise<void> {
+    return new Promise((resolve) => {
+      const end = () => {
+        cancelTimer()
+        work.unconfirmed.delete(end)
+        resolve()
+      }
+      const cancelTimer = this.#runtime.after(leaseWaitMs, end)
+      work.unconfirmed.set(end, this.#runtime.nowMs())
+      work.endLongPoll?.()
+    })
   }
 
   /** Whether the work is still running here, and its lease has not expired. */

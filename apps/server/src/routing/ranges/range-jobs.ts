@@ -26,6 +26,8 @@ export interface RangeJob {
   readonly partitions?: Iterable<number> | undefined
   /** When it returns false, the job renews no lease any more, and fails. */
   readonly isWanted?: (() => boolean) | undefined
+  /** Brings `isWanted` up to date. It is awaited before the first poll of each subtask. */
+  readonly confirm?: (() => Promise<void>) | undefined
 }
 
 export interface RangeProgress {
@@ -36,7 +38,7 @@ export interface RangeProgress {
 }
 
 /** What the subtasks of a job share at the asking node. */
-interface Run {
+interface Run extends Pick<RangeJob, 'confirm'> {
   readonly isWanted: () => boolean
   /** Until then, a subtask without a result may still have a valid lease. */
   leasedUntilMs: number
@@ -59,6 +61,8 @@ export class RangeJobs implements SubtaskHost {
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
   readonly #tasks: Tasks
+  /** By running subtask and partition: since which term this node had been the leader when it got the subtask. */
+  readonly #terms = new Map<string, Map<number, number | undefined>>()
   /** By their ranges. */
   readonly #lastClears = new Map<string, Promise<SubtaskResult>>()
   readonly #subtasks: LeasedWork<SubtaskResult>
@@ -69,7 +73,7 @@ export class RangeJobs implements SubtaskHost {
     this.#subtasks = new LeasedWork(partitions.runtime)
     partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
     partitions.topics
-      .set('range-subtask', (order: SubtaskOrder) => this.#subtasks.add((lease) => this.#runInTurn(order, lease)))
+      .set('range-subtask', (order: SubtaskOrder) => this.#accept(order))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
@@ -108,7 +112,11 @@ export class RangeJobs implements SubtaskHost {
     )
     const running = new Map<number, Promise<void>>()
     let isEnded = false
-    const run: Run = { isWanted: () => !isEnded && !node.isClosed && job.isWanted?.() !== false, leasedUntilMs: 0 }
+    const run: Run = {
+      isWanted: () => !isEnded && !node.isClosed && job.isWanted?.() !== false,
+      confirm: job.confirm,
+      leasedUntilMs: 0,
+    }
     let count = 0
     let failure: Error | undefined
 
@@ -155,6 +163,7 @@ export class RangeJobs implements SubtaskHost {
     const isAlive = () => isHere || partitions.livingOthers.includes(leader)
     const first = isAlive() ? await partitions.askMember<string>(leader, order) : undefined
     if (first === undefined) return failedSubtask(unavailable())
+    await run.confirm?.()
     let handle = first
     const beganMs = runtime.nowMs()
     let heardAtMs = beganMs
@@ -174,6 +183,14 @@ export class RangeJobs implements SubtaskHost {
   }
 
   // At a leader
+
+  #accept(order: SubtaskOrder): string {
+    const terms = new Map(order.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
+    return this.#subtasks.add((lease) => {
+      this.#terms.set(lease.id, terms)
+      return this.#runInTurn(order, lease).finally(() => this.#terms.delete(lease.id))
+    })
+  }
 
   /** Cluster clients send FLUSHALL to every node. These jobs take turns, so that each key is deleted once. */
   #runInTurn(order: SubtaskOrder, lease: Lease): Promise<SubtaskResult> {
@@ -196,7 +213,8 @@ export class RangeJobs implements SubtaskHost {
 
   #runLeased(store: PartitionStore, bytes: Uint8Array, partition: number): Uint8Array {
     const { id, command } = decodeLeased(bytes)
-    return this.#subtasks.isValid(id)
+    const hasLed = this.#terms.get(id)?.get(partition) === this.partitions.node.strong!.leadsSince(partition)
+    return hasLed && this.#subtasks.isValid(id)
       ? this.partitions.runHere(store, command, partition)
       : encodeFailure(unavailable())
   }

@@ -162,7 +162,7 @@ export class SubtaskRun {
   async #pause(): Promise<void> {
     await this.#round.pause()
     await this.#host.partitions.node.records.backpressure()
-    if (!this.#lease.isValid()) throw partitionError('unavailable')
+    if (this.#order.action.name === 'clear' && !this.#lease.isValid()) throw partitionError('unavailable')
   }
 
   /** A partition that fails, perhaps because it has another leader now, is left to a later subtask. */

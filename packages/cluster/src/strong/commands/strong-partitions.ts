@@ -651,6 +651,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.status(partition)
   }
 
+  /** See `StrongNode.leadsSince`. */
+  leadsSince(partition: number): number {
+    return this.#node.leadsSince(partition)
+  }
+
   /** Whether the leader of a partition and a majority of its owners are considered alive. */
   works(partition: number): boolean {
     return works(this.#view, this.#topology.rows[partition]!.at(-1)!)

@@ -1,0 +1,97 @@
+import { connect } from '@caskade/client'
+import { newEncryptionKey } from '@caskade/engine'
+import { RespClient } from '@caskade/loadgen/testing'
+import { createTestCluster, type TestCluster } from '@caskade/server/testing'
+import { expect, test, vi } from 'vitest'
+import { latin1, recordsOfServer } from '../stored-records.js'
+import { contentsOf } from './contents.js'
+import { compareIndexes, createIndexes } from './index-checks.js'
+import { indexedPrefix } from './operations.js'
+
+const call = { timeoutMs: 60_000 }
+const names = Array.from({ length: 200 }, (_, i) => `${i * 7919}`)
+
+/** Each takes the partitions from node 2, and resolves to its repair. */
+const faults: Record<string, (cluster: TestCluster) => Promise<() => Promise<unknown>>> = {
+  async 'a killed leader'(cluster) {
+    await cluster.kill(2)
+    return () => cluster.restart(2)
+  },
+  async 'a move'(cluster) {
+    const { node } = cluster.node(1).server.partitions!
+    const { member } = cluster.node(2).server.partitions!.node
+    const change = async (type: 'drain' | 'refill') =>
+      expect(await node.change({ type, member }, 30_000)).toMatchObject({ status: 'ok' })
+    await change('drain')
+    await vi.waitFor(
+      () => expect(node.topology!.rows.flatMap((rows) => rows.at(-1)!.owners)).not.toContain(member),
+      90_000,
+    )
+    return () => change('refill')
+  },
+}
+
+test.for(Object.keys(faults))(
+  'an index build, DBSIZE, KEYS and FLUSHALL survive %s, with collections, history and encryption',
+  { timeout: 400_000 },
+  async (fault) => {
+    const config = { encryption: { keys: [newEncryptionKey()] }, requestTimeoutMs: 30_000 }
+    await using cluster = await createTestCluster({ nodes: 4, partitions: 8, config })
+    await using client = await connect(`caskade://${cluster.host}:${cluster.port}`, {}, call)
+    // Unlike the client, it repeats nothing.
+    const redis = await RespClient.connect(cluster.port)
+    const history = client.history(call)
+    await history.set({})
+    const keys = Array.from({ length: 600 }, (_, i) => `${indexedPrefix}${i}`)
+    await client.rawCommand(
+      ['CASKADE.LOAD', ...keys.flatMap((key, i) => [key, `{"group":${i % 3},"tags":["x"]}`, 0, 0])],
+      call,
+    )
+    const words = Array.from({ length: 400 }, (_, i) => `${i}`.padStart(60, '0'))
+    const collections = ['RPUSH', 'HSET', 'SADD', 'ZADD']
+    for (const name of collections) await redis.call(name, name, ...words)
+
+    /** The fault strikes when the node has listed its second short page with records. */
+    async function struck<T>(work: () => Promise<T>, listingNode = 2): Promise<T> {
+      await vi.waitFor(() => expect(names.map((name) => cluster.leaderOf(name).number)).toContain(2), 90_000)
+      await cluster.ready()
+      const partitions = cluster.node(listingNode).server.partitions!
+      const list = partitions.list.bind(partitions)
+      let pages = 0
+      let repair: Promise<() => Promise<unknown>> | undefined
+      const spy = vi.spyOn(partitions, 'list').mockImplementation(async (range) => {
+        const page = await list({ ...range, limit: 20 })
+        if (page.records.length > 0 && ++pages === 2) repair = faults[fault]!(cluster)
+        await repair
+        return page
+      })
+      const result = await work()
+      spy.mockRestore()
+      expect(repair).toBeDefined()
+      await (await repair!)()
+      return result
+    }
+
+    await struck(() => createIndexes(client.indexes(call)))
+    await compareIndexes('the cluster', client.indexes(call), contentsOf(await recordsOfServer(client)))
+    expect(await struck(() => redis.call('DBSIZE'))).toBe(':604\r\n')
+    const found = (await struck(() => redis.call('KEYS', '*[17]'), 1))
+      .split('\r\n')
+      .filter((line) => /^[^*$]/.test(line))
+    expect(found).toEqual(keys.filter((key) => /[17]$/.test(key)).sort())
+
+    const { newest: since } = (await history.status()) as { newest: string }
+    const clearAndWrite = async () => [await redis.call('FLUSHALL'), await redis.call('SET', keys[0]!, '{"group":1}')]
+    expect(await struck(clearAndWrite)).toEqual(['+OK\r\n', '+OK\r\n'])
+    redis.close()
+    const records = await recordsOfServer(client)
+    expect([...records.keys()]).toEqual([keys[0]])
+    await compareIndexes('the cleared cluster', client.indexes(call), contentsOf(records))
+    const deleted = new Set<string>()
+    await vi.waitFor(async () => {
+      const { changes } = await history.read({ since, database: 0 })
+      for (const { type, key } of changes) if (type === 'delete') deleted.add(latin1(key))
+      expect([...deleted].sort()).toEqual([...keys, ...collections].sort())
+    }, 60_000)
+  },
+)
