@@ -1,6 +1,7 @@
 import { decodeRecords, encodeRecords } from '@caskade/backup/node-side'
 import { listSegments, loadCommands, mergeWindow } from '@caskade/backup/testing'
 import { partitionOfSlot } from '@caskade/cluster'
+import { CaskadeError } from '@caskade/engine'
 import { expect, test, vi } from 'vitest'
 import { bulkStrings } from '../backup/bulk-strings.js'
 import { partitions } from './caskade-cluster.js'
@@ -31,6 +32,7 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
       server.use(() => server.backupCommand(words), resolve),
     )
     work[index]! += Buffer.concat([...words, reply!]).length
+    if (reply![0] === 0x2d) throw new CaskadeError('CASKADE_BAD_REQUEST', String(reply))
     return Buffer.from(reply!)
   }
   const busiest = async (task: () => Promise<void>) => {
@@ -56,8 +58,8 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
   }
   const listed: string[] = []
   const entries = new Set<string>()
-  const backup = await busiest(async () => {
-    const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders, dump } }
+  const listBase = async (atSlot: typeof dump) => {
+    const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders, dump: atSlot } }
     for await (const { window } of listSegments(source, new Uint8Array(), {
       buckets: [],
       windowBytes: 200_000,
@@ -67,8 +69,16 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
         listed.push(Buffer.from(key).toString())
         entries.add(`${routers[0]!.partitions!.of(key, 0, key.length)} ${stamp}`)
       }
-  })
-  expect(listed).toEqual(keys)
+  }
+  const backup = await busiest(() => listBase(dump))
+  expect(listed.splice(0)).toEqual(keys)
+  // A node of the release before refuses further arguments: first one node, and from the middle on all.
+  const refusing: typeof dump = (slot, args) =>
+    dump(slot, slot === 0 || listed.length > 500 ? [...args, 'unknown'] : args)
+  if (nodes === 3) {
+    await use(() => listBase(refusing))
+    expect(listed).toEqual(keys)
+  }
   return { restore, backup, entries: entries.size }
 }
 

@@ -41,7 +41,7 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     return { records: encodeEntries(entries), last }
   }
   const { partitions } = router
-  if (args.count === 4 && partitions?.areShared === true) {
+  if (args.count === 4 && partitions !== undefined && router.route.epoch !== 0) {
     const argument = copyOf(args, 3)
     // The list comes back as one argument.
     if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
