@@ -25,7 +25,8 @@ import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
-import { openedBytesPerStep, type PreparedChange, type Tree, type TreeChange } from './tree.js'
+import { openedBytesPerStep } from './table-opener.js'
+import type { PreparedChange, Tree, TreeChange } from './tree.js'
 
 export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   directory: string

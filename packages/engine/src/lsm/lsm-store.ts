@@ -77,7 +77,9 @@ import { type Recovered, recover } from './recovery.js'
 import { LsmHealing } from './repair/lsm-healing.js'
 import { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
-import { openedBytesPerStep, type PreparedChange, Tree } from './tree.js'
+import { openedBytesPerStep, TableOpener } from './table-opener.js'
+import { type PreparedChange, Tree } from './tree.js'
+import type { LiveTable } from './version/live-table.js'
 import { Warmup } from './warmup.js'
 
 export interface LsmOptions extends LogStoreOptions {
@@ -155,6 +157,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     options: LsmOptions,
     lock: StorageLock,
     { manifest, memtables, sequence, sequenceFloor }: Recovered,
+    opener: TableOpener,
+    tables: readonly LiveTable[],
     runners: StoreRunners,
     clockFile: ClockFile,
   ) {
@@ -170,7 +174,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     }
     let tree: Tree | undefined
     try {
-      tree = new Tree(storage, directory, this.live, options.cacheBytes, options.mappedBytes, this.#snapshots)
+      tree = new Tree(storage, directory, this.live, opener, tables, this.#snapshots)
       this.#tree = tree
       const active = manifest.hasBegun ? this.#createMemtable(0, 0) : Memtable.create(0, blankSegment(directory), 0)
       const emptyRanges = new EmptyRanges(options.emptyKeysMin)
@@ -289,7 +293,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       memtableBytesMax: fileBytesFor(disk, options.memtableBytesMax),
       tableBytes: fileBytesFor(disk, options.tableBytes),
     }
-    const open = (lock: StorageLock) => {
+    const open = async (lock: StorageLock) => {
       const clockFile = new ClockFile(storage, directory, readOnly, onEvent)
       const leap = leapFacts(options)
       const recovered = recover(storage, directory, {
@@ -299,14 +303,21 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         leap,
         onEvent,
       })
-      const store = new LsmStore(storage, directory, fitting, lock, recovered, runners, clockFile)
+      const { manifest, memtables } = recovered
+      const opener = new TableOpener(storage, directory, options.cacheBytes, options.mappedBytes)
+      const tables = await opener.openAll([...manifest.state.tables.values()]).catch((error: unknown) => {
+        for (const memtable of memtables) memtable.release()
+        manifest.close()
+        throw error
+      })
+      const store = new LsmStore(storage, directory, fitting, lock, recovered, opener, tables, runners, clockFile)
       store.background.schedule()
       store.warmup.start()
       return store
     }
     return openLocked(storage, directory, options, async (lock) => {
       try {
-        return open(lock)
+        return await open(lock)
       } catch (error) {
         if (options.repairs !== true || readOnly || !(error instanceof CorruptionError)) throw error
         const { repairLocked } = await import('./repair/repair-run.js')

@@ -19,6 +19,8 @@ async function filled() {
   return store
 }
 
+const long = [16 << 20, 1].map((bytes, i) => ({ key: keyOf(i), value: Buffer.alloc(bytes) }))
+
 afterEach(() => void vi.restoreAllMocks())
 
 test('a flush and `stats` do not visit all tables', async () => {
@@ -61,6 +63,21 @@ test('the end of a read looks for compactions only if it may have held one back'
   expect(store.stats().details['lsm.level6.tables']).toBe(0)
 })
 
+test('a start opens its tables in steps', async () => {
+  const disk = new InlineStoreDisk({ mapped: false })
+  const first = await disk.open()
+  await first.ingest(long)
+  await first.close()
+  const { open } = TableReader
+  let openedBefore = 0
+  const opened = vi.spyOn(TableReader, 'open').mockImplementationOnce((...given) => {
+    setImmediate(() => (openedBefore = opened.mock.calls.length))
+    return open(...given)
+  })
+  await using store = await disk.open()
+  expect([openedBefore, store.stats().keysEstimate]).toEqual([1, 2])
+})
+
 test.each(['write', 'abort', 'close'])('a large ingest opens its tables in steps: %s between them', async (event) => {
   const disk = new InlineStoreDisk({ mapped: false })
   const store = await disk.open({ tables: { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } })
@@ -76,7 +93,6 @@ test.each(['write', 'abort', 'close'])('a large ingest opens its tables in steps
     })
     return open(...given)
   })
-  const long = [16 << 20, 1].map((bytes, i) => ({ key: keyOf(i), value: Buffer.alloc(bytes) }))
   const ingested = store.ingest(long, { signal: controller.signal })
   if (event === 'write') {
     expect(await ingested).toBe(2)

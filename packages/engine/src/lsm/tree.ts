@@ -5,14 +5,13 @@ import type { LiveFiles } from '../manifest/live-files.js'
 import { type KeptSegmentEntry, type SegmentEntry, type TableMeta, tableEntry } from '../manifest/manifest-state.js'
 import { inNextTurn, nextTurn } from '../real-timers.js'
 import type { WrittenTable } from './lsm-jobs.js'
-import { MappingBudget } from './mapping-budget.js'
-import { openTable, otherTable } from './open-table.js'
+import type { MappingBudget } from './mapping-budget.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
-import { BlockCache } from './table/block-cache.js'
-import type { BuiltIndex } from './table/block-index.js'
+import type { BlockCache } from './table/block-cache.js'
 import type { TableReader } from './table/table-reader.js'
+import type { TableOpener } from './table-opener.js'
 import { LiveTable } from './version/live-table.js'
-import { levelCount, Version } from './version/version.js'
+import { Version } from './version/version.js'
 
 export interface TreeChange {
   sequence?: number
@@ -33,15 +32,8 @@ export interface PreparedChange {
   readonly opened: { meta: TableMeta; reader: TableReader | undefined }[]
 }
 
-/**
- * New tables are opened in steps of so many bytes, one table at least. A table of 32 MiB takes 5 ms if its filter and
- * index have to come from the disk.
- */
-export const openedBytesPerStep = 16 << 20
 /** Dropped tables are closed in steps of so many bytes, one table at least. To unmap 32 MiB takes some milliseconds. */
 const closedBytesPerStep = 16 << 20
-
-const bytesOf = (tables: readonly TableMeta[]): number => tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
 
 /** The tables of the store: those that the manifest lists are in `version`, which reads use. */
 export class Tree {
@@ -52,6 +44,7 @@ export class Tree {
   readonly #directory: string
   readonly #live: LiveFiles
   readonly #snapshots: SnapshotSequences
+  readonly #opener: TableOpener
   readonly #mapping: MappingBudget
   readonly #tables = new Map<number, LiveTable>()
   /** Dropped tables that are kept open, so that not all are closed at once. */
@@ -60,7 +53,6 @@ export class Tree {
   /** Their files are removed afterwards. Otherwise this thread would free their pages when it closes them. */
   #unpin: (() => void) | undefined
   #version: Version
-  #bytes: number
   /** Changes that are prepared, and neither installed nor abandoned. */
   readonly #prepared = new Set<PreparedChange>()
   #isMappingLater = false
@@ -70,24 +62,19 @@ export class Tree {
     storage: Storage,
     directory: string,
     live: LiveFiles,
-    cacheBytes: number,
-    mappedBytes: number,
+    opener: TableOpener,
+    listed: readonly LiveTable[],
     snapshots: SnapshotSequences,
   ) {
     this.#storage = storage
     this.#directory = directory
     this.#live = live
     this.#snapshots = snapshots
-    this.cache = new BlockCache(cacheBytes)
-    this.#mapping = new MappingBudget(mappedBytes)
-    this.#bytes = bytesOf([...live.manifest.state.tables.values()])
-    try {
-      for (const meta of live.manifest.state.tables.values()) this.#setTable(meta, this.#openReader(meta))
-    } catch (error) {
-      for (const { reader } of this.#tables.values()) reader.close()
-      throw error
-    }
-    this.#version = new Version(undefined, [...this.#tables.values()], [], snapshots.distinct)
+    this.#opener = opener
+    this.cache = opener.cache
+    this.#mapping = opener.mapping
+    for (const table of listed) this.#tables.set(table.meta.number, table)
+    this.#version = new Version(undefined, listed, [], snapshots.distinct)
   }
 
   get version(): Version {
@@ -96,12 +83,12 @@ export class Tree {
 
   /** The size of all tables. */
   get bytes(): number {
-    return this.#bytes
+    return this.#version.bytes
   }
 
   /** The tables take more than half of what may be mapped, so the system may have to evict some of their pages. */
   get isLarge(): boolean {
-    return !this.#mapping.fits(2 * this.#bytes)
+    return !this.#mapping.fits(2 * this.bytes)
   }
 
   /** Flushed segments that are kept for `changes`, oldest first. */
@@ -154,7 +141,7 @@ export class Tree {
       for (let bytes = 0; opened.length < addTables.length; ) {
         if (bytes >= bytesMax) return false
         const { index, byKernel: _, ...meta } = addTables[opened.length]!
-        opened.push({ meta, reader: this.#openReader(meta, index) })
+        opened.push({ meta, reader: this.has(meta.number) ? undefined : this.#opener.open(meta, this.bytes, index) })
         bytes += meta.fileBytes
       }
       return true
@@ -221,7 +208,6 @@ export class Tree {
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
-    this.#bytes = this.#version.bytes
     old.release()
     this.onVersion?.()
   }
@@ -239,7 +225,7 @@ export class Tree {
   }
 
   #nextToMap(): TableMeta | undefined {
-    if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0 || !this.#mapping.fits(this.#bytes))
+    if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0 || !this.#mapping.fits(this.bytes))
       return undefined
     if (this.#version.anyUnmapped)
       for (const { meta } of this.#tables.values()) if (!this.#mapping.has(meta.number)) return meta
@@ -251,7 +237,7 @@ export class Tree {
     const unmapped = this.#tables.get(meta.number)!
     this.#mapping.take(meta.number, meta.fileBytes, false)
     try {
-      this.#setTable(meta, this.#open(meta, true))
+      this.#setTable(meta, this.#opener.openAs(meta, true))
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
       if (error instanceof CorruptionError) this.cache.onDamage?.(error)
@@ -283,28 +269,6 @@ export class Tree {
   /** Resolves when `closeSome` has nothing left to do. */
   async closed(): Promise<void> {
     while (this.#closing.length > 0) await nextTurn()
-  }
-
-  #openReader(meta: TableMeta, index?: BuiltIndex): TableReader | undefined {
-    if (this.#tables.has(meta.number)) return undefined
-    const leavesRoom = meta.level === levelCount - 1 && !this.#mapping.fits(this.#bytes)
-    try {
-      return this.#open(meta, this.#mapping.take(meta.number, meta.fileBytes, leavesRoom), index)
-    } catch (error) {
-      this.#mapping.release(meta.number)
-      throw error
-    }
-  }
-
-  #open(meta: TableMeta, mapped: boolean, index?: BuiltIndex): TableReader {
-    const path = tablePath(this.#directory, meta.number)
-    const reader = openTable(this.#storage, path, meta.number, this.cache, meta.sequenceShift, mapped, index)
-    if (reader.summary.digest !== meta.digest) {
-      reader.close()
-      throw new CorruptionError(path, 0, otherTable)
-    }
-    if (meta.checked) reader.trust()
-    return reader
   }
 
   /** A table that only changes its level keeps its reader. */
