@@ -194,6 +194,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
     certificate?.close()
     await scrub.close()
     ground.tasks.close()
+    router.stopListings()
     await closeStore()
     await partitionNotes?.written()
   }

@@ -1,5 +1,6 @@
 import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
 import {
+  CaskadeError,
   databaseKeys,
   databasePrefixes,
   type Entry,
@@ -38,7 +39,8 @@ export class AloneRoute implements Route {
   readonly runMsMax = Number.POSITIVE_INFINITY
   readonly messageBytesMax = Number.POSITIVE_INFINITY
   readonly #store: Store
-  readonly #runtime: Runtime
+  readonly #runtime: Pick<Runtime, 'nowMs' | 'nextTurn'>
+  isStopped = false
   readonly #route: () => Route
   readonly #observer: () => KeyObserver
   readonly #tokenKey: (token: Uint8Array) => Uint8Array
@@ -46,7 +48,13 @@ export class AloneRoute implements Route {
   /** `partitionCount`: how many there would be in a cluster. `route`: for a request that has waited, because the node may no longer be alone. */
   constructor(store: Store, runtime: Runtime, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
     this.#route = route
-    this.#runtime = runtime
+    this.#runtime = {
+      nowMs: () => runtime.nowMs(),
+      nextTurn: () =>
+        this.isStopped
+          ? Promise.reject(new CaskadeError('CASKADE_CLOSED', 'the node has stopped'))
+          : runtime.nextTurn(),
+    }
     this.#store = store
     this.#observer = observer
     this.#tokenKey = tokenKeys(partitionCount)

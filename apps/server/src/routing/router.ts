@@ -100,6 +100,11 @@ export class Router {
     this.partitions?.serve(services)
   }
 
+  /** A scan outlives its store. So without this, a count of a billion keys would keep a stopped node running for minutes. */
+  stopListings(): void {
+    this.#alone.isStopped = true
+  }
+
   /** For the keys outside of multi-master buckets. It changes once, when another node joins or a bucket is created. */
   get route(): Route {
     return this.partitions?.areShared === true ? this.strong! : this.#alone
