@@ -378,7 +378,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       residentMemoryBytes: process.memoryUsage.rss(),
     })
     // Redis clients go to other nodes while their last commands can still be answered.
-    void removedSoon.then(() => resp.close(config.drainMs))
+    void Promise.race([removedSoon, removed]).then(() => resp.close(config.drainMs))
     phase = 'running'
     const { durability } = config
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })

@@ -22,7 +22,7 @@ export const simulatedRecordBytes = 120
 /** Fewer records on a node save no more CPU time. */
 const recordsMin = 300_000
 const writeShare = 0.3
-const copies = 3
+export const copies = 3
 /** In addition to key and value. */
 const storedBytes = 20
 const sentBytes = 60

@@ -1,6 +1,7 @@
-import { bytesText, countOf, countText } from '../number-text.js'
+import { bytesText, countOf, countText, durationText } from '../number-text.js'
 import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
+import { durationsOf } from './size-durations.js'
 import { cpuUsPerOpAt, machinesFor, needsOfMachine, nodesMax } from './size-policy.js'
 
 export const size: Command = async ({ config, out }) => {
@@ -23,6 +24,7 @@ export const size: Command = async ({ config, out }) => {
       `the ${countText(nodesMax)} nodes that a cluster can have are not enough for this`,
     )
   const cpuUs = cpuUsPerOpAt(workload, machines, each.cores)
+  const durations = durationsOf(workload, machines, each.cores)
   const lines = [
     `${countText(machines)} machines, of which one may fail. Each needs:`,
     '',
@@ -31,9 +33,13 @@ export const size: Command = async ({ config, out }) => {
     `disk       ${bytesText(each.diskBytes)}, with ${bytesText(each.backlogDiskBytes)} for the journal that is kept for an absent machine`,
     `network    ${bytesText(each.networkBytesPerSecond)} a second`,
     '',
+    `backup     ${durationText(1000 * durations.backupSeconds)} for a base`,
+    `restore    ${durationText(1000 * durations.restoreSeconds)}, without indexes`,
+    `replace    ${durationText(1000 * durations.replaceSeconds)} to fill a new machine, if clients leave half of each core`,
+    '',
     `This is an estimate: ${cpuUs} µs for an operation, with its compactions, follow from benchmarks with 70 % reads and 100-byte values.`,
   ]
-  const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each })
+  const json = JSON.stringify({ ...workload, cpuUsPerOp: cpuUs, machines, each, ...durations })
   out.write(`${config.text('output') === 'table' ? lines.join('\n') : json}\n`)
   return exitCode.ok
 }

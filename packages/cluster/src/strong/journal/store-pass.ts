@@ -201,7 +201,11 @@ export class StorePass {
 
   /** Returns whether the memtables are sorted. Otherwise a scan would sort all their records in one turn. */
   #sortSome(): boolean {
-    for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) if (this.#store.records.prepareScan()) return true
+    for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) {
+      if (!this.#store.records.prepareScan()) continue
+      this.#unsortedTurns = Math.max(0, this.#unsortedTurns - 1)
+      return true
+    }
     this.#unsortedTurns++
     return false
   }

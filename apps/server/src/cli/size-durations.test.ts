@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest'
+import { durationsOf } from './size-durations.js'
+import { measured } from './size-figures.js'
+
+const workload = { keys: 1e9, opsPerSecond: 0, recordBytes: 100, pipeline: 16 }
+
+test('more machines shorten a restore until the command is the slowest part', () => {
+  expect(durationsOf(workload, 3, 1).restoreSeconds).toBeCloseTo((1000 * measured.restoreNodesUs) / 3, -1)
+  expect(durationsOf(workload, 100, 1).restoreSeconds).toBeCloseTo(1000 * measured.restoreCommandUs, -1)
+})
+
+test('a replacement follows the records of one machine, and is never faster than its network', () => {
+  expect(durationsOf(workload, 10, 1).replaceSeconds / durationsOf(workload, 20, 1).replaceSeconds).toBeCloseTo(2, 1)
+  expect(durationsOf(workload, 3, 300).replaceSeconds).toBe(100)
+})

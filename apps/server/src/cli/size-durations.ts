@@ -1,0 +1,33 @@
+// The arithmetic of docs/operations/sizing.md#backups-and-replacements.
+import { measured } from './size-figures.js'
+import { copies, simulatedRecordBytes, type Workload } from './size-policy.js'
+
+/** 10 Gbit/s, less the overhead of the protocols. */
+const networkBytesPerSecond = 1e9
+/** The defaults of `--jobs` and `--bytes-per-second`. */
+const jobsMax = 8
+const backupBytesPerLeader = 32 << 20
+/** Clients keep the rest of each core during a backup or a replacement. */
+const spareShare = 0.5
+
+export interface Durations {
+  readonly backupSeconds: number
+  readonly restoreSeconds: number
+  readonly replaceSeconds: number
+}
+
+/** Each is the time of its slowest resource. The command runs on one more machine of the same kind. */
+export function durationsOf({ keys, recordBytes }: Workload, machines: number, cores: number): Durations {
+  const [nodes, jobs, bytes] = [machines * cores, Math.min(cores, jobsMax), keys * recordBytes]
+  const cpuSeconds = (us: number): number => (keys * us * Math.max(1, recordBytes / simulatedRecordBytes)) / 1e6
+  const slowest = (...seconds: number[]): number => Math.max(bytes / networkBytesPerSecond, ...seconds)
+  const backup = slowest(
+    cpuSeconds(measured.backupNodesUs) / (spareShare * nodes),
+    cpuSeconds(measured.backupCommandUs) / jobs,
+    bytes / (backupBytesPerLeader * nodes),
+  )
+  const restore = slowest(cpuSeconds(measured.restoreNodesUs) / nodes, cpuSeconds(measured.restoreCommandUs) / jobs)
+  // A new node works all the time, and each of its two neighbours with its spare share.
+  const replace = (copies / machines) * slowest(cpuSeconds(measured.copyUs) / (cores * (1 + 2 * spareShare)))
+  return { backupSeconds: Math.ceil(backup), restoreSeconds: Math.ceil(restore), replaceSeconds: Math.ceil(replace) }
+}
