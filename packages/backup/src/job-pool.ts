@@ -50,12 +50,12 @@ export class JobPool implements AsyncDisposable {
   }
 }
 
-/** `undefined`: the permissions of the process allow no threads. */
+/** `undefined`: the permissions or limits of the process allow no thread. */
 function startWorker(): Worker | undefined {
   try {
     return new Worker(script, { eval: typeof script === 'string', workerData: {}, execArgv: [] })
   } catch (error) {
-    if (codeOf(error) !== 'ERR_ACCESS_DENIED') throw error
+    if (codeOf(error) !== 'ERR_ACCESS_DENIED' && codeOf(error) !== 'ERR_WORKER_INIT_FAILED') throw error
     return undefined
   }
 }

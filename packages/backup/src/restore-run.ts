@@ -109,6 +109,7 @@ export async function restoreTo(
   }
   await destination.begin(plan, settings)
   const directory = destination.workDirectoryOf(plan)
+  const removeRuns = () => rm(directory, { recursive: true, force: true })
   const records = await writeRecords(destination, plan, {
     repository,
     moment,
@@ -119,8 +120,12 @@ export async function restoreTo(
     omittedBuckets: destination.leaders ? deletedBuckets(summary, settings) : allBuckets,
     signal,
     onProgress,
+  }).catch(async (error: unknown) => {
+    // After a failure, there may be no next run that removes them from the work directory.
+    if (destination.leaders !== undefined && !signal?.aborted) await removeRuns()
+    throw error
   })
-  await rm(directory, { recursive: true, force: true })
+  await removeRuns()
   await destination.finish(settings)
   const sure = sureUpTo(chain.unsure, time)
   const beyond = sure < time && { inexactUpTo: new Date(wholeMsOf(time)) }

@@ -1,4 +1,5 @@
 import { compareBytes } from '@caskade/engine'
+import { RecordCursor } from './backup-record-format.js'
 import type { MergeWindow } from './record-merge.js'
 import type { DumpPage } from './source.js'
 
@@ -13,6 +14,8 @@ interface Stream {
 }
 
 const pagesAhead = 4
+/** A stream reads less ahead at first, and after a longer page. */
+const longPageBytes = 2 << 20
 /** Empty pages take memory too. */
 const pageOverheadBytes = 256
 const noRecords = new Uint8Array()
@@ -22,9 +25,16 @@ const endPage: DumpPage = { records: noRecords, last: undefined }
 const isBefore = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
   a !== undefined && (b === undefined || compareBytes(a, b) < 0)
 
+/** The records up to the key, and the others. The first are copied, because a thread gets the whole buffer of a view. */
+function splitAt(records: Uint8Array, key: Uint8Array | undefined): [Uint8Array, Uint8Array] {
+  for (const cursor = new RecordCursor(records); key !== undefined && cursor.next(); )
+    if (cursor.compareKey(key) > 0) return [cursor.bytes.slice(0, cursor.start), records.subarray(cursor.start)]
+  return [records, noRecords]
+}
+
 /**
- * Reads sorted streams concurrently, and cuts them into consecutive key ranges that can be merged independently. It looks
- * only at the last key of each page, so a page that spans a cut is in both windows.
+ * Reads sorted streams concurrently, and cuts them into consecutive key ranges that can be merged independently. It reads
+ * the records only of the pages at a cut.
  */
 export class SortedStreams implements AsyncDisposable {
   readonly #streams: Stream[]
@@ -38,8 +48,9 @@ export class SortedStreams implements AsyncDisposable {
     for (const stream of this.#streams) this.#readAhead(stream)
   }
 
-  #readAhead({ read, ahead }: Stream): void {
-    while (ahead.length <= pagesAhead) {
+  #readAhead({ read, ahead, pages }: Stream): void {
+    const { length } = pages.at(-1)!.records
+    while (ahead.length <= (length > 0 && length <= longPageBytes ? pagesAhead : 1)) {
       const page = ahead.at(-1)!.then(({ last }) => (last === undefined || this.#isClosed ? endPage : read(last)))
       // It is awaited in its turn.
       page.catch(() => {})
@@ -66,9 +77,13 @@ export class SortedStreams implements AsyncDisposable {
   }
 
   #cut(last: Uint8Array | undefined): MergeWindow {
-    const layers = this.#streams.map(({ pages }) => ({ lists: pages.map(({ records }) => records) }))
+    const layers = this.#streams.map((stream) => {
+      const lists = stream.pages.map(({ records }) => records)
+      const [taken, rest] = splitAt(lists.pop()!, last)
+      stream.pages = [{ records: rest, last: stream.pages.at(-1)!.last }]
+      return { lists: [...lists, taken] }
+    })
     const window = { layers, after: this.#after, last }
-    for (const stream of this.#streams) stream.pages = stream.pages.slice(-1)
     this.#after = last ?? this.#after
     return window
   }

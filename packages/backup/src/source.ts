@@ -4,6 +4,7 @@ import { inTurns, realRuntime, recordIs, visiting, withoutUsers } from '@caskade
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
+import { argumentsOf } from './load-commands.js'
 import type { Settings } from './repository.js'
 
 /** What `open()` of the package `caskade` has returned, for a directory or for a URL. */
@@ -70,10 +71,16 @@ const pageBytes = 1 << 20
 export function clientOf(database: Database): RawClient | undefined {
   const client =
     'rawCommand' in database ? (database as unknown as RawClient) : (database as { rawClient?: RawClient }).rawClient
-  if (client !== undefined && client.rawLeaders === undefined)
-    throw new TypeError('this client is of an earlier release than @caskade/backup: upgrade the package caskade too')
-  return client
+  return client !== undefined && client.rawLeaders === undefined ? adaptedClient(client) : client
 }
+
+/** The client of version 0.2 knows no leaders, and encodes commands itself. */
+const adaptedClient = (client: RawClient): RawClient => ({
+  history: (call) => client.history(call),
+  indexes: (call) => client.indexes(call),
+  rawCommand: (args, call) => client.rawCommand(args instanceof Uint8Array ? argumentsOf(args) : args, call),
+  rawLeaders: () => [],
+})
 
 export function sourceOf(database: Database, signal: AbortSignal | undefined): Source {
   const isObject = typeof database === 'object' && database !== null

@@ -584,6 +584,7 @@ export class CoordinatedNode {
       sendBulk: sink.sendBulk && ((to, type, body) => sink.sendBulk!(to, node.outbox.bulkFrame(type, body))),
       propose: node.rebalance.propose!,
       recopyAfterMs: this.#options.config.node.recopyAfterMs,
+      multiMasterRequests: () => node.requestCount,
       filledBytes: () => node.repair.pulls.filledBytes,
       isRecopying: () => this.#recopy!.isCopying,
       event: sink.event,

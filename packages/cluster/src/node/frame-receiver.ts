@@ -34,6 +34,8 @@ export class FrameReceiver {
   newerEpoch: ((from: NodeId, epoch: number, now: Now) => void) | undefined
   /** Whether forwarded writes must wait, because this node could give them a wrong stamp. */
   lacksTime = (_now: Now): boolean => false
+  /** Reads and writes of multi-master buckets that other nodes have sent since the start. */
+  requests = 0
   readonly #parts: SharedParts
   readonly #own: FrameHeader
   readonly #to: Receivers
@@ -144,6 +146,7 @@ export class FrameReceiver {
   #hot(type: number, from: MemberNumber, now: Now): void {
     const reader = this.#reader
     const { replica, minter, messenger } = this.#to
+    if (type === messageType.get || type === messageType.replicate) this.requests++
     if (type === messageType.reply) this.#onReply(from, this.#checked(readReply(reader)), now)
     else if (type === messageType.get) replica.onGet(from, this.#last(readKeyMessage(reader)))
     else if (type === messageType.replicate)

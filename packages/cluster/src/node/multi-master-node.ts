@@ -69,6 +69,7 @@ export class MultiMasterNode {
   readonly epoch: MintingEpoch
   readonly #parts: SharedParts
   readonly #frames: FrameReceiver
+  #ownRequests = 0
   readonly #intake: RequestIntake
   readonly #header: FrameHeader
   readonly #store: ReplicaStore
@@ -199,7 +200,13 @@ export class MultiMasterNode {
 
   /** The answer is given to `NodeSink.reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
+    this.#ownRequests++
     this.#intake.request(request, inWholeMs(now))
+  }
+
+  /** Of clients and of other nodes, since the start. */
+  get requestCount(): number {
+    return this.#ownRequests + this.#frames.requests
   }
 
   /**

@@ -63,7 +63,7 @@ export class PlannedPace {
   hasClients = false
   /** The present rate, as a multiple of the base rate. */
   share = 1
-  /** The same for pulls of multi-master partitions. Their clients are not counted, so only heartbeats raise it above 1. */
+  /** The same for pulls of multi-master partitions. It never falls below 1. */
   pullShare = 1
   readonly #config: PaceConfig
   /** The share that the heartbeats allow. */

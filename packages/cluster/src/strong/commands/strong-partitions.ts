@@ -99,6 +99,8 @@ export interface StrongPartitionsOptions extends StrongOptions {
   /** See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
   readonly propose: Propose
+  /** Since the start. They count as commands for the pace of moves. */
+  readonly multiMasterRequests?: () => number
   /** See `Pulls.filledBytes`. */
   readonly filledBytes?: () => number
   /** Whether the cluster makes new copies in place of a member that is out. */
@@ -451,7 +453,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   #setPace({ monotonicMs }: Now): void {
-    const { commands, passedBytes } = this.#node
+    const { passedBytes } = this.#node
+    const commands = this.#node.commands + (this.#options.multiMasterRequests?.() ?? 0)
     const { beats, beatsMs } = this.#node.heartbeats
     const movedBytes = passedBytes + (this.#options.filledBytes?.() ?? 0)
     const activity = { commands, beats, beatsMs, movedBytes, epoch: this.#topology.epoch }
