@@ -11,6 +11,8 @@ interface Stream {
   readonly ahead: Promise<DumpPage>[]
   /** Those that may have keys of the next window. Never empty. */
   pages: DumpPage[]
+  /** Length of the last page, including what earlier windows have taken. */
+  pageBytes: number
 }
 
 const pagesAhead = 4
@@ -44,13 +46,12 @@ export class SortedStreams implements AsyncDisposable {
   constructor(reads: readonly ReadPage[], after: Uint8Array) {
     const start: DumpPage = { records: noRecords, last: after }
     this.#after = after
-    this.#streams = reads.map((read) => ({ read, ahead: [Promise.resolve(start)], pages: [start] }))
+    this.#streams = reads.map((read) => ({ read, ahead: [Promise.resolve(start)], pages: [start], pageBytes: 0 }))
     for (const stream of this.#streams) this.#readAhead(stream)
   }
 
-  #readAhead({ read, ahead, pages }: Stream): void {
-    const { length } = pages.at(-1)!.records
-    while (ahead.length <= (length > 0 && length <= longPageBytes ? pagesAhead : 1)) {
+  #readAhead({ read, ahead, pageBytes }: Stream): void {
+    while (ahead.length <= (pageBytes > 0 && pageBytes <= longPageBytes ? pagesAhead : 1)) {
       const page = ahead.at(-1)!.then(({ last }) => (last === undefined || this.#isClosed ? endPage : read(last)))
       // It is awaited in its turn.
       page.catch(() => {})
@@ -65,13 +66,14 @@ export class SortedStreams implements AsyncDisposable {
       let slowest = this.#streams[0]
       for (const stream of this.#streams) if (isBefore(endOf(stream), endOf(slowest))) slowest = stream
       if (slowest === undefined || !isBefore(endOf(slowest), limit)) return this.#cut(limit)
-      const { records, last } = slowest.pages.at(-1)!
+      const { last } = slowest.pages.at(-1)!
       if (!isBefore(this.#after, last)) slowest.pages = []
       else {
-        bytes += pageOverheadBytes + records.length
+        bytes += pageOverheadBytes + slowest.pageBytes
         if (bytes >= bytesMax) return this.#cut(last)
       }
       slowest.pages.push(await slowest.ahead.shift()!)
+      slowest.pageBytes = slowest.pages.at(-1)!.records.length
       this.#readAhead(slowest)
     }
   }
