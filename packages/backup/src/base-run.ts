@@ -161,8 +161,8 @@ export async function listBase(
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
-    // A full window may have a little less than `partBytes`.
-    if (bytes < 0.9 * partBytes && after !== undefined) continue
+    // Windows have `partBytes` only on average.
+    if (bytes < partBytes / 2 && after !== undefined) continue
     await upload(nameOf(number++), windows.splice(0), bytes, after)
     bytes = 0
   }
