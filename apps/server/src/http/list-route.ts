@@ -5,7 +5,8 @@ import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
 import { answers, ListAnswer, ListQuery, listLimitDefault } from './kv-schema.js'
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
-import { pushRecordJson, pushRecordLine } from './record-json.js'
+import { pushRecordJson } from './record-json.js'
+import { RecordLines } from './record-lines.js'
 
 /** `GET /api/v1/kv` lists records in key order, page by page. */
 export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
@@ -26,7 +27,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
       async (request, reply) => {
         const { prefix, limit = listLimitDefault, cursor, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
-        const lines = type === 'application/x-ndjson'
+        const lines = type === 'application/x-ndjson' ? new RecordLines() : undefined
         const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
         const after =
           cursor === undefined
@@ -50,7 +51,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         await router.visit(range, (entry) => {
           more = count === limit || bytes >= pageBytesMax
           if (more) return false
-          if (lines) pushRecordLine(pieces, entry, values)
+          if (lines) lines.add(entry, values)
           else {
             if (count > 0) pieces.push(Buffer.from(','))
             pushRecordJson(pieces, entry, values)
@@ -64,7 +65,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         reply.header('vary', 'accept')
         if (lines) {
           if (next !== undefined) reply.header('caskade-cursor', next)
-          return reply.type(ndjsonType).send(Buffer.concat(pieces))
+          return reply.type(ndjsonType).send(lines.finish())
         }
         pieces.push(Buffer.from(next === undefined ? ']}' : `],"cursor":"${next}"}`))
         return reply.type(jsonType).send(Buffer.concat(pieces))
