@@ -109,6 +109,15 @@ function readTransaction(body: Buffer, valueBytesMax: number) {
   return { operations, token }
 }
 
+/** A client that has given up on a request must be able to rely on it not running much later. */
+function checkDeadline(header: string | string[] | undefined, nowMs: number): void {
+  if (header === undefined) return
+  if (!/^\d+$/.test(String(header)))
+    throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-deadline is in whole milliseconds since the epoch')
+  if (nowMs > Number(header))
+    throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
+}
+
 /** `POST` of `/api/v1/kv/batch`, which reads, `/api/v1/kv/batch/write` and `/api/v1/transactions`. */
 export function batchRoutes({ router, valueBytesMax }: KvContext): FastifyPluginAsyncTypebox {
   const bodyOf = (body: unknown, media: string, types: readonly string[]): Buffer => {
@@ -154,19 +163,21 @@ export function batchRoutes({ router, valueBytesMax }: KvContext): FastifyPlugin
           description:
             `Up to ${batchOperationsMax} operations, applied in order. Conditions are checked against the ` +
             'state before the batch. With application/x-ndjson the body has one operation per line, as ' +
-            'exports do. The answer has the version of the last write.',
+            'exports do. The answer has the version of the last write. A batch that arrives after the time in ' +
+            'the header caskade-deadline (milliseconds since the epoch) is refused.',
           headers: SessionHeader,
           querystring: WriteQuery,
           body: {
             content: { 'application/json': { schema: WriteBody }, 'application/x-ndjson': { schema: OperationSchema } },
           },
-          response: answers(BatchWrittenAnswer, [400, 409, 412, 413, 415, 503, 507]),
+          response: answers(BatchWrittenAnswer, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       async (request, reply) => {
         const media = request.headers['content-type'] ?? ''
         const body = bodyOf(request.body, media, ['application/json', 'application/x-ndjson'])
         const writes = readWrites(body, media, valueBytesMax)
+        checkDeadline(request.headers['caskade-deadline'], router.partitions?.clock() ?? router.runtime.wallMs())
         const isAtomic = request.query.atomic ?? true
         const { version } = await (isAtomic
           ? router.transact(writes, request.query, askerOf(reply))
