@@ -1,35 +1,16 @@
 import { connect } from '@caskade/client'
 import { newEncryptionKey } from '@caskade/engine'
 import { RespClient } from '@caskade/loadgen/testing'
-import { createTestCluster, type TestCluster } from '@caskade/server/testing'
+import { createTestCluster } from '@caskade/server/testing'
 import { expect, test, vi } from 'vitest'
 import { latin1, recordsOfServer } from '../stored-records.js'
 import { contentsOf } from './contents.js'
 import { compareIndexes, createIndexes } from './index-checks.js'
+import { faults } from './leader-faults.js'
 import { indexedPrefix } from './operations.js'
 
 const call = { timeoutMs: 60_000 }
 const names = Array.from({ length: 200 }, (_, i) => `${i * 7919}`)
-
-/** Each takes the partitions from node 2, and resolves to its repair. */
-const faults: Record<string, (cluster: TestCluster) => Promise<() => Promise<unknown>>> = {
-  async 'a killed leader'(cluster) {
-    await cluster.kill(2)
-    return () => cluster.restart(2)
-  },
-  async 'a move'(cluster) {
-    const { node } = cluster.node(1).server.partitions!
-    const { member } = cluster.node(2).server.partitions!.node
-    const change = async (type: 'drain' | 'refill') =>
-      expect(await node.change({ type, member }, 30_000)).toMatchObject({ status: 'ok' })
-    await change('drain')
-    await vi.waitFor(
-      () => expect(node.topology!.rows.flatMap((rows) => rows.at(-1)!.owners)).not.toContain(member),
-      90_000,
-    )
-    return () => change('refill')
-  },
-}
 
 test.for(Object.keys(faults))(
   'an index build, DBSIZE, KEYS and FLUSHALL survive %s, with collections, history and encryption',

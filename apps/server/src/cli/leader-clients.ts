@@ -1,3 +1,4 @@
+import { slotCount } from '@caskade/engine'
 import type { SlotsReport } from '../admin/cluster-schema.js'
 import { portsFor } from '../routing/client-ports.js'
 import { urlAt } from './node-address.js'
@@ -5,6 +6,7 @@ import { NodeClient } from './node-client.js'
 
 /** An advertised address that is silent for so long counts as unreachable. */
 const probeMs = 2000
+const refreshEveryMs = 10_000
 
 /** `undefined`: the node is unreachable, or refuses this user. */
 function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
@@ -24,42 +26,97 @@ export class LeaderClients implements Disposable {
   /** By address. */
   readonly #clients = new Map<string, NodeClient>()
   #bySlot: (NodeClient | undefined)[] = []
+  #reachable: NodeClient[] = []
+  #fallback: NodeClient
+  #refreshing: Promise<void> | undefined
+  #firstRefresh: Promise<void> | undefined
+  #refreshedMs = 0
+  #isClosed = false
 
   /** The caller closes `given`. */
   constructor(given: NodeClient, timeoutMs: number) {
     this.#given = given
+    this.#fallback = given
     this.#timeoutMs = timeoutMs
   }
 
-  of(slot: number): NodeClient {
-    return this.#bySlot[slot] ?? this.#given
+  /** That of the given URL, or another member while that URL does not answer. */
+  get fallback(): NodeClient {
+    return this.#fallback
   }
 
-  /** Finds the present leaders. Call it at the start, after a failed request, and from time to time. It never rejects. */
-  async refresh(): Promise<void> {
-    const { nodes = [] } = (await slotsAt(this.#given)) ?? {}
-    const bySlot: NodeClient[] = []
+  get reachableCount(): number {
+    return Math.max(1, this.#reachable.length)
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  of(slot: number): NodeClient {
+    return this.#bySlot[slot] ?? this.#fallback
+  }
+
+  /** Starts a refresh if one is due. Resolves when the first one has ended. */
+  keepFresh(): Promise<void> {
+    this.#firstRefresh ??= this.refresh()
+    if (performance.now() - this.#refreshedMs > refreshEveryMs) void this.refresh()
+    return this.#firstRefresh
+  }
+
+  /** Finds the present leaders. Call it after a failed request. It never rejects. */
+  refresh(): Promise<void> {
+    this.#refreshing ??= this.#find().finally(() => {
+      this.#refreshing = undefined
+      this.#refreshedMs = performance.now()
+    })
+    return this.#refreshing
+  }
+
+  async #find(): Promise<void> {
+    for (const client of [this.#given, ...this.#reachable]) {
+      const nodes = this.#isClosed ? undefined : (await slotsAt(client))?.nodes
+      if (!nodes?.length || this.#isClosed) continue
+      this.#fallback = client
+      return this.#probe(nodes)
+    }
+    this.#fallback = this.#given
+    this.#bySlot = []
+  }
+
+  async #probe(nodes: SlotsReport['nodes']): Promise<void> {
+    const bySlot = new Array<NodeClient | undefined>(slotCount)
+    const reachable: NodeClient[] = []
     const probes = nodes.map(async (node) => {
       const address = portsFor(node, this.#given.access.tls !== undefined)?.http
       if (node.id === undefined || address === undefined) return
       const client = this.#clientAt(address)
       if (!(await slotsAt(client))?.nodes.some(({ id }) => id === node.id)) return
+      reachable.push(client)
       for (const [first, last] of node.slots) for (let slot = first!; slot <= last!; slot++) bySlot[slot] = client
     })
     await Promise.allSettled(probes)
     this.#bySlot = bySlot
+    this.#reachable = reachable
   }
 
   #clientAt(address: string): NodeClient {
     const { access } = this.#given
     const client =
       this.#clients.get(address) ??
-      new NodeClient({ ...access, url: urlAt(address, access.tls), timeoutMs: this.#timeoutMs })
+      new NodeClient({
+        ...access,
+        url: urlAt(address, access.tls),
+        respPort: undefined,
+        timeoutMs: this.#timeoutMs,
+        connections: Number.POSITIVE_INFINITY,
+      })
     this.#clients.set(address, client)
     return client
   }
 
   [Symbol.dispose](): void {
+    this.#isClosed = true
     for (const client of this.#clients.values()) client.close()
   }
 }

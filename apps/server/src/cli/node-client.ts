@@ -130,9 +130,20 @@ export class NodeClient {
   }
 
   /** Does the operations of these lines of NDJSON. In a cluster, each partition does all of its own or none. */
-  writeLines(body: Buffer | string, accept: readonly number[] = [], query = ''): Promise<Answer> {
+  writeLines(
+    body: Buffer | string,
+    accept: readonly number[] = [],
+    query = '',
+    more: OutgoingHttpHeaders = {},
+  ): Promise<Answer> {
     const path = `/api/v1/kv/batch/write?atomic=false${query && `&${query}`}`
-    return this.ask({ method: 'POST', path, headers: { 'content-type': 'application/x-ndjson' }, body, accept })
+    return this.ask({
+      method: 'POST',
+      path,
+      headers: { 'content-type': 'application/x-ndjson', ...more },
+      body,
+      accept,
+    })
   }
 
   /** Passes on the data of server-sent events until the node ends them. Throws as `ask` does. */

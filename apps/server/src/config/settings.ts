@@ -845,7 +845,7 @@ export const settings = [
     max: 64,
     unset: 'the number of cores, at most 8',
     help: 'how many batches of records are processed in parallel',
-    commands: ['backup run', 'restore'],
+    commands: ['backup run', 'restore', 'import'],
   },
   {
     name: 'bytes-per-second',
@@ -1009,7 +1009,7 @@ export const settings = [
     type: 'integer',
     min: 1,
     max: 64,
-    default: 4,
+    unset: 'jobs for each reachable leader',
     help: 'concurrent requests',
     commands: ['import'],
   },

@@ -1,21 +1,24 @@
 import { CliError, exitCode } from '../exit-code.js'
-import type { NodeClient } from '../node-client.js'
+import type { Failover } from './failover.js'
 import { ImportWindow, type InputPosition } from './import-window.js'
+import { LeaderWriter } from './leader-writer.js'
+import { bodyOf, type PackedLine, pack, type RequestLimits, requestsByLeader } from './line-requests.js'
 import { type BadLine, shortLines, type Write } from './line-writes.js'
 
-export interface SenderOptions {
-  client: NodeClient
-  recordsMax: number
-  /** Of a batch, unless it has only one line. */
-  bytesMax: number
+export interface SenderOptions extends RequestLimits {
+  failover: Failover
+  nodeClockMs: number
+  /** As latin1. In these buckets, a repeated put adds a second value. */
+  siblingPrefixes: readonly string[]
   /** The longest body that the node takes. */
   bodyBytesMax: number
-  flightsMax: number
+  /** Concurrent requests, if they are spread over so many nodes. */
+  flightsMax(nodes: number): number
   start: InputPosition
   /** Absent: a line that the node refuses ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
-  /** The node has stored these writes, and before them all up to `before`. */
-  onStored(writes: readonly Write[], before: InputPosition): void
+  /** The node has stored this line, and before it all up to `before`. */
+  onStored(line: Buffer, before: InputPosition): void
 }
 
 /** The node has refused lines, for a cause that is in the file. */
@@ -25,19 +28,38 @@ export class RefusedError extends CliError {
   }
 }
 
-const lineFeed = Buffer.from('\n')
+/** `plain` requests may be split. `repeatable` ones are also regrouped and retried. */
+type RequestKind = 'conditional' | 'plain' | 'repeatable'
 
-/** Sends the writes of an import in batches. */
+/** A round has so many batches: by default about 60 records for each of 1,024 partitions. */
+const roundBatches = 64
+const roundRecordsMax = 128_000
+const roundBytesMax = 16 << 20
+/** With slow input, a round is sent after this time although it is not full. */
+const roundMs = 2000
+
+/**
+ * Sends the writes of an import in batches. For a cluster, it gathers batches into a round, and regroups that by leader and
+ * partition. One round is sent while the next is read. Conditions depend on their batch, so such a batch stays as it is.
+ */
 export class BatchSender {
   readonly #options: SenderOptions
   readonly #window: ImportWindow
   #writes: Write[] = []
   #bytes = 0
   #end: InputPosition
+  readonly #writer: LeaderWriter
+  #round: { lines: PackedLine[]; bytes: number; end: InputPosition; timer: NodeJS.Timeout } | undefined
+  /** Resolves when all queued requests are in the window. */
+  #queue: Promise<void> = Promise.resolve()
+  #queued = 0
+  #queuedEnd: InputPosition
 
   constructor(options: SenderOptions) {
     this.#options = options
-    this.#window = new ImportWindow(options.flightsMax, options.start)
+    this.#window = new ImportWindow(options.flightsMax(1), options.start)
+    this.#writer = new LeaderWriter(options.failover, options.nodeClockMs)
+    this.#queuedEnd = options.start
     this.#end = options.start
   }
 
@@ -74,38 +96,91 @@ export class BatchSender {
   /** Sends the rest, and waits for all answers. */
   async finish(): Promise<void> {
     await this.#flush()
-    await this.#window.finish()
+    await this.stop()
   }
 
-  /** Waits for the batches that are under way. Rejects if one of them fails. */
-  stop(): Promise<void> {
-    return this.#window.finish()
+  /** Sends the complete batches, and waits for their answers. Rejects if one of them fails. */
+  async stop(): Promise<void> {
+    this.#sendRound()
+    await this.#queue.finally(() => this.#window.finish())
   }
 
   async #flush(): Promise<void> {
-    const writes = this.#writes
+    const [writes, bytes, end] = [this.#writes, this.#bytes, this.#end]
     if (writes.length === 0) return
     this.#writes = []
     this.#bytes = 0
-    const keys = new Set(writes.map(({ operation }) => operation.key.toString('latin1')))
-    await this.#window.add(keys, this.#end, () => this.#send(writes))
+    const { failover, siblingPrefixes, recordsMax } = this.#options
+    const lines = pack(writes)
+    const arePlain = writes.every(isPlain)
+    const addsSiblings = siblingPrefixes.some((prefix) => lines.some(({ key }) => key.startsWith(prefix)))
+    if (!failover.isCluster || !arePlain || addsSiblings) {
+      this.#sendRound()
+      this.#enqueue(end, arePlain ? 'plain' : 'conditional', async () => [lines])
+      return this.#queue
+    }
+    void failover.leaders.keepFresh()
+    const onTime = () => (this.#queued === 0 ? this.#sendRound() : this.#round?.timer.refresh())
+    this.#round ??= { lines: [], bytes: 0, end, timer: setTimeout(onTime, roundMs) }
+    const round = this.#round
+    round.lines.push(...lines)
+    round.bytes += bytes
+    round.end = end
+    const isFull =
+      round.lines.length >= Math.min(roundBatches * recordsMax, roundRecordsMax) || round.bytes >= roundBytesMax
+    // An empty queue rejects if a request has failed.
+    if (isFull || this.#queued === 0) await this.#queue
+    if (isFull) this.#sendRound()
   }
 
-  async #send(writes: readonly Write[]): Promise<void> {
-    const { client, onRefused, onStored } = this.#options
+  #sendRound(): void {
+    if (this.#round === undefined) return
+    const { lines, end, timer } = this.#round
+    clearTimeout(timer)
+    this.#round = undefined
+    const { leaders } = this.#options.failover
+    this.#enqueue(end, 'repeatable', async () => {
+      // A small import does not wait for silent addresses.
+      if (lines.length > this.#options.recordsMax) await leaders.keepFresh()
+      return requestsByLeader(lines, (slot) => leaders.of(slot), this.#options)
+    })
+  }
+
+  /** The input up to `end` counts as stored only after all of these requests. */
+  #enqueue(end: InputPosition, kind: RequestKind, requestsOf: () => Promise<PackedLine[][]>): void {
+    const { failover, flightsMax } = this.#options
+    const start = this.#queuedEnd
+    this.#queuedEnd = end
+    this.#queued++
+    const send = async () => {
+      const requests = await requestsOf()
+      this.#window.flightsMax = flightsMax(kind === 'repeatable' ? failover.leaders.reachableCount : 1)
+      for (const lines of requests) {
+        const keys = lines.map(({ key }) => key)
+        await this.#window.add(keys, lines === requests.at(-1) ? end : start, () => this.#send(lines, kind))
+      }
+    }
+    this.#queue = this.#queue.then(send).finally(() => this.#queued--)
+    // The next batch or `stop` reports the failure.
+    this.#queue.catch(() => {})
+  }
+
+  async #send(writes: readonly PackedLine[], kind: RequestKind): Promise<void> {
+    const { failover, onRefused, onStored } = this.#options
     const before = this.acknowledged
-    const body = Buffer.concat(writes.flatMap(({ bytes }) => [bytes, lineFeed]))
-    const answer = await client.writeLines(body, [400, 409, 412, 413])
-    if (answer.status === 200) return onStored(writes, before)
-    const message = client.refusal(answer)
+    const body = bodyOf(writes)
+    const { slot, bytes, start, end } = writes.at(-1)!
+    const answer = await (kind === 'repeatable' ? this.#writer.retried(body, slot) : this.#writer.once(body))
+    if (answer.status === 200) return onStored(bytes.subarray(start, end), before)
+    const message = failover.leaders.fallback.refusal(answer)
     // The node counts the lines and operations of one batch.
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
-    // Entries of indexes may have made it too large.
-    if (answer.status === 413 && refused === undefined && writes.every(isPlain)) {
-      await this.#send(writes.slice(0, writes.length >> 1))
-      return this.#send(writes.slice(writes.length >> 1))
+    // Entries of indexes may have made it too large. Regrouped lines are no range that a message could name.
+    if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && answer.status === 413))) {
+      await this.#send(writes.slice(0, writes.length >> 1), kind)
+      return this.#send(writes.slice(writes.length >> 1), kind)
     }
     if (onRefused === undefined)
       throw new RefusedError(
@@ -113,7 +188,7 @@ export class BatchSender {
       )
     if (writes.length === 1) onRefused({ line: writes[0]!.line, column: '1', cause })
     // These lines have no conditions, so those that a partition has stored already can be stored again.
-    else for (const write of writes) await this.#send([write])
+    else for (const write of writes) await this.#send([write], kind)
   }
 }
 

@@ -19,10 +19,15 @@ export interface ListedCollection {
 const lineBytes = 1 << 20
 const membersAtOnce = 1000
 
+/** Every line of a collection has it. */
+export const typeMember: Buffer = Buffer.from(', "type": "')
+
+type Link = Pick<RedisLink, 'select' | 'call'>
+
 /** `undefined`: the line of the listing is of another record. */
 export function listedCollection(line: Buffer): ListedCollection | undefined {
   // In the key, quotes are escaped. So the first of these follows it, and any later one is inside a value.
-  const at = line.indexOf(', "type": "')
+  const at = line.indexOf(typeMember)
   if (at < 0 || line.subarray(0, at).includes(', "value": ')) return undefined
   const { key, type, expiresAt } = JSON.parse(line.toString())
   return { key: typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64'), type, expiresAt }
@@ -39,11 +44,11 @@ const scoreJson = (score: Answer) => (String(score).endsWith('inf') ? `"${score}
 type Part = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
 
 class Reader {
-  readonly #link: RedisLink
+  readonly #link: Link
   readonly #key: Uint8Array
   #count = membersAtOnce
 
-  constructor(link: RedisLink, key: Uint8Array) {
+  constructor(link: Link, key: Uint8Array) {
     this.#link = link
     this.#key = key
   }
@@ -117,10 +122,7 @@ class Reader {
 }
 
 /** Each with its line feed. None, if the key has gone since it was listed. */
-export async function* collectionLines(
-  link: RedisLink,
-  { key, type, expiresAt }: ListedCollection,
-): AsyncGenerator<Buffer> {
+export async function* collectionLines(link: Link, { key, type, expiresAt }: ListedCollection): AsyncGenerator<Buffer> {
   const reader = new Reader(link, await link.select(key))
   const start = `{"key": ${keyJson(key)}, "type": "${type}"`
   const end = `${expiresAt === undefined ? '' : `, "expiresAt": ${expiresAt}`}}\n`

@@ -1,9 +1,12 @@
 // Turns a line of a collection into Redis commands: docs/server/import-and-export.md#collections
+import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import type { Word } from '../../rdb/rdb-format.js'
+import { settleMs } from './failover.js'
+import type { FailoverLink } from './failover-link.js'
 import { expiryJson, Fault, type ImportRules, type Member } from './line-writes.js'
-import type { RedisLink } from './redis-link.js'
+import { RedisError } from './redis-connection.js'
 
 /** One line of a hash, list, set, sorted set or stream. */
 export interface Piece {
@@ -11,6 +14,7 @@ export interface Piece {
   bytes: Buffer
   /** As the store has it. */
   key: Buffer
+  type: string
   /** It adds to what the line before has begun. */
   isMore: boolean
   expiresAt: number
@@ -176,17 +180,38 @@ export function pieceOf(
     zset: () => adding('ZADD', (item) => [scoreOf(listOf(item, 2)[1]), text(listOf(item)[0])]),
     stream: ofStream,
   }[type]!()
-  return { line, bytes, key, isMore, expiresAt, commands }
+  return { line, bytes, key, type, isMore, expiresAt, commands }
 }
 
+/** Appending to these types cannot be repeated. The length tells whether an uncertain attempt has happened. */
+const lengthCommands: Record<string, string> = { list: 'LLEN', stream: 'XLEN' }
+
+const hasCode = (error: unknown, code: string): boolean => error instanceof RedisError && error.message.startsWith(code)
+
 /** The first line replaces the key. Each line is one transaction. */
-export async function storePiece(link: RedisLink, piece: Piece): Promise<void> {
+export async function storePiece(link: FailoverLink, piece: Piece): Promise<void> {
   const key = await link.select(piece.key)
-  await link.pipeline([
-    ['MULTI'],
-    ...(piece.isMore ? [] : [['DEL', key]]),
-    ...piece.commands(key),
-    ...(piece.expiresAt === 0 ? [] : [['PEXPIREAT', key, `${piece.expiresAt}`]]),
-    ['EXEC'],
-  ])
+  const lengthCommand = piece.isMore ? lengthCommands[piece.type] : undefined
+  const lengthBefore = lengthCommand && (await link.call(lengthCommand, key))
+  let failedMs: number | undefined
+  await link.retry(async (connection) => {
+    if (failedMs !== undefined) {
+      await sleep(Math.max(0, failedMs + settleMs - performance.now()))
+      if (lengthCommand && (await connection.call(lengthCommand, key)) !== lengthBefore) return
+    }
+    try {
+      await connection.pipeline([
+        ['MULTI'],
+        ...(piece.isMore ? [] : [['DEL', key]]),
+        ...piece.commands(key),
+        ...(piece.expiresAt === 0 ? [] : [['PEXPIREAT', key, `${piece.expiresAt}`]]),
+        ['EXEC'],
+      ])
+    } catch (error) {
+      // The uncertain attempt has created the groups.
+      if (failedMs !== undefined && piece.isMore && hasCode(error, 'BUSYGROUP')) return
+      if (connection.hasConnected && !hasCode(error, 'TRYAGAIN')) failedMs = performance.now()
+      throw error
+    }
+  })
 }

@@ -4,20 +4,20 @@ import { open, rename, rm, truncate } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { leftOutBy } from '@caskade/engine/internal'
-import { readLine } from '../../http/write-decoder.js'
-import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { bytesText, countOf } from '../../number-text.js'
 import { type Command, type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
-import { NodeClient } from '../node-client.js'
+import { type Answer, NodeClient } from '../node-client.js'
 import { createProgress } from '../progress.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
 import { warn } from '../terminal-text.js'
-import { collectionLines, listedCollection } from './collection-export.js'
+import { collectionLines, listedCollection, typeMember } from './collection-export.js'
 import { arrayForm, type ExportForm, ndjsonForm } from './export-form.js'
+import { Failover } from './failover.js'
+import { FailoverLink } from './failover-link.js'
 import { nodeFacts, presentParts } from './node-facts.js'
-import { oldCheckpointKey } from './old-checkpoints.js'
-import { hasWitness, ProgressFile, type Witness, witnessOf } from './progress-file.js'
+import { oldCheckpointKey, oldCheckpointPrefix } from './old-checkpoints.js'
+import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisLink } from './redis-link.js'
 
 interface ExportProgress {
@@ -48,13 +48,15 @@ async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Prom
   return hash.copy().digest('hex') === digest ? hash : undefined
 }
 
-function witnessIn(line: Buffer): Witness | undefined {
-  try {
-    return witnessOf(readLine(new JsonScanner(line), Number.POSITIVE_INFINITY))
-  } catch {
-    // A program can store through the engine what HTTP refuses.
-    return undefined
+/** The lines of a page without old checkpoints. If no line needs a closer look, `lines` has the page in one piece. */
+function recordsOf(page: Buffer, form: ExportForm): { lines: Buffer[]; count: number; last: Buffer | undefined } {
+  if (form !== ndjsonForm || page.length === 0 || page.includes(typeMember) || page.includes(oldCheckpointPrefix)) {
+    const lines = linesOf(page).filter((line) => oldCheckpointKey(line) === undefined)
+    return { lines, count: lines.length, last: lines.at(-1) }
   }
+  let count = 0
+  for (let at = page.indexOf(0x0a); at !== -1; at = page.indexOf(0x0a, at + 1)) count++
+  return { lines: [page], count, last: page.subarray(page.lastIndexOf(0x0a, -2) + 1) }
 }
 
 /** Writes to `FILE.part`, which is renamed when it is complete. */
@@ -136,12 +138,13 @@ export const exportFile: Command = async (context) => {
   const prefix = config.optionalText('prefix')
   const limit = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
   const client = await NodeClient.from(config)
-  const link = new RedisLink(config, client)
   const clock = () => performance.now()
   const started = clock()
   let saved: ProgressFile<ExportProgress> | undefined
   try {
     const { place, keysEstimate } = await nodeFacts(client)
+    using failover = await Failover.of(client, config.number('timeout-ms'))
+    using link = new FailoverLink(config, failover)
     // Compressed data cannot be continued.
     if (toFile && !isPacked(path)) saved = new ProgressFile(`${path}.part`, [place, format, prefix, limit])
     const found = config.boolean('restart') ? undefined : saved?.read()
@@ -182,20 +185,28 @@ export const exportFile: Command = async (context) => {
       }
       if (plain.length > 0) yield take()
     }
+    function readPage(cursor: string | undefined): Promise<Answer> | undefined {
+      if (records >= limit) return undefined
+      const page = failover.read({
+        path: `${listPath(prefix, Math.min(pageRecords, limit - records), cursor)}&databases=true`,
+        headers: { accept: 'application/x-ndjson' },
+      })
+      // A failure is reported after the page before has been written.
+      page.catch(() => {})
+      return page
+    }
     async function* chunks(): AsyncGenerator<Buffer> {
       if (earlier === undefined) yield counted(Buffer.from(form.start))
-      for (let cursor = earlier?.cursor; records < limit; ) {
-        const { body, headers } = await client.ask({
-          path: `${listPath(prefix, Math.min(pageRecords, limit - records), cursor)}&databases=true`,
-          headers: { accept: 'application/x-ndjson' },
-        })
-        const lines = linesOf(body).filter((line) => oldCheckpointKey(line) === undefined)
+      for (let next = readPage(earlier?.cursor); next !== undefined; ) {
+        const { body, headers }: Answer = await next
+        const { lines, count, last } = recordsOf(body, form)
+        records += count
+        const cursor = headers['caskade-cursor'] as string | undefined
+        next = cursor === undefined ? undefined : readPage(cursor)
         yield* filled(lines)
-        records += lines.length
         progress.update(records, prefix === undefined ? keysEstimate : 0, records)
-        cursor = headers['caskade-cursor'] as string | undefined
         if (cursor === undefined) break
-        const witness = saved && lines.length > 0 && witnessIn(lines.at(-1)!)
+        const witness = saved && last && witnessIn(last)
         if (witness) saved!.save({ records, bytes, digest: hash.copy().digest('hex'), cursor, witness })
       }
       yield counted(Buffer.from(form.end))
@@ -210,12 +221,11 @@ export const exportFile: Command = async (context) => {
     saved?.remove()
     const warning = form.warning?.()
     if (warning !== undefined) err.write(`warning: ${warning}\n`)
-    await warnOfLeftOut(context, client)
+    await warnOfLeftOut(context, failover.leaders.fallback)
     if (toFile) report(context, path, records, bytes, started)
     return exitCode.ok
   } finally {
     saved?.close()
-    link.close()
     client.close()
   }
 }

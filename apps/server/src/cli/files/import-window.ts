@@ -4,13 +4,7 @@ export interface InputPosition {
   line: number
 }
 
-const overlaps = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean => {
-  for (const key of b) if (a.has(key)) return true
-  return false
-}
-
 interface Flight {
-  keys: ReadonlySet<string>
   end: InputPosition
   sent: Promise<void>
   done: boolean
@@ -21,12 +15,16 @@ interface Flight {
  * an earlier one with the same key. Every record before `acknowledged` is written.
  */
 export class ImportWindow {
-  readonly #flightsMax: number
+  flightsMax: number
+  #pending = 0
+  readonly #byKey = new Map<string, Flight>()
+  #failed: Flight | undefined
+  #onRoom: (() => void) | undefined
   #flights: Flight[] = []
   #acknowledged: InputPosition
 
   constructor(flightsMax: number, start: InputPosition) {
-    this.#flightsMax = Math.max(1, flightsMax)
+    this.flightsMax = Math.max(1, flightsMax)
     this.#acknowledged = start
   }
 
@@ -34,22 +32,33 @@ export class ImportWindow {
     return this.#acknowledged
   }
 
-  /** Waits for room, and for batches with one of these keys; then calls `send`. Rejects if an earlier batch failed. */
-  async add(keys: ReadonlySet<string>, end: InputPosition, send: () => Promise<void>): Promise<void> {
-    for (;;) {
-      const pending = this.#flights.filter(({ done }) => !done)
-      const clash = pending.find((flight) => overlaps(flight.keys, keys))
-      if (clash !== undefined) await clash.sent
-      else if (pending.length >= this.#flightsMax) await Promise.race(pending.map(({ sent }) => sent))
-      else break
-    }
-    const flight: Flight = { keys, end, sent: Promise.resolve(), done: false }
+  /** One call at a time. Waits for room, and for batches with one of these keys; then calls `send`. Rejects if an earlier batch failed. */
+  async add(
+    keys: ReadonlySet<string> | readonly string[],
+    end: InputPosition,
+    send: () => Promise<void>,
+  ): Promise<void> {
+    for (const key of keys) if (this.#byKey.has(key)) await this.#byKey.get(key)!.sent
+    while (this.#pending >= this.flightsMax && this.#failed === undefined)
+      await new Promise<void>((resolve) => {
+        this.#onRoom = resolve
+      })
+    await this.#failed?.sent
+    const flight: Flight = { end, sent: Promise.resolve(), done: false }
+    for (const key of keys) this.#byKey.set(key, flight)
+    this.#pending++
     flight.sent = send().then(() => {
       flight.done = true
+      for (const key of keys) this.#byKey.delete(key)
+      this.#pending--
+      this.#onRoom?.()
       this.#advance()
     })
     // The next `add` or `finish` reports the failure; unhandled, it would end the process.
-    flight.sent.catch(() => {})
+    flight.sent.catch(() => {
+      this.#failed ??= flight
+      this.#onRoom?.()
+    })
     this.#flights.push(flight)
   }
 

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { jobsOf } from '@caskade/backup/node-side'
 import { valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { settingNamed } from '../../config/settings.js'
@@ -12,17 +13,18 @@ import { createProgress } from '../progress.js'
 import { printable } from '../terminal-text.js'
 import { BatchSender, RefusedError } from './batch-sender.js'
 import { type Piece, storePiece } from './collection-import.js'
+import { Failover } from './failover.js'
+import { FailoverLink } from './failover-link.js'
 import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
 import { jsonRecords } from './json-records.js'
 import type { BadLine, ImportRules, RecordReader } from './line-writes.js'
 import { longBytes } from './long-records.js'
 import { LostRecords } from './lost-records.js'
-import { type NodeFacts, nodeFacts } from './node-facts.js'
+import { type NodeFacts, nodeFacts, siblingPrefixes } from './node-facts.js'
 import { deleteOldCheckpoints, oldCheckpointKey } from './old-checkpoints.js'
-import { hasWitness, ProgressFile, type Witness, witnessOf } from './progress-file.js'
+import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisError } from './redis-connection.js'
-import { RedisLink } from './redis-link.js'
 
 /** The node had the records up to `position` before it got the witness. So it has all of them, or lacks the witness. */
 interface ImportProgress {
@@ -61,6 +63,12 @@ function keyFieldsOf(config: Config): string[] | undefined {
   return fields?.map((field) => field.trim())
 }
 
+/** Requests mostly wait, so even one core keeps four of them under way. */
+function flightsMaxOf(config: Config, nodes: number): number {
+  const jobs = config.optionalNumber('jobs')
+  return config.optionalNumber('in-flight') ?? Math.min(64, Math.max(jobs ?? 4, jobsOf(jobs) * nodes))
+}
+
 /** A dry run can do without a node. */
 async function factsOf({ config, err }: CommandContext, client: NodeClient): Promise<NodeFacts> {
   try {
@@ -92,6 +100,7 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
   const keyFields = keyFieldsOf(config)
   const keyPrefix = config.optionalText('key-prefix') ?? ''
   const facts = await factsOf(context, client)
+  const factsAtMs = performance.now()
   const { valueBytesMax = storeValueBytesMax } = facts
   // Up to 64 MiB an export writes text with escapes, which can make it six times as long.
   const recordBytesMax = Math.max(64 << 20, longBytes(valueBytesMax)) + (1 << 20)
@@ -112,12 +121,16 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
   }
   let refused = 0
   const bodyBytesMax = jsonBytesMaxOf(valueBytesMax)
+  const timeoutMs = config.number('timeout-ms')
+  using failover = isDry ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
   const sender = new BatchSender({
-    client,
+    failover,
+    siblingPrefixes: failover.isCluster ? await siblingPrefixes(client) : [],
+    nodeClockMs: facts.clockMs + performance.now() - factsAtMs,
     recordsMax: config.number('batch-records'),
     bytesMax: Math.min(config.number('batch-bytes'), bodyBytesMax),
     bodyBytesMax,
-    flightsMax: config.number('in-flight'),
+    flightsMax: (nodes) => flightsMaxOf(config, nodes),
     start,
     onRefused: skips
       ? (bad) => {
@@ -125,8 +138,8 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
           list(bad)
         }
       : undefined,
-    onStored(writes, position) {
-      const witness = saved && position.records > start.records && witnessOf(writes.at(-1)!.operation)
+    onStored(line, position) {
+      const witness = saved && position.records > start.records && witnessIn(line)
       if (witness) saved.save({ position, witness, sinceMs: facts.clockMs })
     },
   })
@@ -134,7 +147,7 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
   const clock = () => performance.now()
   const progress = await createProgress(isDry ? 'checking' : 'importing', err, config.boolean('progress'), clock)
 
-  const link = new RedisLink(config, client)
+  using link = new FailoverLink(config, failover)
   let before = start.records
   /** The key that the line before has stored a piece of. */
   let unfinished: Buffer | undefined
@@ -177,11 +190,11 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
         const sent = isDry ? undefined : sender.add(record)
         if (sent !== undefined) await sent
       }
-      progress.update(text.read(), text.size, outcome.records)
+      if (before <= 0) progress.update(text.read(), text.size, outcome.records)
     }
     await sender.finish()
     // The import is complete, whatever comes of this.
-    if (!isDry && facts.isOrdered) await deleteOldCheckpoints(client).catch(() => {})
+    if (!isDry && facts.isOrdered) await deleteOldCheckpoints(failover.leaders.fallback).catch(() => {})
     saved?.remove()
   } catch (error) {
     // What went wrong with an earlier line comes first.
@@ -193,7 +206,6 @@ async function store(context: CommandContext, text: InputText, client: NodeClien
     throw interrupted(first, text, isDry ? undefined : sender.acknowledged.records + collections - refused)
   } finally {
     saved?.close()
-    link.close()
     progress.stop()
     for (const warning of lost.warnings()) warn(warning)
   }
@@ -245,7 +257,7 @@ export const importFile: Command = async (context) => {
   if (isRdb(text.head) || config.optionalText('format') === 'rdb') return importRedis(context, text)
   let client: NodeClient | undefined
   try {
-    client = await NodeClient.from(config, config.number('in-flight'))
+    client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
     const outcome = await store(context, text, client)
     const { records, bytes, badLines } = outcome
     const dryRun = config.boolean('dry-run')

@@ -29,6 +29,13 @@ export async function nodeFacts(client: NodeClient): Promise<NodeFacts> {
   return { place, clockMs: clockMs ?? Date.now(), valueBytesMax, keysEstimate: store.keysEstimate, isOrdered, isCache }
 }
 
+/** The prefixes of the buckets that keep siblings, as latin1. */
+export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
+  const { status, body } = await client.ask({ path: '/api/v1/buckets', accept: [403, 404, 409] })
+  const buckets: { prefix: string; rule?: string }[] = status === 200 ? JSON.parse(body.toString()).buckets : []
+  return buckets.filter(({ rule }) => rule === 'siblings').map(({ prefix }) => Buffer.from(prefix).toString('latin1'))
+}
+
 /** What the database has besides its records, as far as this user may see it. */
 export async function presentParts(client: NodeClient): Promise<PresentParts> {
   /** An earlier release answers 404, and a store without the feature 409. */

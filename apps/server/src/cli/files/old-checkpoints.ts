@@ -2,7 +2,7 @@
 import type { NodeClient } from '../node-client.js'
 import { linesOf } from '../record-pages.js'
 
-const prefix = 'caskade/import/'
+export const oldCheckpointPrefix = 'caskade/import/'
 const pattern = /^\{"key": ("caskade\/import\/[\da-f]{16}"), "value": \{"bytes":\d+,"lines":\d+\}\}\n?$/
 
 /** The key as JSON, if this line of an export is such a record. */
@@ -11,7 +11,7 @@ export const oldCheckpointKey = (line: Buffer): string | undefined =>
 
 export async function deleteOldCheckpoints(client: NodeClient): Promise<void> {
   const { body } = await client.ask({
-    path: `/api/v1/kv?prefix=${prefix}`,
+    path: `/api/v1/kv?prefix=${oldCheckpointPrefix}`,
     headers: { accept: 'application/x-ndjson' },
   })
   const deletions = linesOf(body)

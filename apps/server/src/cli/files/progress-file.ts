@@ -3,6 +3,8 @@ import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
+import { readLine } from '../../http/write-decoder.js'
+import { JsonScanner } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import type { NodeClient } from '../node-client.js'
@@ -22,10 +24,20 @@ export interface Witness {
 }
 
 /** `undefined`: this record could be gone for other reasons, or cannot be asked for. */
-export function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation): Witness | undefined {
+function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation): Witness | undefined {
   const isBrief = (expiresAt !== 0 && expiresAt < Date.now() + 60_000) || (ttlMs !== 0 && ttlMs < 60_000)
   if (type !== 'put' || isBrief || siblings !== undefined || key.length > 4096) return undefined
   return { key: percentEncode(key), valueDigest: digest(value) }
+}
+
+/** The same for a line of NDJSON. */
+export function witnessIn(line: Buffer): Witness | undefined {
+  try {
+    return witnessOf(readLine(new JsonScanner(line), Number.POSITIVE_INFINITY))
+  } catch {
+    // A program can store through the engine what HTTP refuses.
+    return undefined
+  }
 }
 
 /** `sinceMs`: by the clock of the node, the record was written then or later. */

@@ -27,6 +27,10 @@ export abstract class RedisConnection {
     this.#timeoutMs = timeoutMs
   }
 
+  get hasConnected(): boolean {
+    return this.#client !== undefined
+  }
+
   protected abstract open(): Promise<RespClient>
 
   /** Sends what comes before all other commands. */

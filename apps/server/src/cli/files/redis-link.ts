@@ -32,6 +32,14 @@ export class RedisLink extends RedisConnection {
     return plainKey(database, stored)
   }
 
+  /** Whether its HTTP port answers. */
+  isNodeUp(): Promise<boolean> {
+    return this.#http.ask({ path: '/livez' }).then(
+      () => true,
+      () => false,
+    )
+  }
+
   protected async open(): Promise<RespClient> {
     this.#access = { ...this.#http.access, ...this.#http.access.credentials?.() }
     const { url, tls, respPort } = this.#access

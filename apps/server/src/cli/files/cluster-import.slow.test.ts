@@ -1,0 +1,78 @@
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createTestCluster } from '../../test-cluster/index.js'
+import { caskade } from '../../testing/caskade-process.js'
+import { temporaryDirectory } from '../../testing/test-node.js'
+import { type Answer, type Ask, NodeClient } from '../node-client.js'
+
+const linesOf = (count: number, value: number) =>
+  Array.from({ length: count }, (_, i) => `{"key": "k${1000 + i}", "value": ${value}}\n`).join('')
+const exported = async (url: string) => (await caskade(['export', '--url', url])).out
+
+/** Hides the leaders, as from a restricted user. `onWrite` may return a status in place of the node's answer. */
+async function proxyTo(url: string, onWrite: (send: () => Promise<Answer>) => number | undefined): Promise<string> {
+  const node = new NodeClient({ url: new URL(url), password: undefined, timeoutMs: 30_000 })
+  const proxy = createServer(async (request, response) => {
+    const { method, url: path, headers } = request
+    const body = await buffer(request)
+    const send = () => node.ask({ method, path, headers, body, accept: [404, 408, 500, 503] } as Ask)
+    const status = method === 'POST' ? onWrite(send) : path!.endsWith('/slots') ? 403 : undefined
+    const answer = status === undefined ? await send() : { status, headers: {}, body: '' }
+    response.writeHead(answer.status, answer.headers).end(answer.body)
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => {
+    proxy.close()
+    node.close()
+  })
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+}
+
+test('each leader gets requests with few partitions, and the last line of a key wins', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 16 })
+  const spies = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!, 'submit'))
+  const input = linesOf(2000, 1) + linesOf(2000, 2)
+  expect((await caskade(['import', '-', '--batch-records', '100', '--url', cluster.url], { input })).code).toBe(0)
+  expect(await exported(cluster.url)).toBe(linesOf(2000, 2))
+  const commands = spies.map(({ mock }) => mock.calls.filter(([, , , , writes]) => writes).length)
+  expect(Math.min(...commands)).toBeGreaterThan(0)
+  // Without regrouping, 40 batches would each write to 16 partitions.
+  expect(commands.reduce((sum, count) => sum + count)).toBeLessThan(100)
+})
+
+test('a delayed attempt cannot overwrite a later line', { timeout: 120_000 }, async () => {
+  await using cluster = await createTestCluster({ nodes: 2, partitions: 4 })
+  const attempts: (() => Promise<Answer>)[] = []
+  const url = await proxyTo(cluster.url, (send) => (attempts.push(send) === 1 ? 504 : undefined))
+  const input = linesOf(1, 1) + linesOf(1, 2)
+  expect((await caskade(['import', '-', '--batch-records', '1', '--url', url], { input })).code).toBe(0)
+  expect((await attempts[0]!()).status).toBe(408)
+  expect(await exported(cluster.url)).toBe(linesOf(1, 2))
+})
+
+test('conditions and puts that add siblings are not repeated', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
+  await caskade(['bucket', 'put', 'é:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+  const onWrite = vi.fn(() => 504)
+  const url = await proxyTo(cluster.url, onWrite)
+  for (const input of ['{"key": "é:1", "value": 1}', '{"key": "a", "value": 1, "condition": "ifNotExists"}'])
+    expect((await caskade(['import', '-', '--url', url], { input })).code).toBe(1)
+  expect(onWrite).toHaveBeenCalledTimes(2)
+})
+
+test('an import continues after its last complete round', async () => {
+  await using cluster = await createTestCluster({ nodes: 2, partitions: 4 })
+  const file = join(await temporaryDirectory(), 'in')
+  await writeFile(file, linesOf(400, 1))
+  let writes = 0
+  const url = await proxyTo(cluster.url, () => (++writes === 80 ? 507 : undefined))
+  const cut = await caskade(['import', file, '--batch-records', '2', '--jobs', '1', '--url', url])
+  expect(cut.err).toContain('128 records are stored')
+  expect((await caskade(['import', file, '--url', url])).err).toContain('after 128 lines')
+  expect(await exported(cluster.url)).toBe(linesOf(400, 1))
+})

@@ -1,0 +1,54 @@
+import type { Config } from '../../config/resolve-config.js'
+import type { Word } from '../../rdb/rdb-format.js'
+import type { Failover } from './failover.js'
+import { type Answer, RedisError } from './redis-connection.js'
+import { RedisLink } from './redis-link.js'
+
+/** A Redis connection that retries. If its node fails, it connects again, to another one if necessary. */
+export class FailoverLink implements Disposable {
+  readonly #config: Config
+  readonly #failover: Failover
+  #link: RedisLink | undefined
+  #hasConnected = false
+  /** A stored key of the selected database. */
+  #selected: Buffer | undefined
+
+  constructor(config: Config, failover: Failover) {
+    this.#config = config
+    this.#failover = failover
+  }
+
+  select(stored: Buffer): Promise<Uint8Array> {
+    this.#selected = stored
+    return this.retry((link) => link.select(stored))
+  }
+
+  /** Only for reads. */
+  call(...words: Word[]): Promise<Answer> {
+    return this.retry((link) => link.call(...words))
+  }
+
+  async retry<T>(attempt: (link: RedisLink) => Promise<T>): Promise<T> {
+    const outcome = await this.#failover.retry(async () => {
+      this.#link ??= new RedisLink(this.#config, this.#failover.leaders.fallback)
+      const link = this.#link
+      try {
+        if (this.#selected !== undefined) await link.select(this.#selected)
+        return { result: await attempt(link) }
+      } catch (error) {
+        this.#hasConnected ||= link.hasConnected
+        if (!(error instanceof RedisError)) this[Symbol.dispose]()
+        // The node answers over HTTP, so its Redis port is not reachable from here. Waiting would not help.
+        if (!this.#hasConnected && (await link.isNodeUp())) return { error }
+        throw error
+      }
+    })
+    if ('error' in outcome) throw outcome.error
+    return outcome.result
+  }
+
+  [Symbol.dispose](): void {
+    this.#link?.close()
+    this.#link = undefined
+  }
+}
