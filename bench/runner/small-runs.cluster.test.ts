@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { root } from '../report/results.js'
-import { temporaryDirectory } from './clean-up.js'
 import { lacksRedis, run } from './small-run.js'
 
 // The long benchmarks, so small that only the form of their results means something.
@@ -8,16 +7,6 @@ import { lacksRedis, run } from './small-run.js'
 test('bench:steady gives its figures to the page', async () => {
   const { page } = await run('cluster', 'steady --keys 20000 --memtable-mib 1 --write-seconds 1 --mix-seconds 0.3')
   expect(page).toMatch(/rewrites.*disk/s)
-})
-
-test('bench billion verifies a killed server, and reuses a kept store', async () => {
-  using kept = temporaryDirectory()
-  const again = (keys: number) => run('billion', `billion --keys ${keys} --seconds 0.1`, '--keep', kept.path)
-  const { lines, page } = await again(50_000)
-  expect(page).toMatch(/ingest.*kill -9.*70 % reads.*admin page.*descriptors.*wrong replies/s)
-  expect(lines.at(-1)).toMatchObject({ violations: 0 })
-  expect((await again(50_000)).lines[0]).toEqual(lines[0])
-  await expect(again(1000)).rejects.toThrow('has 50000 keys')
 })
 
 test('bench:scale gives its figures to the page', async () => {

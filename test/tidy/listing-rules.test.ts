@@ -16,8 +16,8 @@ const comparesHiddenTag =
 const scanning: Record<string, readonly string[]> = {
   'inside MULTI or a script, no other command may run in between': [
     'server/redis/databases/flush-commands',
+    'server/redis/key-count',
     'server/redis/key-search',
-    'server/redis/keyspace-commands',
   ],
   'the deletion of a range is one atomic write; `check` runs without a node': [
     'engine/database/collections/stored-collections',

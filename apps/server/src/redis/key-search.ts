@@ -30,12 +30,6 @@ function searchKeys(
   return node.router.visit({ database, partitions, ...narrowed }, visitEntry)
 }
 
-export async function countKeys(session: Session, partitions: KeySearch['partitions'], slot?: number): Promise<Reply> {
-  const { node, database } = session
-  const count = await node.router.count({ database, partitions, slot }, { isWanted: () => !session.closed })
-  return (out) => out.integer(count)
-}
-
 export async function findKeys(session: Session, search: KeySearch, limit = Number.POSITIVE_INFINITY): Promise<Reply> {
   const found = new ReplyWriter(session.node.limits.outputBytesMax)
   let count = 0

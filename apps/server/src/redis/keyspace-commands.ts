@@ -1,8 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engine'
-import { atOnce, inTurns, listing, Pause, preparingWork, type Steps } from '@caskade/engine/internal'
+import { inTurns, listing, Pause, preparingWork, type Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import { countIn } from '../keyspace/database-sizes.js'
 import { databaseOf, inDatabase } from '../keyspace/key-view.js'
 import { keysOf, plainKey } from '../keyspace/keys.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
@@ -12,14 +11,15 @@ import { helpReply, integerArgument, lookup, syntaxError } from './command-repli
 import { databaseArgument, namedDatabase } from './databases/database-argument.js'
 import { Glob, literalStart } from './glob.js'
 import { readInteger } from './integer-text.js'
+import { countNow, dbsize, dbsizeInCluster } from './key-count.js'
 import { narrowedBy } from './key-filter.js'
-import { countKeys, findKeys, findKeysNow, inSteps } from './key-search.js'
+import { findKeys, findKeysNow, inSteps } from './key-search.js'
 import { limitReply } from './own-limits.js'
 import { randomKey } from './random-key.js'
 import { typeOfTag } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 import { nextCursor, placeHere, placeInCluster, tellOnlyLeader } from './scan-places.js'
-import type { RespNode, Session } from './session.js'
+import type { Session } from './session.js'
 import { keysMatching, readsAllKeys, type Use } from './users/uses.js'
 
 const sameKey = 'ERR source and destination objects are the same'
@@ -218,7 +218,8 @@ function scan(session: Session, args: CommandArguments, out: ReplyWriter): void 
   let work = 0
   let last: Uint8Array | undefined
   const deadline = monotonic() + scanMs
-  for (const step of listing(store, { ...keysOf(database), ...(after.length > 0 && { after }) })) {
+  const prefix = store.capabilities.ordered ? narrowedBy(database, start.pattern).prefix : undefined
+  for (const step of listing(store, { ...keysOf(database), prefix, ...(after.length > 0 && { after }) })) {
     if (step instanceof Pause) {
       work += step.work
       const isLate = (work >= scanWorkMin || step.work < preparingWork) && monotonic() > deadline
@@ -252,47 +253,6 @@ async function scanPartitions(session: Session, start: ScanOptions & { cursor: s
   const cursor = nextCursor(session, place, last)
   await tellOnlyLeader(node, cursor)
   return (out) => scanReply(session, start, entries, cursor, out)
-}
-
-function countNow({ node, database }: Session, _: CommandArguments, out: ReplyWriter): void {
-  out.integer(atOnce(countIn(node.store, { purpose: 'counted', database })))
-}
-
-function dbsize({ node, database }: Session): Promise<Reply> {
-  return sharedCount(node, database, () => countAllKeys(node, database))
-}
-
-function dbsizeInCluster(session: Session): Promise<Reply> {
-  const partitions = session.listedPartitions()
-  if (partitions !== undefined) return countKeys(session, partitions)
-  const { node, database } = session
-  return sharedCount(node, database, () => node.router.count({ database }))
-}
-
-/** Clients that ask during a count share the next one, because the running one may lack their writes. */
-async function sharedCount({ counting }: RespNode, database: number, begin: () => Promise<number>): Promise<Reply> {
-  if (counting.has(database)) await counting.get(database)!.catch(() => {})
-  const count = counting.get(database) ?? begin().finally(() => counting.delete(database))
-  counting.set(database, count)
-  const keys = await count
-  return (out) => out.integer(keys)
-}
-
-/** At a node alone. A count is reused until the next write to the store. */
-async function countAllKeys(node: RespNode, database: number): Promise<number> {
-  const { sequence } = node.store.stats()
-  const counted = node.counted.get(database)
-  if (counted?.sequence === sequence) return counted.keys
-  let keys = 0
-  let expiring = false
-  await node.router.visit({ purpose: 'counted', database }, (entry) => {
-    keys++
-    if (entry.expiresAt !== 0) expiring = true
-    return true
-  })
-  // With keys that expire, the count may be wrong at any later time.
-  if (!expiring) node.counted.set(database, { sequence, keys })
-  return keys
 }
 
 function* randomkey({ node, database }: Session): Steps<Reply> {

@@ -75,7 +75,7 @@ export interface RespNode extends CommandContext {
   slotMap(isTls: boolean): SlotMap
   readonly leaderContext: LeaderContext
   /** By database: the DBSIZE count that runs now. */
-  readonly counting: Map<number, Promise<number>>
+  readonly counting: Map<number, { readonly keys: Promise<number>; readonly askers: Session[] }>
   /** By database: the latest count, and the sequence for which it is correct. */
   readonly counted: Map<number, { sequence: number; keys: number }>
   /** Grows with each use of another database than 0. 0: INFO has found no keys there, and none was used since. */

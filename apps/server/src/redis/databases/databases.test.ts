@@ -49,6 +49,13 @@ describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
     return ((await response.json()) as { items: unknown[] }).items.length
   }
 
+  if (kind !== 'bitcask')
+    test('SCAN seeks to the plain start of its pattern', async () => {
+      const { all, last } = await emptyNode()
+      await all('SELECT 5', ...Array.from({ length: 50 }, (_, i) => `SET key${i} 1`))
+      expect(await last('SCAN 0 MATCH key42* COUNT 5')).toBe('*2 0 *1 key42')
+    })
+
   test('commands over all keys see one database, and HTTP sees database 0', async () => {
     const { node, all, last } = await emptyNode()
     const many = Array.from({ length: 30 }, (_, i) => `key${i}`).sort()

@@ -6,6 +6,7 @@ import { encodeFailure } from '../../keyspace/passed-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { partitionError } from '../partition-error.js'
 import type { Partitions } from '../partitions.js'
+import { asClientTask } from './client-task.js'
 import { type Lease, LeasedWork, leaseWaitMs, type Polled } from './leased-work.js'
 import { RangeCursors } from './range-cursors.js'
 import {
@@ -80,22 +81,13 @@ export class RangeJobs implements SubtaskHost {
   // At the asking node
 
   /** Runs the job for a client, as the task `name`. Resolves to the number of keys. */
-  async total(name: 'count' | 'clear', job: RangeJob, onProgress?: (count: number) => void): Promise<number> {
-    let total = 0
-    let failure: unknown
-    await this.#tasks.runOnce(name, 'full', async (round) => {
-      try {
-        for await (const { count } of this.run(job)) {
-          round.done = total += count
-          onProgress?.(count)
-        }
-      } catch (error) {
-        // The client gets the error. Nothing would end the state `failing` of the task.
-        failure = error
+  total(name: 'count' | 'clear', job: RangeJob, onProgress?: (count: number) => void): Promise<number> {
+    return asClientTask(this.#tasks, name, async (round) => {
+      for await (const { count } of this.run(job)) {
+        round.done += count
+        onProgress?.(count)
       }
     })
-    if (failure !== undefined) throw failure
-    return total
   }
 
   /** Reports after each subtask. When a clear has ended in any way, none of its subtasks can delete any more. */
