@@ -586,6 +586,7 @@ describe('operations', () => {
       '/api/v1/indexes/{name}/records',
       '/api/v1/kv',
       '/api/v1/kv/batch',
+      '/api/v1/kv/batch/clear',
       '/api/v1/kv/batch/write',
       '/api/v1/kv/{key}',
       '/api/v1/status',

@@ -78,6 +78,7 @@ export function simulatedCompactions(keys: number, memoryBytes: number): Simulat
       if (!choice.move) largestJobBytes = Math.max(largestJobBytes, sum(inputs, 'fileBytes'))
       levels = levels.map((tables) => tables.filter((table) => !inputs.includes(table)))
       levels[choice.outputLevel]!.push(...outputs)
+      if (choice.outputLevel > 0) levels[choice.outputLevel]!.sort((a, b) => a.from - b.from)
     }
     space = Math.max(space, sum(levels.flat(), 'fileBytes') / sum(levels.at(-1)!, 'fileBytes'))
   }
