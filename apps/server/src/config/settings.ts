@@ -844,7 +844,7 @@ export const settings = [
     min: 1,
     max: 64,
     unset: 'the number of cores, at most 8',
-    help: 'how many batches of records are processed in parallel',
+    help: 'how many batches of records are processed in parallel, up to 64',
     commands: ['backup run', 'restore', 'import'],
   },
   {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { lww } from '../port/resolution.js'
 import { Command } from '../strong/commands/command.js'
 import { defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-parts.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
@@ -81,4 +82,18 @@ test('with clients and 1,024 partitions, new and returned nodes get their share 
   seen.failures = 0
   expect(secondsToAdd(3)).toBeLessThan(10)
   expect(seen.handOversMax).toBe(32)
+})
+
+test('requests to multi-master buckets lower the pace, at their node and at the replicas', () => {
+  const { cluster } = loadedCluster(3, 16, 0)
+  cluster.change(1, { type: 'createBucket', name: 'b', options: { n: 3, r: 3, w: 2, resolution: lww } })
+  cluster.run(5000)
+  const areSlowed = () => [1, 2, 3].map((number) => cluster.node(number).strong!.stretch > 1)
+  expect(areSlowed()).toEqual([false, false, false])
+  for (let id = 1; id <= 8000; id++) {
+    const deadlineMs = cluster.nowMs + 5000
+    cluster.node(1).request({ type: 'get', id, bucket: 'b', key: Uint8Array.of(id), deadlineMs }, cluster.now)
+    if (id % 40 === 0) cluster.run(10)
+  }
+  expect(areSlowed()).toEqual([true, true, true])
 })
