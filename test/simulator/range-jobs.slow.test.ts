@@ -230,3 +230,36 @@ test('clears at all nodes at once, as cluster clients send them, delete each key
   await place.advance(2000)
   expect(place.routers.reduce((sum, { ground }) => sum + ground.tasks.status('clear').done, 0)).toBe(600)
 })
+
+describe('while a leader sorts its memtable for longer than the request timeout', () => {
+  async function sorting(leader: number) {
+    const place = await filled(1, 3, keysOf(100))
+    const { runtime, partitions } = place.routers[leader]!
+    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
+    const { records } = place.world.nodes[leader]!.strongDisk.store
+    const { borrowRange } = records
+    records.borrowRange = (range) => ({
+      [Symbol.iterator]: () =>
+        Object.assign(borrowRange(range)[Symbol.iterator](), { prepareStep: () => runtime.nowMs() >= sortedAtMs }),
+    })
+    return { place, isSorted: () => runtime.nowMs() >= sortedAtMs }
+  }
+
+  test.each([0, 2])('a count and a listing wait for node %i', async (leader) => {
+    const { place, isSorted } = await sorting(leader)
+    let listed = 0
+    const [counted] = await place.use((router) =>
+      Promise.all([router.count({ database: 0 }), router.visit({ purpose: 'counted' }, () => ++listed > 0)]),
+    )
+    expect([counted, listed, isSorted()]).toEqual([100, 100, true])
+  })
+
+  test('a listing still times out if the majority is lost', async () => {
+    const { place } = await sorting(2)
+    const { world, routers } = place
+    for (const node of world.nodes.slice(1)) world.after(routers[0]!.partitions!.requestTimeoutMs, () => node.kill())
+    await expect(place.use(({ partitions }) => partitions!.list({ limit: 10 }))).rejects.toMatchObject({
+      code: 'CASKADE_UNAVAILABLE',
+    })
+  })
+})

@@ -85,7 +85,7 @@ export const gates = {
   /** Journal version 3, and the messages for ranges of keys. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
-  /** Subtasks of range jobs, leased commands, and filters in listings. */
+  /** Subtasks of range jobs, leased commands, and filters and `pagePending` in listings. */
   rangeJobs: {
     protocol: 8,
     text: 'All leaders count, clear, filter and index their own keys at once, and a clear survives a failover.',

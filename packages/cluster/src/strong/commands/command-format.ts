@@ -22,6 +22,8 @@ export const strongType = {
   pageAnswer: messageTypeBase.strong + 7,
   /** `writeWorking`. */
   working: messageTypeBase.strong + 8,
+  /** The id of a page request whose leader is still sorting. */
+  pagePending: messageTypeBase.strong + 9,
 } as const
 
 /** A longer command or reply fits into no message. */

@@ -44,10 +44,13 @@ class Cluster {
       mayLack: () => false,
     } as unknown as StrongNode
     const records = { records: store, partitionOf } as unknown as StrongStore
-    const reader = new PageReader(strong, records, partitions, 40, (_, answer: PageAnswer) => {
-      const sent = throughWire(answer, writePageAnswer, readPageAnswer)
-      this.#messages.push({ from: number, to: 1, deliver: () => this.listing.answered(sent) })
-      return true
+    const reader = new PageReader(strong, records, partitions, 40, {
+      pending: () => false,
+      answer: (_, answer: PageAnswer) => {
+        const sent = throughWire(answer, writePageAnswer, readPageAnswer)
+        this.#messages.push({ from: number, to: 1, deliver: () => this.listing.answered(sent) })
+        return true
+      },
     })
     return { store, known, reader }
   })

@@ -33,7 +33,8 @@ interface Wish {
   readonly range: PageRange
   /** Present once a leader has been asked for more: the range of that question. */
   refill?: PageRange
-  readonly deadlineMs: number
+  deadlineMs: number
+  readonly timeoutMs: number
   readonly listed: (page: ListedPage | undefined) => void
   /** Partitions without an answer. */
   readonly missing: Uint8Array
@@ -98,7 +99,13 @@ export class Listing {
     const missing = noPartitions(this.#partitions)
     for (let partition = 0; partition < this.#partitions; partition++)
       if (range.partitions?.has(partition) !== false) addPartition(missing, partition)
-    this.#wishes.add({ range, deadlineMs, listed, missing, pages: [], asked: new Map(), retryAtMs: 0 })
+    const timeoutMs = deadlineMs - monotonicMs
+    this.#wishes.add({ range, deadlineMs, timeoutMs, listed, missing, pages: [], asked: new Map(), retryAtMs: 0 })
+  }
+
+  /** The leader is still working on this question, so the timeout of its page starts again. */
+  pending(id: number): void {
+    for (const wish of this.#wishes) if (wish.asked.has(id)) wish.deadlineMs = this.#nowMs + wish.timeoutMs
   }
 
   disconnected(from: MemberNumber): void {

@@ -44,7 +44,10 @@ function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
   const strong = { leadsSince: () => 1, holds: () => true, mayLack: () => false } as unknown as StrongNode
   const records = { records: store, partitionOf: () => 0 } as unknown as StrongStore
   const answers: PageAnswer[] = []
-  const reader = new PageReader(strong, records, 1, 40, (_, answer) => answers.push(answer) > 0)
+  const reader = new PageReader(strong, records, 1, 40, {
+    answer: (_, answer) => answers.push(answer) > 0,
+    pending: () => false,
+  })
   const now = { monotonicMs: 0, wallMs: 0 }
   const most = { sorted: 0, passed: 0 }
   const keys: string[] = []

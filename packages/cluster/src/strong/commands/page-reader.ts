@@ -39,7 +39,14 @@ interface Question {
   readonly from: MemberNumber
   readonly request: PageRequest
   readonly askedAtMs: number
-  readonly deadlineMs: number
+  deadlineMs: number
+}
+
+/** Both return false if the message cannot be sent now. */
+interface PageReplies {
+  answer(to: MemberNumber, answer: PageAnswer): boolean
+  /** See `Listing.pending`. */
+  pending(to: MemberNumber, id: number): boolean
 }
 
 /** A page that takes several turns, until all of it has been read. */
@@ -91,7 +98,7 @@ export class PageReader {
   readonly #partitions: number
   /** Records that are looked at in one turn. */
   readonly #perTurn: number
-  readonly #answer: (to: MemberNumber, answer: PageAnswer) => boolean
+  readonly #replies: PageReplies
   readonly #compilePattern: CompilePattern | undefined
   readonly #list = new WriteListBuilder()
   #questions: Question[] = []
@@ -111,13 +118,12 @@ export class PageReader {
   #pages: Page[] = []
   wakeAtMs = Number.POSITIVE_INFINITY
 
-  /** `answer` returns false if the answer cannot be sent now. */
   constructor(
     strong: StrongNode,
     store: StrongStore,
     partitions: number,
     perTurn: number,
-    answer: (to: MemberNumber, answer: PageAnswer) => boolean,
+    replies: PageReplies,
     compilePattern?: CompilePattern,
   ) {
     this.#compilePattern = compilePattern
@@ -125,7 +131,7 @@ export class PageReader {
     this.#store = store
     this.#partitions = partitions
     this.#perTurn = perTurn
-    this.#answer = answer
+    this.#replies = replies
   }
 
   ask(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
@@ -162,7 +168,7 @@ export class PageReader {
     for (const [partition, since] of led)
       if (this.#strong.leadsSince(partition) !== since) addPartition(answer.elsewhere, partition)
       else if (!this.#strong.holds(partition)) isSure = false
-    if (!isSure || !this.#answer(question.from, answer)) this.#pages.push(page)
+    if (!isSure || !this.#replies.answer(question.from, answer)) this.#pages.push(page)
   }
 
   /** Transactions that were answered before the next question must have reached the records. */
@@ -211,7 +217,9 @@ export class PageReader {
       if (scan.prepareStep?.() === false) {
         // The scan stays open: a new one would also have to sort what is written meanwhile.
         const passedKey = this.#isLate(question, nowMs) ? scan.passedKey?.() : undefined
-        return passedKey === undefined ? most : this.#finish(passedKey, most)
+        if (passedKey !== undefined) return this.#finish(passedKey, most)
+        this.#extendDeadlines(nowMs)
+        return most
       }
       const { done, value: record } = scan.next()
       if (done) return this.#finish(undefined, seen)
@@ -246,6 +254,15 @@ export class PageReader {
       scan.return?.()
       open.scan = undefined
       return seen
+    }
+  }
+
+  /** The first scan after a bulk load sorts the memtables, which can take longer than a request timeout. */
+  #extendDeadlines(nowMs: number): void {
+    for (const question of this.#questions) {
+      const { id, remainingMs } = question.request
+      const isDue = question.deadlineMs > nowMs && question.deadlineMs - nowMs < remainingMs / 2
+      if (isDue && this.#replies.pending(question.from, id)) question.deadlineMs = nowMs + remainingMs
     }
   }
 

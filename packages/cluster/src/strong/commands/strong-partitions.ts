@@ -312,7 +312,8 @@ export class StrongPartitions implements ColdReceiver {
         )
       return true
     }
-    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, answerPage, options.compilePattern)
+    const replies = { answer: answerPage, pending: this.#reportPending.bind(this) }
+    this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, replies, options.compilePattern)
     this.#history = new HistoryReader(this.#node, store, count, answerPage)
     this.adopt(options.topology, now)
   }
@@ -320,6 +321,13 @@ export class StrongPartitions implements ColdReceiver {
   #announce(attempt: WorkingAttempt): void {
     const body = this.#written((writer) => writeWorking(writer, attempt))
     for (const [member, id] of this.#ids) if (member !== this.self) this.#options.send(id, strongType.working, body)
+  }
+
+  #reportPending(to: MemberNumber, id: number): boolean {
+    if (to === this.self) this.#listing.pending(id)
+    else if (protocolOf(this.#topology) < gates.rangeJobs.protocol) return false
+    else this.#sendNumbered(to, strongType.pagePending, id, new Uint8Array())
+    return true
   }
 
   #askPage(from: MemberNumber, request: PageRequest, now: Now): void {
@@ -516,6 +524,7 @@ export class StrongPartitions implements ColdReceiver {
     else if (type === strongType.answers) this.#router.onAnswers(member, reader, now)
     else if (type === strongType.pageRequest) this.#askPage(member, readPageRequest(reader), now)
     else if (type === strongType.pageAnswer) this.#listing.answered(readPageAnswer(reader))
+    else if (type === strongType.pagePending) this.#listing.pending(reader.varint())
     else if (type === strongType.working) this.#transactions.long.heard(readWorking(reader), now.monotonicMs)
     else if (type === strongType.rows) {
       while (reader.remaining > 0) this.#planner.onForwarded(readStep(reader))
