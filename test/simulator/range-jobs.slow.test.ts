@@ -254,6 +254,20 @@ describe('while a leader sorts its memtable for longer than the request timeout'
     expect([counted, listed, isSorted()]).toEqual([100, 100, true])
   })
 
+  test('a reader of old history waits too, and no scan sorts the rest in one turn', async () => {
+    const place = await cluster(1, 3)
+    await place.use(({ history }) => history.set({}))
+    await place.advance(10)
+    const since = place.routers[0]!.runtime.wallMs()
+    await write(place, keysOf(20))
+    await place.advance(10_000)
+    const { runtime, partitions } = place.routers[2]!
+    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
+    place.world.nodes[2]!.strongDisk.store.records.prepareScan = () => runtime.nowMs() >= sortedAtMs
+    const { changes } = await place.use(({ history }) => history.read({ since }))
+    expect([changes.length, runtime.nowMs() >= sortedAtMs]).toEqual([20, true])
+  })
+
   test('a listing still times out if the majority is lost', async () => {
     const { place } = await sorting(2)
     const { world, routers } = place

@@ -1,13 +1,10 @@
 import { compareBytes, derivedKeys, type Store } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 
-/** Writes may come faster than they are sorted. */
-const sortTurnsMax = 200
-
 /** About which part of a store's records, from 0 to 1, has keys up to `last`. It reads only the indexes of tables. */
 export async function listedFraction(store: Store, runtime: Runtime, last: Uint8Array): Promise<number> {
   if (last.length === 0) return 0
-  for (let turn = 0; turn < sortTurnsMax && !store.prepareScan(); turn++) await runtime.nextTurn()
+  while (!store.prepareScan()) await runtime.nextTurn()
   const [below, above] = [{ lt: derivedKeys.gte }, { gte: derivedKeys.lt }]
   const belowBytes = store.approximateSize(below)
   const listedBytes =

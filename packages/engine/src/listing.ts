@@ -44,6 +44,11 @@ const bytesPerWork = 512
 const workPerTurn = 8192
 const turnMs = 5
 
+/** See `Store.prepareScan`. */
+export function* sorting(store: Pick<Store, 'prepareScan'>): Steps<void> {
+  while (!store.prepareScan()) yield new Pause(undefined, workPerTurn)
+}
+
 /** Whether a listing of this range has the record, apart from the bounds. */
 export const isListedIn = ({ purpose, database }: ListRange, { key, tag }: Pick<Entry, 'key' | 'tag'>): boolean =>
   (purpose === undefined || tagIs[purpose](tag)) && (database === undefined || databaseOfKey(key) === database)

@@ -38,7 +38,7 @@ export function* scanSteps(scan: Scan): Generator<Entry | undefined, undefined> 
   }
 }
 
-/** A scan first sorts the newest writes. This lets it do that in steps, but not for ever: writes may come faster. */
+/** A scan first sorts the newest writes. This lets it do that in steps. */
 export async function prepareScan(store: Pick<Store, 'prepareScan'>): Promise<void> {
-  for (let steps = 0; steps < 1000 && !store.prepareScan(); steps++) await nextTurn()
+  while (!store.prepareScan()) await nextTurn()
 }

@@ -365,9 +365,9 @@ export interface Store extends AsyncDisposable {
    */
   borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry>
   /**
-   * A scan first sorts what was written since the last one, which can take a tenth of a second. This sorts a few thousand
-   * of those records, and returns whether none is left. To avoid the pause, call it once in each turn until then. Limit
-   * that wait: writes may come faster.
+   * A scan first sorts what was written since the last one, which can take a second. This sorts a few thousand
+   * of those records, and returns whether none is left. To avoid the pause, call it once in each turn until then.
+   * Meanwhile writes sort too, so the wait also ends under load.
    */
   prepareScan(): boolean
   /**

@@ -8,7 +8,15 @@ import {
   pageKeys,
   type Store,
 } from '@caskade/engine'
-import { type ListedStore, type ListRange, paging, type Steps, tagIs, visiting } from '@caskade/engine/internal'
+import {
+  type ListedStore,
+  type ListRange,
+  paging,
+  type Steps,
+  sorting,
+  tagIs,
+  visiting,
+} from '@caskade/engine/internal'
 
 /** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
 const countWithoutSortingAhead = (store: Store, range: ListRange): Steps<number> =>
@@ -64,6 +72,7 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
     counts.push(yield* countWithoutSortingAhead(store, { purpose: 'counted', database, limit }))
   if (!counts.includes(limit)) return counts
   counts.push(yield* countWithoutSortingAhead(store, { ...pageKeys, limit }))
+  yield* sorting(store)
   // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0

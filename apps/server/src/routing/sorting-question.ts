@@ -9,8 +9,8 @@ export interface SortingQuestion {
   readonly canWait?: boolean
 }
 
-/** After this time the node sorts the rest at once: writes may come faster than questions. */
-const sortingMs = 2000
+/** After this time the node sorts the rest at once. In version 0.2, writes may come faster than it sorts. */
+const sortingMs = 15_000
 
 export async function whenSorted<T>(
   runtime: Runtime,

@@ -350,8 +350,9 @@ export class LsmReads {
   }
 
   prepareScan(): boolean {
-    // More than a step of a scan: it has to keep up with the writes.
     for (let steps = 0; steps < 4; steps++) if (this.#log.sortSome(Infinity)) return true
+    // Otherwise a bulk load could add records faster than these calls sort them.
+    this.#log.sortDuring()
     return false
   }
 

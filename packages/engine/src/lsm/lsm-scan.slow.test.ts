@@ -31,6 +31,15 @@ test('prepareScan sorts many records in several steps, and a scan afterwards has
   expect(keysOf(store)).toEqual(firstKeys(20_000))
 })
 
+test('prepareScan ends although more is written between its steps than one step sorts', async () => {
+  const store = await storeWith(20_000)
+  let [steps, count] = [0, 20_000]
+  for (; steps < 20 && !store.prepareScan(); steps++)
+    for (let i = 0; i < 5000; i++) store.putSync(keyOf(count++), value)
+  expect(steps).toBeLessThan(10)
+  expect(keysOf(store)).toEqual(firstKeys(count))
+})
+
 test('a scan between two steps of prepareScan has all records too', async () => {
   const store = await storeWith(5000)
   expect(store.prepareScan()).toBe(false)

@@ -116,8 +116,12 @@ export class MemtableLog extends SegmentLog<Memtable> {
     const { sequence } = this
     const gap = sequence - this.#scannedAt
     this.#scannedAt = sequence
-    if (gap > scanGapMax) return
-    this.#sortUntil = Math.max(this.#sortUntil, sequence + 2 * gap)
+    if (gap <= scanGapMax) this.sortDuring(2 * gap)
+  }
+
+  /** For so many more writes, the writer sorts twice as many records as it adds. */
+  sortDuring(writes: number = scanGapMax): void {
+    this.#sortUntil = Math.max(this.#sortUntil, this.sequence + writes)
     this.#planSort()
   }
 

@@ -20,13 +20,7 @@ import type { StrongStore } from '../journal/journal-storage.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import { WriteCursor, WriteListBuilder } from '../journal/write-list.js'
 import { addPartition, hasPartition, noPartitions, type PageAnswer, type PageRequest } from './page-format.js'
-
-interface Question {
-  readonly from: MemberNumber
-  readonly request: PageRequest
-  readonly askedAtMs: number
-  readonly deadlineMs: number
-}
+import { extendDeadlines, type PageReplies, type Question } from './page-question.js'
 
 /** So long questions wait for the followers to note the time. Then they get the time of an earlier round. */
 const roundMsMax = 200
@@ -34,8 +28,6 @@ const roundMsMax = 200
 const recentMax = 3000 * 4096
 /** Of the entries that one turn reads in the journals. */
 const journalBytesMax = 2 << 20
-/** A scan waits so long for the store to sort its newest writes in steps. */
-const sortMsMax = 300
 /** Records that a scan looks at in one turn. */
 const scannedMax = 3000
 const noKey = new Uint8Array()
@@ -50,26 +42,22 @@ export class HistoryReader {
   readonly #strong: StrongNode
   readonly #store: StrongStore
   readonly #partitions: number
-  readonly #answer: (to: MemberNumber, answer: PageAnswer) => boolean
+  readonly #replies: PageReplies
   readonly #list = new WriteListBuilder()
   /** For the next round of notes. */
   #next: Question[] = []
   /** Of the round that is under way. */
   #waiting: Question[] = []
+  /** Questions that need a scan, while the store sorts in steps. They do not hold up the next round. */
+  readonly #sorting: Question[] = []
   #roundEndsAtMs = 0
   #pages: { readonly question: Question; readonly answer: PageAnswer; readonly ticket: number }[] = []
 
-  /** `answer` returns false if the answer cannot be sent now. */
-  constructor(
-    strong: StrongNode,
-    store: StrongStore,
-    partitions: number,
-    answer: (to: MemberNumber, answer: PageAnswer) => boolean,
-  ) {
+  constructor(strong: StrongNode, store: StrongStore, partitions: number, replies: PageReplies) {
     this.#strong = strong
     this.#store = store
     this.#partitions = partitions
-    this.#answer = answer
+    this.#replies = replies
   }
 
   ask(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
@@ -91,15 +79,19 @@ export class HistoryReader {
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
     const { monotonicMs } = now
     const isOver = this.#strong.closing.isAnswered || monotonicMs >= this.#roundEndsAtMs
-    // One question in each turn, and the memory for answers is bounded.
-    const question = isOver && this.#pages.length === 0 ? this.#waiting.shift() : undefined
-    if (question !== undefined && question.deadlineMs > monotonicMs) this.#attempt(question, now)
+    // One page in each turn, and the memory for answers is bounded.
+    for (const queue of isOver ? [this.#sorting, this.#waiting] : [this.#sorting]) {
+      const question = this.#pages.length === 0 ? queue.shift() : undefined
+      if (question !== undefined && question.deadlineMs > monotonicMs) this.#attempt(question, now)
+    }
     this.#pages = this.#pages.filter(
       ({ question, answer, ticket }) =>
-        question.deadlineMs > monotonicMs && !(this.#strong.isSynced(ticket) && this.#answer(question.from, answer)),
+        question.deadlineMs > monotonicMs &&
+        !(this.#strong.isSynced(ticket) && this.#replies.answer(question.from, answer)),
     )
-    const goesOn = this.#pages.length === 0 && (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
-    const isIdle = this.#pages.length + this.#waiting.length + this.#next.length === 0
+    const hasWork = this.#sorting.length > 0 || (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
+    const goesOn = this.#pages.length === 0 && hasWork
+    const isIdle = this.#pages.length + this.#waiting.length + this.#next.length + this.#sorting.length === 0
     this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (goesOn ? 1 : 10)
   }
 
@@ -141,8 +133,9 @@ export class HistoryReader {
     if (from !== undefined && from >= since && since > 0 && from <= time) {
       const entries = time - from < recentMax ? strong.entriesFrom(led, from, journalBytesMax) : undefined
       if (entries !== undefined) cut = this.#takeFromEntries(entries, range.after, time, range.bytesMax)
-      else if (monotonicMs - question.askedAtMs < sortMsMax && !this.#store.records.prepareScan()) {
-        this.#waiting.push(question)
+      else if (!this.#store.records.prepareScan()) {
+        this.#sorting.push(question)
+        extendDeadlines(this.#sorting, this.#replies, monotonicMs)
         return
       } else cut = this.#scan(wanted, range.after, closed, range.bytesMax)
     }

@@ -25,6 +25,7 @@ import {
   type PageRange,
   type PageRequest,
 } from './page-format.js'
+import { extendDeadlines, type PageReplies, type Question } from './page-question.js'
 
 export interface KeyFilter {
   matches(source: Uint8Array, start: number, end: number): boolean
@@ -34,20 +35,6 @@ export interface KeyFilter {
 
 /** For the pattern of a `PageFilter`. `undefined`: all keys pass. */
 export type CompilePattern = (pattern: Uint8Array) => KeyFilter | undefined
-
-interface Question {
-  readonly from: MemberNumber
-  readonly request: PageRequest
-  readonly askedAtMs: number
-  deadlineMs: number
-}
-
-/** Both return false if the message cannot be sent now. */
-interface PageReplies {
-  answer(to: MemberNumber, answer: PageAnswer): boolean
-  /** See `Listing.pending`. */
-  pending(to: MemberNumber, id: number): boolean
-}
 
 /** A page that takes several turns, until all of it has been read. */
 interface OpenPage {
@@ -218,7 +205,7 @@ export class PageReader {
         // The scan stays open: a new one would also have to sort what is written meanwhile.
         const passedKey = this.#isLate(question, nowMs) ? scan.passedKey?.() : undefined
         if (passedKey !== undefined) return this.#finish(passedKey, most)
-        this.#extendDeadlines(nowMs)
+        extendDeadlines(this.#questions, this.#replies, nowMs)
         return most
       }
       const { done, value: record } = scan.next()
@@ -254,15 +241,6 @@ export class PageReader {
       scan.return?.()
       open.scan = undefined
       return seen
-    }
-  }
-
-  /** The first scan after a bulk load sorts the memtables, which can take longer than a request timeout. */
-  #extendDeadlines(nowMs: number): void {
-    for (const question of this.#questions) {
-      const { id, remainingMs } = question.request
-      const isDue = question.deadlineMs > nowMs && question.deadlineMs - nowMs < remainingMs / 2
-      if (isDue && this.#replies.pending(question.from, id)) question.deadlineMs = nowMs + remainingMs
     }
   }
 

@@ -314,7 +314,7 @@ export class StrongPartitions implements ColdReceiver {
     }
     const replies = { answer: answerPage, pending: this.#reportPending.bind(this) }
     this.#pages = new PageReader(this.#node, store, count, config.scannedPerTurn, replies, options.compilePattern)
-    this.#history = new HistoryReader(this.#node, store, count, answerPage)
+    this.#history = new HistoryReader(this.#node, store, count, replies)
     this.adopt(options.topology, now)
   }
 

@@ -104,9 +104,6 @@ export type RecordReader = Pick<Store, 'borrow' | 'getEntry' | 'borrowRange' | '
 
 export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 
-/** A repair waits so long for `prepareScan`. Then it sorts the rest at once. */
-export const prepareScanMs = 1000
-
 /**
  * The records of the strong partitions of a node. They keep their own keys; `partitionOf` tells where they belong.
  *

@@ -1,6 +1,5 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { ownersSinceSettled } from '../../port/row.js'
-import { prepareScanMs } from './journal-storage.js'
 import { allKeys, type KeyRanges, lowerKey, rangesFrom } from './key-ranges.js'
 import type { Leading } from './leading.js'
 import type { Office } from './office.js'
@@ -50,7 +49,7 @@ export class RangeRepair {
   readonly #repairs = new Map<Owner, Repair>()
   readonly #sources = new Map<MemberNumber, Source>()
   /** Messages that need a scan of the store, by kind and sender. A turn handles one. */
-  readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeAnswer; atMs: number }>()
+  readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeAnswer }>()
   /** The partitions that other nodes are repairing. */
   readonly #ofOthers = new Map<MemberNumber, { readonly partitions: ReadonlySet<number>; readonly untilMs: number }>()
   /** What is left to repair once the store has synced up to the ticket. */
@@ -101,10 +100,8 @@ export class RangeRepair {
     const atMs = this.#parts.now.monotonicMs
     if (message.kind === 'repairing')
       this.#ofOthers.set(from, { partitions: new Set(message.partitions), untilMs: atMs + this.#parts.config.leaseMs })
-    else if (message.kind === 'rangeRequest' || message.id === this.#sources.get(from)?.request?.id) {
-      const name = `${message.kind} ${from}`
-      this.#inbox.set(name, { from, message, atMs: this.#inbox.get(name)?.atMs ?? atMs })
-    }
+    else if (message.kind === 'rangeRequest' || message.id === this.#sources.get(from)?.request?.id)
+      this.#inbox.set(`${message.kind} ${from}`, { from, message })
   }
 
   get wakeAtMs(): number {
@@ -115,7 +112,7 @@ export class RangeRepair {
   work(): boolean {
     const { now, config, store } = this.#parts
     const [next] = this.#inbox
-    if (next !== undefined && (now.monotonicMs - next[1].atMs >= prepareScanMs || store.records.prepareScan())) {
+    if (next !== undefined && store.records.prepareScan()) {
       const [name, { from, message }] = next
       this.#inbox.delete(name)
       if (message.kind === 'rangeAnswer') this.#take(from, message)
