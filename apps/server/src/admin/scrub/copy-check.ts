@@ -24,8 +24,8 @@ export interface ComparedRange {
 
 /** A step reads so many records at each node: about a millisecond. */
 const recordsPerStep = 1000
-/** A node sorts its memtable in so many steps at most, and then the rest at once. */
-const sortingStepsMax = 500
+/** Enough steps for the largest memtables. Then a node sorts the rest at once: in version 0.2, writes may come faster. */
+const sortingStepsMax = 10_000
 /** So often the copies of a partition are read again, if an owner is behind the others. */
 const readingsMax = 20
 
