@@ -28,7 +28,9 @@ export async function deletePrefix(
 ): Promise<ExitCode> {
   const dryRun = config.boolean('dry-run')
   const client = await NodeClient.from(config)
-  const progress = await createProgress(dryRun ? 'counting' : 'deleting', err, err.isTTY === true, () => performance.now())
+  const progress = await createProgress(dryRun ? 'counting' : 'deleting', err, err.isTTY === true, () =>
+    performance.now(),
+  )
   let deleted = 0
   const onProgress = (count: number) => {
     deleted = count
