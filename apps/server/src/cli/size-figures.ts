@@ -13,9 +13,9 @@ export const measured = {
   /** Operations a second with p99 below 10 ms at pipeline 16, while the node keeps a backlog for a dead peer. */
   below10MsPerSecond: 19858,
   /** CPU time for each record, of all nodes or of the command. `npm run -s bench -- bulk --keys 10000000 --save` writes these. */
-  backupNodesUs: 6.98,
-  backupCommandUs: 3.06,
-  restoreNodesUs: 35.79,
-  restoreCommandUs: 3.21,
-  copyUs: 30.35,
+  backupNodesUs: 6.12,
+  backupCommandUs: 2.81,
+  restoreNodesUs: 37.64,
+  restoreCommandUs: 3.05,
+  copyUs: 28.36,
 }
