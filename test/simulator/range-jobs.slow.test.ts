@@ -206,6 +206,26 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
   expect(await count(place)).toBe(keys.length)
 })
 
+test('a deletion whose lease has expired does not run after the clear has given up', async () => {
+  const keys = keysOf(200)
+  const place = await filled(1, 3, keys)
+  const { partitions, runtime } = place.routers[2]!
+  const ask = partitions!.ask.bind(partitions)
+  const poll = partitions!.topics.get('range-poll')!
+  let isHeld = true
+  vi.spyOn(partitions!, 'ask').mockImplementationOnce(async (...command) => {
+    partitions!.topics.set('range-poll', () => null)
+    while (isHeld) await runtime.sleep(100)
+    return ask(...command)
+  })
+  await expect(clear(place)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+  await write(place, keys)
+  isHeld = false
+  partitions!.topics.set('range-poll', poll)
+  await place.advance(1000)
+  expect(await count(place)).toBe(keys.length)
+})
+
 test('without a majority a clear is refused without effect, or is uncertain if it has begun', async () => {
   const place = await filled(1, 5, keysOf(800))
   const lost = place.world.nodes.slice(2, 4)
