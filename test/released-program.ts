@@ -1,7 +1,6 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { openStore } from '@caskade/engine'
@@ -26,14 +25,7 @@ export function whyNotBuildable(release: Release): string | undefined {
 }
 
 /** Test files run at the same time. The lock of a store ends with its process, also if that is killed. */
-async function lockOf(directory: string): Promise<AsyncDisposable> {
-  for (; ; await delay(500))
-    try {
-      return await openStore(`${directory}-lock`)
-    } catch (error) {
-      if ((error as { code?: string }).code !== 'CASKADE_LOCKED') throw error
-    }
-}
+const lockOf = (directory: string): Promise<AsyncDisposable> => openStore(`${directory}-lock`, { lockWaitMs: Infinity })
 
 /** Builds a release from the git history, once, in `.tools/releases`. Returns the directory of its server package. */
 export async function builtRelease(release: Release): Promise<string> {

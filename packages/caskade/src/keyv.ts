@@ -1,3 +1,4 @@
+import { AdapterDatabase } from './adapter-database.js'
 import { fromStored, toStored } from './adapter-value-format.js'
 import { caches } from './cache-limit.js'
 import type { Database } from './database.js'
@@ -23,7 +24,7 @@ const separatorOf6 = '::'
 export class KeyvCaskade {
   /** Keyv 5 iterates only over stores of a dialect that it knows. */
   readonly opts = { dialect: 'sqlite' }
-  readonly #database: Promise<Database>
+  readonly #database: AdapterDatabase
   /** Of all instances of Keyv 5 that use this store. */
   readonly #namespaces = new Set<string | undefined>()
   #namespace: string | undefined
@@ -32,17 +33,19 @@ export class KeyvCaskade {
   #isConnected = true
   #hasWarned = false
 
-  /** Also takes the promise of `open`, so that a module can create the store without `await`. */
+  /**
+   * Also takes the promise of `open`, so that a module can create the store without `await`. If the directory is locked or the
+   * server is down, the store warns once, and its calls fail until one of them can open the database.
+   */
   constructor(database: Database | Promise<Database>) {
     if (typeof database !== 'object' || database === null)
       throw new TypeError("KeyvCaskade takes a database, or its promise: new KeyvCaskade(open('./cache'))")
-    this.#database = Promise.resolve(database)
+    this.#database = new AdapterDatabase(database)
     this.#tell((neighbours) => neighbours.stores++)
   }
 
-  /** If the database cannot be opened, each method throws that error. */
   #tell(news: (neighbours: Neighbours) => void): void {
-    this.#database.then((database) => news(Neighbours.of(database))).catch(() => {})
+    this.#database.whenOpen((database) => news(Neighbours.of(database)))
   }
 
   /** Set by Keyv 5, which also puts it before the keys, with a colon. */
@@ -65,12 +68,12 @@ export class KeyvCaskade {
   }
 
   async get<T>(key: string): Promise<T | undefined> {
-    const database = await this.#database
+    const database = await this.#database.get()
     return fromStored(await this.#withNote(database, key, database.get(key))) as T | undefined
   }
 
   async getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
-    const database = await this.#database
+    const database = await this.#database.get()
     const values = keys.some((key) => this.#noteOf(key))
       ? Promise.all(keys.map((key) => this.#withNote(database, key, database.get(key))))
       : database.getMany(keys)
@@ -83,7 +86,7 @@ export class KeyvCaskade {
     const ttlMs = ttl && !(ttl > ttlMaxMs - noteMarginMs) ? ttl : undefined
     const stored = toStored(value)
     const note = this.#noteOf(key)
-    const database = await this.#database
+    const database = await this.#database.get()
     await Promise.all([
       note && database.put(note, '', { ttl: ttlMs && ttlMs + noteMarginMs }),
       database.put(key, stored, { ttl: ttlMs }),
@@ -93,7 +96,7 @@ export class KeyvCaskade {
 
   async delete(key: string): Promise<boolean> {
     const note = this.#noteOf(key)
-    const database = await this.#database
+    const database = await this.#database.get()
     const [wasThere] = await Promise.all([database.del(key), note && database.del(note)])
     return wasThere
   }
@@ -123,7 +126,7 @@ export class KeyvCaskade {
   }
 
   async has(key: string): Promise<boolean> {
-    const database = await this.#database
+    const database = await this.#database.get()
     return (await this.#withNote(database, key, database.has(key))) === true
   }
 
@@ -136,7 +139,7 @@ export class KeyvCaskade {
     const ambiguity = this.#warnIfShared('clear')
     if (ambiguity !== undefined) throw new Error(ambiguity)
     const namespace = this.#namespace
-    const database = await this.#database
+    const database = await this.#database.get()
     const neighbours = Neighbours.of(database)
     const notes = notePrefixOf(namespace)
     if (namespace)
@@ -150,7 +153,7 @@ export class KeyvCaskade {
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
     // Keyv's own test suite demands the keys of the last namespace.
     this.#warnIfShared('iterator')
-    const database = await this.#database
+    const database = await this.#database.get()
     const neighbours = Neighbours.of(database)
     const notes = notePrefixOf(namespace)
     const sparesOthers = this.#isKeyv6 && !namespace && neighbours.users > 1
@@ -180,11 +183,10 @@ export class KeyvCaskade {
 
   /** Closes the database when its last store is disconnected. */
   async disconnect(): Promise<void> {
-    const database = await this.#database
-    const neighbours = Neighbours.of(database)
-    if (this.#isConnected) neighbours.stores--
+    if (this.#isConnected) this.#tell((neighbours) => neighbours.stores--)
     this.#isConnected = false
-    if (neighbours.stores === 0) await database.close()
+    const database = await this.#database.release()
+    if (database !== undefined && Neighbours.of(database).stores === 0) await database.close()
   }
 
   /** Each Keyv listens for errors of connections, once, when it gets the store. Here, each call throws its own. */

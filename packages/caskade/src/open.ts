@@ -1,6 +1,14 @@
-import { checkOptionsObject, MemoryStore, openStore, type OpenOptions as StoreOptions } from '@caskade/engine'
+import { resolve } from 'node:path'
+import {
+  checkOptionsObject,
+  checkSignal,
+  MemoryStore,
+  openStore,
+  type OpenOptions as StoreOptions,
+} from '@caskade/engine'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
+import { Opening } from './opening.js'
 import type { Encodings } from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions } from './remote-database.js'
 import { StoreDatabase } from './store-database.js'
@@ -33,8 +41,9 @@ export function open<V = unknown>(
 ): Promise<RemoteDatabase<V, Uint8Array>>
 export function open<V = unknown>(url: ServerUrl, options?: RemoteOptions<V>): Promise<RemoteDatabase<V>>
 /**
- * Opens the database in a directory, and creates it if there is none. Only one process can have it open. `:memory:` is a
- * database without files, for tests. If the text may also be a URL, give the result the type `Database`.
+ * Opens the database in a directory, and creates it if there is none. Only one process can have it open: `lockWaitMs`
+ * waits for another to close it. `:memory:` is a database without files, for tests. If the text may also be a URL,
+ * give the result the type `Database`.
  */
 export function open(
   directory: string,
@@ -48,12 +57,30 @@ export function open<V = unknown>(
 export function open<V = unknown>(directory: string, options?: OpenOptions): Promise<EmbeddedDatabase<V>>
 /** Only a server has these options. */
 export function open<V = unknown>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V>>
-export async function open(place: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
+export function open(place: string, given: OpenOptions & RemoteOptions = {}): Promise<Database<unknown, Key>> {
+  let fixedPlace: string | undefined
+  return new Opening(async (lockWait) => {
+    // The working directory may change before a retry.
+    fixedPlace ??= isDirectory(place) ? resolve(place) : place
+    return (await openOnce(fixedPlace, given, lockWait)) as Database
+  }).promise
+}
+
+const schemeOf = (place: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
+
+export const isDirectory = (place: string): boolean =>
+  typeof place === 'string' && place !== '' && place !== ':memory:' && schemeOf(place) === undefined
+
+async function openOnce(
+  place: string,
+  given: OpenOptions & RemoteOptions,
+  lockWait: AbortSignal | undefined,
+): Promise<Database<unknown, Key>> {
   checkOptionsObject('open', given)
   const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))
     if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
-  const scheme = /^([a-z][a-z0-9+.-]+):\/\//i.exec(place)?.[1]
+  const scheme = schemeOf(place)
   if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
     throw new TypeError('maxmemory is an option for a directory: a server takes --maxmemory, or CONFIG SET maxmemory')
   // A program with a directory does not load the client.
@@ -63,9 +90,14 @@ export async function open(place: string, given: OpenOptions & RemoteOptions = {
     throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options
   const eviction = evictionFrom(given)
+  checkSignal(options.signal)
+  const waiting =
+    lockWait === undefined
+      ? { lockWaitMs: 0 }
+      : { signal: options.signal ? AbortSignal.any([lockWait, options.signal]) : lockWait }
   const store =
     place === ':memory:'
       ? new MemoryStore(options)
-      : await openStore(place, { ...options, uniqueVersions, segmentGrowth })
+      : await openStore(place, { ...options, ...waiting, uniqueVersions, segmentGrowth })
   return new StoreDatabase(store, { encoding, keyEncoding }, options, eviction)
 }

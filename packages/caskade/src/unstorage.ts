@@ -1,9 +1,9 @@
 import { resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { checkOptionsObject, LockedError } from '@caskade/engine'
+import { AdapterDatabase } from './adapter-database.js'
 import { fromStored, toStored } from './adapter-value-format.js'
 import type { Database } from './database.js'
-import { type OpenOptions, open } from './open.js'
+import { isDirectory, type OpenOptions, open } from './open.js'
 import type { RemoteOptions } from './remote-database.js'
 
 interface BaseOptions extends OpenOptions, RemoteOptions {
@@ -24,8 +24,7 @@ interface ItemOptions {
 }
 
 /** After a reload, `nitro dev` runs the old worker beside the new one until its requests have ended. */
-const lockWaitMs = 20_000
-const lockRetryMs = 50
+const lockWaitMsDefault = 20_000
 
 /** A driver for [unstorage](https://unstorage.unjs.io), and so for Nitro and Nuxt. */
 export default function caskadeDriver(options: DriverOptions) {
@@ -68,43 +67,30 @@ function sourceOf(options: DriverOptions): Source {
   if (typeof (options as BaseOptions | undefined)?.base === 'string') return openedAtUse(options as BaseOptions)
   if (options === undefined || !('database' in options) || typeof options.database !== 'object')
     throw new TypeError('the driver needs the option base, a directory or a URL, or the option database')
-  const given = Promise.resolve(options.database)
-  // Each method throws this error, so it is not an unhandled rejection.
-  given.catch(() => {})
-  return { database: () => given, dispose: async () => (await given).close() }
+  const given = new AdapterDatabase(options.database)
+  return { database: () => given.get(), dispose: async () => (await given.release())?.close() }
 }
 
 /** Nitro also creates each driver in a thread that does not use it, and that one must not take the lock. */
 function openedAtUse({ base, driver: _, ...options }: BaseOptions): Source {
-  const place = /^(?::memory:)?$|^[a-z][a-z0-9+.-]+:\/\//i.test(base) ? base : resolve(base)
-  let opening: Promise<Database> | undefined
+  const place = isDirectory(base) ? resolve(base) : base
+  if (isDirectory(base)) options.lockWaitMs ??= lockWaitMsDefault
+  let current: AdapterDatabase | undefined
   return {
     database() {
-      if (opening !== undefined) return opening
-      const attempt = openWhenFree(place, options)
-      // The next call tries again.
-      attempt.catch(() => {
-        if (opening === attempt) opening = undefined
+      // A call starts the `open`, and so gets its error.
+      current ??= new AdapterDatabase(open(place, options), { warns: false })
+      const used = current
+      return used.get().catch((error: unknown) => {
+        // The next call starts over, but does not sit through a second wait for the lock.
+        if (current === used && !(error instanceof LockedError)) current = undefined
+        throw error
       })
-      opening = attempt
-      return attempt
     },
     async dispose() {
-      const last = opening
-      opening = undefined
-      await (await last?.catch(() => undefined))?.close()
+      const last = current
+      current = undefined
+      await (await last?.release())?.close()
     },
-  }
-}
-
-/** Waits only for another thread of this process. */
-async function openWhenFree(place: string, options: OpenOptions): Promise<Database> {
-  for (let waitedMs = 0; ; waitedMs += lockRetryMs) {
-    try {
-      return await open(place, options)
-    } catch (error) {
-      if (!(error instanceof LockedError) || error.pid !== process.pid || waitedMs >= lockWaitMs) throw error
-      await sleep(lockRetryMs)
-    }
   }
 }

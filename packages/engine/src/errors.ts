@@ -97,7 +97,8 @@ export class LockedError extends CaskadeError {
     const owner = pid === undefined ? 'another process' : `process ${pid}`
     const reason =
       pid === process.pid
-        ? 'is already open in this process: share it, or close it first'
+        ? 'is already open in this process: share it, or close it first. If modules are reloaded, as in Vite or Next.js, ' +
+          'open it once: globalThis.db ??= open(…)'
         : `is in use by ${owner}: stop it first, or open another directory`
     super('CASKADE_LOCKED', `${directory} ${reason}`)
     this.pid = pid

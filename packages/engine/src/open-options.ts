@@ -49,6 +49,12 @@ const rules: Record<keyof OpenOptions, Rule> = {
   damagedTables: oneOf('stop', 'set-aside'),
   repairs: ofType('boolean'),
   readOnly: ofType('boolean'),
+  lockWaitMs: {
+    expected: 'a number of milliseconds from 0 to Infinity',
+    error: RangeError,
+    allows: (value) => typeof value === 'number' && value >= 0,
+  },
+  signal: { expected: 'an AbortSignal', error: TypeError, allows: (value) => value instanceof AbortSignal },
   isMember: ofType('boolean'),
   sequenceMax: wholeNumber('writes', 0, Number.MAX_SAFE_INTEGER),
   beforeFlush: ofType('function'),
@@ -71,6 +77,8 @@ const recordLogRules: Record<keyof RecordLogOptions, Rule> = {
   isMember: rules.isMember,
   onDamage: rules.onEvent,
   encryption: rules.encryption,
+  lockWaitMs: rules.lockWaitMs,
+  signal: rules.signal,
 }
 
 /** Throws a `TypeError` or `RangeError` that names the option, what it must be and what it was. */

@@ -12,6 +12,7 @@ import type { Storage } from './io/storage.js'
 import { answerJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
 import { type KeyRing, keyRingOf } from './key-ring.js'
+import { waitForLock } from './lock-wait.js'
 import type { StoreRunners } from './log/log-store.js'
 import { memtableBytesMaxFor, policyFor } from './lsm/compaction/growth-policy.js'
 import { LsmStore, lsmDefaults } from './lsm/lsm-store.js'
@@ -49,7 +50,7 @@ export const encryptedCacheBytes = 256 << 20
 /** Refuses wrong keys before the lock is taken, which would change a file. */
 function storageFor(directory: string, mmap: 'auto' | 'off', keys: KeyRing | undefined): Storage {
   const disk = openNodeStorage({ mmap })
-  checkKeys(disk, resolve(directory), keys)
+  checkKeys(disk, directory, keys)
   return withEncryption(disk, keys)
 }
 
@@ -64,12 +65,17 @@ export const openStore = (directory: string, options: OpenOptions = {}): Promise
 /** As `openStore`, with the background jobs on the threads of `pool`. */
 export async function openOn(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
   checkOpenOptions(directory, options)
+  const path = resolve(directory)
+  return waitForLock(options, () => openStoreNow(pool, path, options))
+}
+
+function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
   const mmap = mappingFor(options.mmap)
   const keys = keyRingOf(options.encryption)
   const runners = newRunners(pool, mmap, keys)
   if (options.store === 'bitcask') return openBitcask(directory, options, mmap, runners)
   const storage = storageFor(directory, mmap, keys)
-  const refusal = options.isMember === true ? undefined : memberRefusal(storage, resolve(directory))
+  const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
   const memtableBytes = options.memtableBytes ?? sizeForMemory(lsmDefaults.memtableBytes)
   const whole = {
     ...lsmDefaults,
@@ -89,7 +95,7 @@ export async function openOn(pool: WorkerPool, directory: string, options: OpenO
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return LsmStore.open(storage, resolve(directory), whole, runners)
+  return LsmStore.open(storage, directory, whole, runners)
 }
 
 function openBitcask(
@@ -106,7 +112,7 @@ function openBitcask(
     salt: newSalt,
     onEvent: options.onEvent ?? (() => {}),
   }
-  return BitcaskStore.open(openNodeStorage({ mmap }), resolve(directory), whole, runners)
+  return BitcaskStore.open(openNodeStorage({ mmap }), directory, whole, runners)
 }
 
 /**
@@ -115,16 +121,21 @@ function openBitcask(
  */
 export async function openRecordLog(directory: string, options: RecordLogOptions = {}): Promise<RecordLog> {
   checkRecordLogOptions(directory, options)
+  const path = resolve(directory)
+  return waitForLock(options, () => openRecordLogNow(path, options))
+}
+
+function openRecordLogNow(directory: string, options: RecordLogOptions): Promise<RecordLog> {
   // All of its files are segments, and it must know whether they are mapped.
-  const mmap = isCopyOnWrite(resolve(directory)) ? 'off' : mappingFor(options.mmap)
+  const mmap = isCopyOnWrite(directory) ? 'off' : mappingFor(options.mmap)
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
   const whole = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
   const keys = keyRingOf(options.encryption)
   const runners = { allocator: pool.runner('writers', mmap, keys), remover: pool.runner('writers', mmap, keys) }
   const storage = storageFor(directory, mmap, keys)
-  const refusal = options.isMember === true ? undefined : memberRefusal(storage, resolve(directory))
+  const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
   if (refusal !== undefined) throw refusal
-  return StoredRecordLog.open(storage, resolve(directory), whole, runners)
+  return StoredRecordLog.open(storage, directory, whole, runners)
 }
 
 /** The backend of the store in a directory; `undefined` if there is no store. Takes no lock. */

@@ -1,8 +1,9 @@
 import type { CorruptionError } from './errors.js'
 import type { EncryptionOptions } from './key-ring.js'
+import type { LockWaitOptions } from './lock-wait.js'
 import type { StoreEvent, VerifyReport } from './store.js'
 
-export interface RecordLogOptions {
+export interface RecordLogOptions extends LockWaitOptions {
   /** `off`: files are read and written by calls instead of mapped, with the same results. Default `auto`. */
   mmap?: 'auto' | 'on' | 'off'
   /**

@@ -8,6 +8,7 @@
 import type { Batches } from './batches.js'
 import type { StoreCatalog } from './catalog.js'
 import type { EncryptionOptions } from './key-ring.js'
+import type { LockWaitOptions } from './lock-wait.js'
 import type { Runtime } from './runtime.js'
 import type { StoreHealing } from './store-healing.js'
 
@@ -441,7 +442,7 @@ export interface AbortOptions {
 /** What an acknowledged write survives: see docs/engine/durability.md. */
 export type Durability = 'os' | 'interval' | 'sync'
 
-export interface OpenOptions {
+export interface OpenOptions extends LockWaitOptions {
   /** The backend, default `lsm`. A directory can be opened only with the backend that created it. */
   store?: StoreKind
   /**

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore } from '@caskade/engine'
 import { ClassicLevel } from 'classic-level'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { CaskadeLevel } from './caskade-level.js'
 
 let directory: string
@@ -578,4 +578,18 @@ test('arguments that abstract-level would take as absent are refused, also in su
     await level.clear({ limit: undefined })
     expect(await level.get('a')).toBeUndefined()
   }
+})
+
+test('lockWaitMs waits for the lock, and close() ends the wait', async () => {
+  const location = mkdtempSync(join(tmpdir(), 'caskade-level-'))
+  onTestFinished(() => rmSync(location, { recursive: true }))
+  const first = new CaskadeLevel(location)
+  await first.put('a', '1')
+  const second = new CaskadeLevel(location, { lockWaitMs: Infinity })
+  const refused = expect(second.open()).rejects.toMatchObject({ cause: { code: 'LEVEL_LOCKED' } })
+  await second.close()
+  await refused
+  await Promise.all([second.open(), first.close()])
+  expect(await second.get('a')).toBe('1')
+  await second.close()
 })

@@ -140,6 +140,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   readonly #scratch = new Utf8Scratch()
   /** `close()` waits for these. */
   readonly #pending = new Set<Promise<unknown>>()
+  #closing = new AbortController()
   #opened: Store | undefined
 
   /** `location`: a directory. It and its parents are created if needed, unless `createIfMissing` is `false`. */
@@ -172,7 +173,19 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: does not exist (createIfMissing is false)`)
     if (exists && options.errorIfExists)
       throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: exists (errorIfExists is true)`)
-    this.#opened = await openStore(this.#location, engineOptions(options)).catch(rethrow)
+    this.#opened = await openStore(this.#location, { ...engineOptions(options), signal: this.#closing.signal }).catch(
+      rethrow,
+    )
+  }
+
+  /** Also ends a wait for the lock: abstract-level calls `_close` only after `_open` has ended. */
+  override async close(): Promise<void> {
+    this.#closing.abort(new LevelError('LEVEL_LOCKED', `${this.#location}: closed while waiting for its lock`))
+    try {
+      await super.close()
+    } finally {
+      this.#closing = new AbortController()
+    }
   }
 
   protected async _close(): Promise<void> {

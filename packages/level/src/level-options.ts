@@ -44,6 +44,8 @@ export interface OpenOptions extends AbstractOpenOptions {
    * - `interval`: a crash of the machine, except for writes of the last second
    */
   durability?: Durability | undefined
+  /** How long to wait for a database that is open elsewhere, before `LEVEL_LOCKED`; default 0. `close()` ends the wait. */
+  lockWaitMs?: number | undefined
   /** Size of Bloom filters in bits per key; default 10. */
   bloomBitsPerKey?: number | undefined
   /** `on`: map files into memory if the platform supports it; `auto` (default): the same, but not in a worker; `off`: never. */
@@ -109,7 +111,7 @@ const writeBufferSizeDefault = 16 << 20
 /** The engine's names for these options. Missing ones keep the engine's default. */
 export function engineOptions(options: OpenOptions): EngineOptions {
   const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = options
-  const { durability, bloomBitsPerKey, mmap, encryption, onEvent } = options
+  const { durability, lockWaitMs, bloomBitsPerKey, mmap, encryption, onEvent } = options
   const given = {
     compression: compression === undefined ? undefined : compression ? 'lz4' : 'none',
     cacheBytes: cacheSize,
@@ -117,6 +119,7 @@ export function engineOptions(options: OpenOptions): EngineOptions {
     blockBytes: blockSize,
     tableBytes: maxFileSize,
     durability,
+    lockWaitMs,
     bloomBitsPerKey,
     mmap,
     encryption,

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { CaskadeError, LockedError } from '../errors.js'
+import { CaskadeError, isPassing, LockedError } from '../errors.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import type { LockMode, StorageLock } from './storage.js'
@@ -23,7 +23,7 @@ export type LockTaker = (fd: number, mode: LockMode) => boolean | undefined
  * Rejected: an abstract unix socket (invisible in other network namespaces, and for programs that use flock); files
  * with a pid or a time stamp (a stopped owner loses them, and two processes that find an old one both take it).
  *
- * The file contains the owner's pid, for messages only. It is never removed: a lock on a removed file excludes no one.
+ * The file contains the owner's pid, for messages only. A lock on a removed file excludes no one: see `lockDirectory`.
  */
 export function lockFile(path: string, mode: LockMode, takers: readonly LockTaker[]): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
@@ -44,6 +44,57 @@ export function lockFile(path: string, mode: LockMode, takers: readonly LockTake
       held = false
       file.close()
     },
+  }
+}
+
+/**
+ * Locks the directory of the lock file at `path`, and then the file. The lock on the directory holds when someone removes the
+ * file. The lock on the file excludes releases up to 0.2.0 and other clients of a network file system.
+ */
+export function lockDirectory(path: string, mode: LockMode, takers: readonly LockTaker[]): StorageLock {
+  const directory = takeDirectory(path, mode, takers)
+  try {
+    const file = lockFile(path, mode, takers)
+    return {
+      release() {
+        try {
+          file.release()
+        } finally {
+          directory?.close()
+        }
+      },
+    }
+  } catch (error) {
+    directory?.close()
+    throw error
+  }
+}
+
+/** `undefined`: the directory cannot be locked. File systems report that with many different error codes. */
+function takeDirectory(path: string, mode: LockMode, takers: readonly LockTaker[]): Descriptor | undefined {
+  let directory: Descriptor | undefined
+  try {
+    // With the dot, the directory may be a symbolic link.
+    directory = new Descriptor('lock', `${dirname(path)}/.`, fs.constants.O_RDONLY)
+    if (take(directory, mode, takers)) return directory
+  } catch (error) {
+    directory?.close()
+    if (isPassing(error)) throw error
+    return undefined
+  }
+  directory.close()
+  throw new LockedError(dirname(path), holderAt(path))
+}
+
+function holderAt(path: string): number | undefined {
+  let file: Descriptor | undefined
+  try {
+    file = new Descriptor('lock', path, fs.constants.O_RDONLY)
+    return readHolder(file)
+  } catch {
+    return undefined
+  } finally {
+    file?.close()
   }
 }
 
@@ -80,7 +131,8 @@ function takeByCommand(command: string, commandArguments: (mode: LockMode) => st
     if ((error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT') return undefined
     if (error) throw error
     if (status === 0) return true
-    if (status === 1) return false
+    // BusyBox's flock also exits with 1 when the call fails, but then prints the reason.
+    if (status === 1 && !stderr.startsWith('flock:')) return false
     throw new Error(`the command ${command} failed: ${stderr.trim()}`)
   }
 }
@@ -111,8 +163,9 @@ export function writeHolder(file: Descriptor, note: string): void {
 
 /** `undefined`: the owner has not written it yet, or runs in another pid namespace. */
 export function readHolder(file: Descriptor): number | undefined {
-  const line = Buffer.alloc(Math.min(file.size(), 32))
-  file.read(line, 0, line.length, 0)
+  const line = Buffer.alloc(32)
+  // One call of any length: the owner may truncate the file at this moment.
+  attempt('read', file.path, () => fs.readSync(file.fd, line, 0, line.length, 0))
   const pid = Number.parseInt(line.toString('latin1'), 10)
   return pid > 0 && isAlive(pid) ? pid : undefined
 }

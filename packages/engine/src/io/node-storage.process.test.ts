@@ -1,14 +1,24 @@
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  fstatSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { storageSuite } from '../testing/storage-suite.js'
-import { type LockTaker, lockFile, lockTakers, takeByFlockCommand, takeByPerl } from './file-lock.js'
+import { type LockTaker, lockDirectory, lockFile, lockTakers, takeByFlockCommand, takeByPerl } from './file-lock.js'
 import { installedMmap } from './load-mmap.js'
 import { nodeStorage, openNodeStorage } from './node-storage.js'
 
@@ -294,6 +304,42 @@ describe('lock', () => {
     for (const [, other] of takers) lockFile(path, 'exclusive', other).release()
   })
 
+  test.each(takers)('%s is refused after the lock file was removed or replaced', async (_, taker) => {
+    const owner = await holder('auto')
+    onTestFinished(() => void owner.kill('SIGKILL'))
+    expect(() => lockDirectory(path, 'exclusive', taker)).toThrow(`process ${owner.pid}`)
+    rmSync(path)
+    for (const mode of ['exclusive', 'shared'] as const)
+      expect(() => lockDirectory(path, mode, taker)).toThrow('in use')
+    expect(existsSync(path)).toBe(false)
+    writeFileSync(path, '')
+    expect(() => lockDirectory(path, 'exclusive', taker)).toThrow('in use')
+    owner.kill('SIGKILL')
+    await once(owner, 'exit')
+    lockDirectory(path, 'exclusive', taker).release()
+  })
+
+  test.each(takers)('with %s, a release that locks only the file and this one exclude each other', (_, taker) => {
+    for (const [first, second] of [
+      [lockFile, lockDirectory],
+      [lockDirectory, lockFile],
+    ] as const) {
+      const lock = first(path, 'exclusive', taker)
+      expect(() => second(path, 'exclusive', taker)).toThrow('already open')
+      lock.release()
+    }
+  })
+
+  test.each(['EBADF', 'ENOLCK', 'EOPNOTSUPP'])('the file is still locked where a directory gives %s', (code) => {
+    const onlyFiles: LockTaker = (fd, mode) => {
+      if (fstatSync(fd).isDirectory()) throw Object.assign(new Error(code), { code })
+      return takeByPerl(fd, mode)
+    }
+    const lock = lockDirectory(path, 'exclusive', [onlyFiles])
+    expect(() => lockDirectory(path, 'exclusive', [onlyFiles])).toThrow('already open')
+    lock.release()
+  })
+
   test('a worker of the same process is refused', async () => {
     const lock = openNodeStorage().lock(path, 'exclusive')
     const module = new URL('./node-storage.js', import.meta.url).href
@@ -310,7 +356,7 @@ describe('lock', () => {
   })
 
   test('the error names no owner if the file does not contain the pid of a living process', () => {
-    const lock = openNodeStorage().lock(path, 'exclusive')
+    const lock = lockFile(path, 'exclusive', lockTakers(installedMmap()))
     for (const note of ['', 'not a number', `${2 ** 22 + 1}\n`]) {
       writeFileSync(path, note)
       expect(() => openNodeStorage().lock(path, 'exclusive')).toThrow(

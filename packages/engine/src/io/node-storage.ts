@@ -3,13 +3,14 @@ import { dirname } from 'node:path'
 // Not the global ones: with a test's fake timers, a timer that never ends would keep it from running all of them.
 import { clearInterval, setInterval } from 'node:timers'
 import { isCopyOnWrite } from './copy-on-write.js'
-import { lockFile, lockTakers } from './file-lock.js'
+import { lockDirectory, lockTakers } from './file-lock.js'
 import { installedMmap, type MmapModule } from './load-mmap.js'
 import { NodeAppendFile } from './node-append-file.js'
 import { NodePageLoader } from './node-page-loader.js'
 import { openReadFile } from './node-read-file.js'
 import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-segment-file.js'
 import { fileWitnesses, posixWitnesses } from './node-witness.js'
+import { trackLock } from './own-locks.js'
 import { readerWithoutWait } from './read-now.js'
 import type { DiskBytes, Storage } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
@@ -53,7 +54,8 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     link: (from, to) => attempt('link', from, () => linkIfPossible(from, to)),
     syncFile: (path) => attempt('sync', path, () => syncIfPresent(path)),
     syncDirectory: (directory) => attempt('sync', directory, () => syncDirectory(directory)),
-    lock: (path, mode) => (isWindows() ? lockFileOnWindows(path, mode) : lockFile(path, mode, takers)),
+    lock: (path, mode) =>
+      trackLock(dirname(path), () => (isWindows() ? lockFileOnWindows(path, mode) : lockDirectory(path, mode, takers))),
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
     open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow, salvages),

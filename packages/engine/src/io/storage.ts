@@ -51,8 +51,8 @@ export interface Storage {
   /** After it, creations, renames and removals in the directory survive a power cut. */
   syncDirectory(directory: string): void
   /**
-   * Takes a lock that the kernel releases when the process ends. Throws `LockedError` with the owner's pid. A `shared`
-   * lock excludes only exclusive ones. It does not create the file: if there is none, nothing is locked.
+   * Locks a file and its directory, at most until the process ends. Throws `LockedError` with the owner's pid. A `shared`
+   * lock excludes only exclusive ones. It does not create the file.
    */
   lock(path: string, mode: LockMode): StorageLock
   /** Creates a file (mode 0600; it must not exist) to be written once, front to back. */

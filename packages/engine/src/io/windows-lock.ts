@@ -21,7 +21,7 @@ export function lockFileOnWindows(path: string, mode: LockMode): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
   if (mode === 'shared' && !fs.existsSync(path)) return { release: () => {} }
   const file = openUnlessBusy(path, mode === 'shared' ? O_RDONLY : O_RDWR | O_CREAT | unshared)
-  if (file === undefined) throw new LockedError(dirname(path), held.has(path) ? process.pid : undefined)
+  if (file === undefined) throw new LockedError(dirname(path), undefined)
   const second = openUnlessBusy(path, O_RDONLY)
   second?.close()
   const holder = second && readHolder(file)

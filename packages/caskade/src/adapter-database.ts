@@ -1,0 +1,79 @@
+import type { Database } from './database.js'
+import { isRetried, Opening } from './opening.js'
+
+/** For each `open`, whether its last warning announced retries. */
+const warned = new WeakMap<object, boolean>()
+
+/** The database of one adapter. After a failed `open`, the adapter's calls repeat it: no timer runs in the background. */
+export class AdapterDatabase {
+  readonly #given: object
+  readonly #warns: boolean
+  readonly #listeners: ((database: Database) => void)[] = []
+  #opening: Opening | undefined
+  #database: Database | undefined
+  /** All calls await this one promise, which keeps them in order. */
+  #current: Promise<Database>
+  #hasFailed = false
+  #isReleased = false
+
+  /** `warns`: Keyv and cache-manager swallow the errors of calls, so a failure also becomes a warning of the process. */
+  constructor(given: Database | Promise<Database>, { warns = true } = {}) {
+    this.#given = given
+    this.#warns = warns
+    this.#subscribe(given)
+    const first = Promise.resolve(given)
+    // It may have failed already. Calls report that, so it is no unhandled rejection.
+    first.catch(() => {})
+    this.#current = this.#follow(this.#opening?.retry() ?? first)
+  }
+
+  get(): Promise<Database> {
+    if (this.#hasFailed && this.#opening !== undefined && !this.#isReleased) {
+      this.#hasFailed = false
+      this.#current = this.#follow(this.#opening.retry())
+    }
+    return this.#current
+  }
+
+  /** The listener runs before any call gets the database, also if another adapter has repeated the `open`. */
+  whenOpen(listener: (database: Database) => void): void {
+    if (this.#database === undefined) this.#listeners.push(listener)
+    else listener(this.#database)
+  }
+
+  /** Ends waiting and retrying. Returns the database if it was opened: the caller closes it. */
+  async release(): Promise<Database | undefined> {
+    this.#isReleased = true
+    return this.#opening?.unsubscribe(this.#onOpen) ?? this.#current.catch(() => undefined)
+  }
+
+  readonly #onOpen = (database: Database): void => {
+    this.#database = database
+    for (const listener of this.#listeners.splice(0)) listener(database)
+  }
+
+  #subscribe(outcome: unknown): void {
+    this.#opening ??= Opening.of(outcome)
+    this.#opening?.subscribe(this.#onOpen)
+  }
+
+  #follow(attempt: Promise<Database>): Promise<Database> {
+    attempt.then(this.#onOpen).catch((error: unknown) => {
+      this.#hasFailed = true
+      if (this.#isReleased) return
+      this.#subscribe(error)
+      if (this.#warns) this.#warn(error)
+    })
+    return attempt
+  }
+
+  #warn(error: unknown): void {
+    const source = this.#opening ?? this.#given
+    const retries = this.#opening !== undefined && isRetried(error)
+    if (warned.get(source) === retries) return
+    warned.set(source, retries)
+    const outlook = retries ? 'Calls fail for now, and try to open it again' : 'All calls will fail'
+    const reason = error instanceof Error ? error.message : String(error)
+    process.emitWarning(`Caskade cannot open its database: ${reason}. ${outlook}.`, { code: 'CASKADE_OPEN_FAILED' })
+  }
+}

@@ -1,0 +1,42 @@
+import fs from 'node:fs'
+import { LockedError } from '../errors.js'
+import type { StorageLock } from './storage.js'
+
+const registryKey = Symbol.for('caskade.ownLocks')
+
+/** The real path of the directory of each lock of this thread. It is global so that reloaded copies of this module share it. */
+function ownLocks(): Map<StorageLock, string> {
+  const global = globalThis as { [registryKey]?: Map<StorageLock, string> }
+  global[registryKey] ??= new Map()
+  return global[registryKey]
+}
+
+/**
+ * Takes a lock and remembers it, only so that a `LockedError` can name this process where the lock file does not: for
+ * readers, after the file was removed, and on Windows.
+ */
+export function trackLock(directory: string, take: () => StorageLock): StorageLock {
+  const locks = ownLocks()
+  const path = realPathOf(directory)
+  try {
+    const lock = take()
+    locks.set(lock, path)
+    return {
+      release() {
+        locks.delete(lock)
+        lock.release()
+      },
+    }
+  } catch (error) {
+    const isOwn = error instanceof LockedError && error.pid === undefined && [...locks.values()].includes(path)
+    throw isOwn ? new LockedError(directory, process.pid) : error
+  }
+}
+
+function realPathOf(directory: string): string {
+  try {
+    return fs.realpathSync.native(directory)
+  } catch {
+    return directory
+  }
+}
