@@ -1,4 +1,4 @@
-import { hiddenPrefix, hiddenSpace, pageKeys } from '@caskade/engine'
+import { type EvictionPolicy, hiddenPrefix, hiddenSpace, pageKeys } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
 import { SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
@@ -17,7 +17,7 @@ function keysIn({ routers }: Place): string[] {
   return first!
 }
 
-const limit = ({ use }: Place, maxmemory: number, policy: 'allkeys-lru' | 'volatile-lru' = 'allkeys-lru') =>
+const limit = ({ use }: Place, maxmemory: number, policy: EvictionPolicy = 'allkeys-lru') =>
   use(({ eviction }) => eviction.set({ maxmemory, policy }))
 
 async function put({ command }: Place, keys: string[], ...options: string[]): Promise<void> {
@@ -42,6 +42,27 @@ describe.each([
     expect(stored(place, { prefix: hiddenPrefix(hiddenSpace.index) })).toBe(50)
     const { changes } = await use(({ history }) => history.read({ since }))
     expect(changes.map((each) => each.type + text(each)).sort()).toEqual(names(0, 10).map((key) => `delete${key}`))
+  })
+
+  test('volatile-ttl evicts the nearest expiries of all partitions, and ranks a collection by its head', async () => {
+    const place = await start()
+    await put(place, names(0, 5))
+    for (const [i, key] of names(5, 60).entries()) await put(place, [key], 'EX', `${100_000 - 1000 * i}`)
+    await place.command('RPUSH', 'list', ...elements)
+    await place.command('EXPIRE', 'list', '1000')
+    await place.command('EXPIRE', '{159}', '200000')
+    await limit(place, 3000, 'volatile-ttl')
+    await place.advance(3000)
+    expect(keysIn(place)).toEqual([...names(0, 29), '{159}'])
+  })
+
+  test('allkeys-random evicts down to the limit, and not by age', async () => {
+    const place = await start()
+    await put(place, names(0, 60))
+    await limit(place, 3000, 'allkeys-random')
+    await place.advance(3000)
+    expect(keysIn(place)).toHaveLength(30)
+    expect(keysIn(place).filter((key) => key < '{130}').length).toBeGreaterThan(5)
   })
 
   test('the limit is that of the whole database, also if one partition has all keys', async () => {

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SimulatedRuntime } from '@caskade/engine/testing'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { KeyvCaskade } from './keyv.js'
 import { type OpenOptions, open } from './open.js'
 import caskadeDriver from './unstorage.js'
@@ -39,15 +39,39 @@ describe.each(['lsm', 'bitcask', ':memory:'] as const)('a cache in %s', (store) 
     expect(await keysLater()).toEqual([...names(0, 3), ...names(903, 1000)])
   })
 
-  test.each(['volatile-lru', 'volatile-lfu', 'volatile-random', 'volatile-ttl'] as const)(
+  test.each(['volatile-lru', 'volatile-lfu', 'volatile-ttl'] as const)(
     '%s spares the keys without an expiry, and counts them',
     async (maxmemoryPolicy) => {
       const { put, keysLater } = await cache({ maxmemoryPolicy })
       put(names(0, 90))
-      put(names(500, 600), 1e9)
+      for (const key of names(500, 600)) put([key], 1e6 * Number(key))
       expect(await keysLater()).toEqual([...names(0, 90), ...names(590, 600)])
       put(names(90, 300))
       expect(await keysLater()).toEqual(names(0, 300))
+    },
+  )
+
+  test('volatile-ttl keeps the latest expiries, whatever the order of keys, writes and reads', async () => {
+    const { db, put, keysLater } = await cache({ maxmemoryPolicy: 'volatile-ttl' })
+    const latestFirst = names(0, 1000).map((_, i, all) => all[(i * 377) % 1000]!)
+    for (const [i, key] of latestFirst.entries()) put([key], 1e6 * (1000 - i))
+    for (const key of latestFirst.slice(500)) db.getSync(key)
+    expect(await keysLater()).toEqual(latestFirst.slice(0, 100).sort())
+  })
+
+  test.each(['allkeys-random', 'volatile-random'] as const)(
+    '%s keeps old and new keys, and others each time',
+    async (maxmemoryPolicy) => {
+      const { put, keysLater } = await cache({ maxmemoryPolicy })
+      put(names(0, 1000), 1e9)
+      const kept = await keysLater()
+      expect(kept).toHaveLength(100)
+      expect(Math.abs(kept.filter((key) => key < '1500').length - 50)).toBeLessThan(25)
+      put(names(0, 1000), 1e9)
+      expect((await keysLater()).filter((key) => kept.includes(key)).length).toBeLessThan(30)
+      put(names(1000, 1300))
+      if (maxmemoryPolicy === 'volatile-random') expect(await keysLater()).toEqual(names(1000, 1300))
+      else expect(await keysLater()).toHaveLength(100)
     },
   )
 
@@ -131,4 +155,15 @@ test('wrong options are refused before anything is created', async () => {
   await expect(open(path, { maxmemory: 1, maxmemoryPolicy: 'lru' as never })).rejects.toThrow('allkeys-lru')
   await expect(open('caskade://127.0.0.1:1', { maxmemory: 1 })).rejects.toThrow('CONFIG SET maxmemory')
   expect(existsSync(path)).toBe(false)
+})
+
+test('only the LFU policies warn that LRU runs', async () => {
+  const warn = vi.spyOn(process, 'emitWarning')
+  onTestFinished(() => warn.mockRestore())
+  for (const maxmemoryPolicy of ['allkeys-lru', 'allkeys-lfu', 'volatile-ttl', 'volatile-lfu'] as const)
+    await (await open(':memory:', { maxmemory: '1mb', maxmemoryPolicy })).close()
+  expect(warn.mock.calls.map(([text]) => /runs as (\S+):/.exec(`${text}`)?.[1])).toEqual([
+    'allkeys-lru',
+    'volatile-lru',
+  ])
 })

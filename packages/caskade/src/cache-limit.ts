@@ -5,18 +5,23 @@ import {
   evictionPolicies,
   evicts,
   groundOf,
+  policyWarning,
   RecentReads,
+  ranksByUse,
   readMemorySize,
 } from '@caskade/engine/internal'
 
 /** They make a directory a cache, for as long as it is open. */
 export interface CacheOptions {
   /**
-   * Above so many bytes of keys and values, the least recently used keys are deleted in the background. Also a text such as
+   * Above so many bytes of keys and values, keys are deleted in the background. Also a text such as
    * `'100mb'`. 0 or absent: nothing is evicted.
    */
   maxmemory?: number | string | undefined
-  /** Default `allkeys-lru`. `volatile-lru` spares keys without an expiry. Redis's other policies do the same as these two. */
+  /**
+   * As in Redis. Default `allkeys-lru`. The `volatile-` policies spare keys without an expiry, and `volatile-ttl` evicts the
+   * nearest expiry first. The LFU policies run as LRU, with a warning.
+   */
   maxmemoryPolicy?: EvictionPolicy | undefined
 }
 
@@ -45,7 +50,9 @@ export function startEviction(
 ): () => Promise<void> {
   const ground = groundOf(store, runtime)
   const reads = new RecentReads(store, () => store.logged!.sequence)
-  reads.start(settings.maxmemory)
+  if (ranksByUse(settings.policy)) reads.start(settings.maxmemory)
+  const warning = policyWarning(settings.policy)
+  if (warning !== undefined) process.emitWarning(warning, { code: 'CASKADE_LFU_RUNS_AS_LRU' })
   const onError = ({ message: reason }: Error) =>
     onEvent?.({ level: 'warn', name: 'keys-not-evicted', details: { reason } })
   const rules = { onError, endsWithProcess: true }

@@ -386,7 +386,7 @@ export const settings = [
   {
     name: 'maxmemory-policy',
     type: 'text',
-    help: 'which keys are evicted: allkeys-lru (any), volatile-lru (those with an expiry) or noeviction; stored for the whole cluster',
+    help: 'which keys are evicted: allkeys-lru (any), volatile-lru (those with an expiry), volatile-ttl (nearest expiry first), allkeys-random, volatile-random or noeviction; stored for the whole cluster',
     commands: server,
   },
   {

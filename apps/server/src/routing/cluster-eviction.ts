@@ -1,5 +1,5 @@
-import type { PartitionStore } from '@caskade/cluster'
-import { sharedVersionOf } from '@caskade/cluster/internal'
+import { type PartitionStore, protocolOf } from '@caskade/cluster'
+import { gates, sharedVersionOf } from '@caskade/cluster/internal'
 import { CaskadeError, type EvictionSettings } from '@caskade/engine'
 import {
   areSameSettings,
@@ -90,6 +90,10 @@ export class ClusterEviction implements EvictedDatabase {
 
   // For the evictor
 
+  get hasOnlyLru(): boolean {
+    return protocolOf(this.#partitions.node.topology!) < gates.evictionRankings.protocol
+  }
+
   async writtenBytes(): Promise<number> {
     const { node, livingOthers } = this.#partitions
     const copies = node.topology!.rows[0]!.at(-1)!.owners.length
@@ -143,6 +147,8 @@ export class ClusterEviction implements EvictedDatabase {
     if (earlier?.id === question.id) return earlier.answer
     earlier?.stopping.abort()
     if (!areSameSettings(question.order.settings, this.#node.settings)) return undefined
+    // Until an upgrade is finished, every policy runs as LRU.
+    if (question.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const answer: WalkAnswer = {}
     const stopping = new AbortController()
     this.#walks.set(question.asker, { id: question.id, answer, stopping })

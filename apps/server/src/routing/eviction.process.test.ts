@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { canMount } from '@caskade/engine/testing'
 import { expect, onTestFinished, test } from 'vitest'
+import { startServer } from '../testing/caskade-process.js'
 import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 
@@ -20,4 +21,13 @@ test.skipIf(!canMount())('a cache that has filled its disk takes a limit, and th
   await expect.poll(async () => Number((await last('DBSIZE')).slice(1))).toBeLessThanOrEqual(30)
   expect(await last(`STRLEN ${newest}`)).toBe(':50000')
   await expect.poll(setNext).toBe('+OK\r\n')
+})
+
+test('a node warns of an LFU policy from its flags, and again when it finds it stored', async () => {
+  const directory = await temporaryDirectory()
+  for (const flags of [['--maxmemory-policy', 'allkeys-lfu'], []]) {
+    const node = await startServer(directory, ...flags)
+    node.child.kill('SIGTERM')
+    expect((await node.ended).err.match(/allkeys-lfu runs as allkeys-lru/g)).toHaveLength(1)
+  }
 })

@@ -88,6 +88,22 @@ test('a cluster of protocol 6 takes the defaults, and no limit', async () => {
   expect(node.partitions!.node.topology!.catalog).toBeUndefined()
 })
 
+test.each([
+  [7, ':0'],
+  [8, ':1'],
+])('volatile-ttl runs as LRU while older nodes may lead: protocol %i', async (protocol, sessions) => {
+  const { node } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
+  const { founder } = node.partitions!.node
+  await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol }) }], 2)
+  const { all, last } = await redisClient(node)
+  await all(`SET user ${value} EX 600000`)
+  await sleep(2)
+  await all(...sets(0, 200).map((set) => `${set} EX 6000`))
+  await all('CONFIG SET maxmemory 10k maxmemory-policy volatile-ttl')
+  await untilSize(node, 100)
+  expect(await last('EXISTS user')).toBe(sessions)
+})
+
 test('the limit holds while a node alone becomes a cluster, and after the first node has died', async () => {
   const nodes = await fixedNodes()
   const first = await nodes.start(0)

@@ -10,7 +10,9 @@ import {
   evicts,
   type Ground,
   noEviction,
+  policyWarning,
   RecentReads,
+  ranksByUse,
 } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
@@ -30,6 +32,7 @@ export interface EvictionHooks {
   observer(): KeyObserver
   onGarbage(): void
   onError(error: Error): void
+  onPolicyWarning(message: string): void
 }
 
 /** The settings of eviction in the catalog, and the work that they switch on. */
@@ -138,11 +141,14 @@ export class NodeEviction implements EvictingNode {
     const { maxmemory, policy } = catalog?.eviction ?? noEviction
     const settings = { maxmemory, policy }
     if (areSameSettings(settings, this.settings)) return
+    const warning = policy === this.settings.policy ? undefined : policyWarning(policy)
+    if (warning !== undefined) this.#hooks.onPolicyWarning(warning)
     this.stop()
     this.settings = settings
     this.bytes = undefined
     if (!evicts(settings)) return void this.reads.stop()
-    this.reads.start(maxmemory)
+    if (ranksByUse(policy)) this.reads.start(maxmemory)
+    else this.reads.stop()
     const { tasks } = this.#ground
     const { reads, onGarbage, onEvicted } = this
     const admit = () => {

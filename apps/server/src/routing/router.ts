@@ -37,7 +37,7 @@ export interface RouterOptions {
   readonly partitionCount?: number
   /** Default: that of `partitions`, or real time. */
   readonly runtime?: Runtime | undefined
-  /** A background task has failed, and will try again. */
+  /** A background task has failed, and will try again, or a setting is not followed. */
   readonly onWarning?: (event: string, error: Error) => void
 }
 
@@ -83,6 +83,7 @@ export class Router {
       observer,
       onGarbage: () => this.garbage.wake(),
       onError: (error) => onWarning?.('keys-not-evicted', error),
+      onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
     this.effects = partitions?.effects ?? new Effects()
     this.history = new NodeHistory(this.ground, partitions)

@@ -90,6 +90,11 @@ export const gates = {
     protocol: 8,
     text: 'All leaders count, clear, filter and index their own keys at once, and a clear survives a failover.',
   },
+  /** The orders for eviction walks can have a ranking. */
+  evictionRankings: {
+    protocol: 8,
+    text: 'The eviction policies volatile-ttl, volatile-random and allkeys-random no longer run as LRU.',
+  },
   /** The topology has the circle of the members. */
   copysets: {
     protocol: 8,

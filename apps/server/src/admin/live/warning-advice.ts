@@ -96,6 +96,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'See its last error under Storage. Check the free disk space, and in a cluster that most nodes are alive.',
   ],
   [
+    /^lfu-runs-as-lru$/,
+    'An LFU eviction policy is set, but the least recently used keys are evicted.',
+    'Set maxmemory-policy to allkeys-lru or volatile-lru, which do the same.',
+  ],
+  [
     /^scrub-not-noted$/,
     'The node could not note the progress of the scrub.',
     'Check the free space and the permissions of the data directory.',

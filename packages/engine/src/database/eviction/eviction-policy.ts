@@ -1,12 +1,35 @@
 import type { EvictionSettings } from '../../catalog.js'
+import { ranksByUse } from './eviction-settings.js'
 
 /* Which keys are evicted, and when they are counted: docs/engine/tasks.md#the-evictor. */
 
-/** When a key was last written or read. Its hash orders the keys with the same time. */
-export type LastUse = readonly [time: number, hash: number]
+/** The lowest ranks are evicted first. A rank is a key's last use, unless there is a `Ranking`. The key's hash breaks ties. */
+export type Cutoff = readonly [rank: number, hash: number]
+
+/** Another order than LRU. */
+export type Ranking = { readonly by: 'expiry' } | { readonly by: 'random'; readonly seed: number }
+
+/** `undefined`: LRU, which also runs for the LFU policies. */
+export function rankingOf({ policy }: EvictionSettings, random: () => number): Ranking | undefined {
+  if (ranksByUse(policy)) return undefined
+  return policy === 'volatile-ttl' ? { by: 'expiry' } : { by: 'random', seed: Math.floor(random() * 2 ** 32) }
+}
+
+/**
+ * A walk evicts by the ranking of its order, and takes its samples by this one, for the next walk. With a constant seed, the
+ * same keys would be evicted each time they are written.
+ */
+export const nextRanking = (ranking: Ranking | undefined): Ranking | undefined =>
+  ranking?.by === 'random' ? { by: 'random', seed: (ranking.seed + 0x9e3779b9) >>> 0 } : ranking
+
+export function rankBy(ranking: Ranking, hash: number, expiresAt: number): number {
+  if (ranking.by === 'expiry') return expiresAt
+  const mixed = Math.imul(hash ^ ranking.seed, 0x85ebca6b)
+  return 1 + (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 0)
+}
 
 /** One key that stands for so many bytes. */
-type Sample = readonly [time: number, hash: number, bytes: number]
+type Sample = readonly [rank: number, hash: number, bytes: number]
 
 /** What a walk has left in a store. It is sent as JSON. */
 export interface Census {
@@ -16,17 +39,17 @@ export interface Census {
   readonly sparedBytes: number
   /** Of the keys that the walk has chosen to evict. They are no part of `bytes`. */
   readonly chosenBytes: number
-  /** Samples of the keys that may be evicted: the newest that fit within the limit, and one more. */
+  /** Samples of the keys that may be evicted: the highest that fit within the limit, and one more. */
   readonly samples: readonly Sample[]
 }
 
 /** So many samples stand for data of the size of the limit. The cutoff is then right to about 2 % of it. */
 const sampleCount = 4096
 
-export const isUpTo = (cutoff: LastUse, time: number, hash: number): boolean =>
-  time < cutoff[0] || (time === cutoff[0] && hash <= cutoff[1])
+export const isUpTo = (cutoff: Cutoff, rank: number, hash: number): boolean =>
+  rank < cutoff[0] || (rank === cutoff[0] && hash <= cutoff[1])
 
-/** Sorts them, the newest first. Returns the index of the first that does not fit, or -1. */
+/** Sorts them, the highest first. Returns the index of the first that does not fit, or -1. */
 function firstBeyond(samples: Sample[], bytesMax: number): number {
   let bytes = 0
   samples.sort((a, b) => b[0] - a[0] || b[1] - a[1])
@@ -62,24 +85,24 @@ export class CensusBuilder {
     this.#chosenBytes += bytes
   }
 
-  add(time: number, hash: number, bytes: number): void {
+  add(rank: number, hash: number, bytes: number): void {
     this.#bytes += bytes
     this.#passedBytes += bytes
     if (this.#passedBytes < this.#gapBytes) return
-    if (this.#samples.push([time, hash, this.#passedBytes]) > 2 * sampleCount) this.#dropOldest()
+    if (this.#samples.push([rank, hash, this.#passedBytes]) > 2 * sampleCount) this.#dropLowest()
     this.#passedBytes = 0
     // With equal gaps, the samples could be in step with a pattern of old and new keys.
     this.#gapBytes = ((0.5 + this.#random()) * this.#limit) / sampleCount
   }
 
   finish(): Census {
-    this.#dropOldest()
-    const [newest, ...others] = this.#samples
-    const samples: Sample[] = newest ? [[newest[0], newest[1], newest[2] + this.#passedBytes], ...others] : []
+    this.#dropLowest()
+    const [highest, ...others] = this.#samples
+    const samples: Sample[] = highest ? [[highest[0], highest[1], highest[2] + this.#passedBytes], ...others] : []
     return { bytes: this.#bytes, sparedBytes: this.#sparedBytes, chosenBytes: this.#chosenBytes, samples }
   }
 
-  #dropOldest(): void {
+  #dropLowest(): void {
     const last = firstBeyond(this.#samples, this.#limit)
     if (last >= 0) this.#samples.length = last + 1
   }
@@ -91,7 +114,7 @@ export interface EvictionPlan {
   /** What eviction can reach: the limit, or more if the spared keys take more. */
   readonly targetBytes: number
   /** The keys up to this one must go. `undefined`: none. */
-  readonly cutoff: LastUse | undefined
+  readonly cutoff: Cutoff | undefined
 }
 
 /** From the censuses of all parts of a database. */
@@ -119,8 +142,10 @@ export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0)
 /** It is sent as JSON. */
 export interface WalkOrder {
   readonly settings: EvictionSettings
+  /** Absent: LRU, whatever the policy, as the evictor of an older release expects. */
+  readonly ranking?: Ranking | undefined
   /** Absent: the walk only counts. */
-  readonly cutoff?: LastUse | undefined
+  readonly cutoff?: Cutoff | undefined
   /** Only writes count as uses. */
   readonly ignoresReads?: boolean | undefined
   readonly isUrgent?: boolean
@@ -133,14 +158,15 @@ export function nextWalk(
   before: EvictionPlan | undefined,
 ): WalkOrder | undefined {
   const { settings, ignoresReads } = order
+  const ranking = nextRanking(order.ranking)
   const hasEvicted = order.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
   if (hasEvicted && ignoresReads) return undefined
   // Clients may read all keys again between two walks. After a small excess, that may have been chance.
   const wasFarAbove = hasEvicted && excessOf(before!) > toleratedExcess
   if (wasFarAbove && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10)
-    return { settings, ignoresReads: true }
-  return { settings, ignoresReads, cutoff: plan.cutoff, isUrgent: excessOf(plan) > urgentExcess }
+    return { settings, ranking, ignoresReads: true }
+  return { settings, ranking, ignoresReads, cutoff: plan.cutoff, isUrgent: excessOf(plan) > urgentExcess }
 }
 
 /** How long to wait after a walk that took `walkMs`. Keys expire also without writes. */

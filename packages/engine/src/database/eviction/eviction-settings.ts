@@ -20,6 +20,14 @@ export const evicts = ({ maxmemory, policy }: EvictionSettings): boolean =>
 export const mayEvict = ({ policy }: EvictionSettings, expiresAt: number): boolean =>
   expiresAt !== 0 || policy.startsWith('allkeys-')
 
+export const ranksByUse = (policy: EvictionPolicy): boolean => /-l[rf]u$/.test(policy)
+
+/** The warning for a policy that is accepted for compatibility with Redis, but not implemented. */
+export const policyWarning = (policy: EvictionPolicy): string | undefined =>
+  policy.endsWith('-lfu')
+    ? `the eviction policy ${policy} runs as ${policy.replace('-lfu', '-lru')}: Caskade has no LFU, and evicts the least recently used keys (LRU)`
+    : undefined
+
 export const areSameSettings = (a: EvictionSettings, b: EvictionSettings): boolean =>
   a.maxmemory === b.maxmemory && a.policy === b.policy
 

@@ -11,7 +11,15 @@ import { isHeadOf } from '../collections/stored-collections.js'
 import type { Ground } from '../ground.js'
 import { type RecentReads, unnoticed } from '../recent-reads.js'
 import type { Round } from '../tasks.js'
-import { type Census, CensusBuilder, isUpTo, urgentExcess, type WalkOrder } from './eviction-policy.js'
+import {
+  type Census,
+  CensusBuilder,
+  isUpTo,
+  nextRanking,
+  rankBy,
+  urgentExcess,
+  type WalkOrder,
+} from './eviction-policy.js'
 import { mayEvict } from './eviction-settings.js'
 
 /** A key to delete, if its record still has this time. */
@@ -46,10 +54,11 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 export async function walk(
   { store, runtime }: Pick<Ground, 'store' | 'runtime'>,
   part: WalkedPart,
-  { settings, cutoff, ignoresReads, isUrgent }: WalkOrder,
+  { settings, ranking, cutoff, ignoresReads, isUrgent }: WalkOrder,
   round: Round,
 ): Promise<Census> {
   const census = new CensusBuilder(settings.maxmemory, () => runtime.random())
+  const sampleRanking = nextRanking(ranking)
   const victims: Victim[] = []
   let keyBytes = 0
   let leavesPages = false
@@ -61,10 +70,14 @@ export async function walk(
     if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.spare(bytes)
     const hash = hashKey(key, 0, key.length)
     const time = part.timeOf({ sequence, stamp: stampOf(owner) })
-    const readAt = ignoresReads ? 0 : part.reads.timeOf(hash)
-    // A record above the limit goes first, or it would take all older ones with it.
-    const usedAt = bytes > settings.maxmemory ? 0 : Math.max(time, readAt)
-    if (cutoff === undefined || !isUpTo(cutoff, usedAt, hash)) return census.add(usedAt, hash, bytes)
+    // A record above the limit keeps rank 0 and goes first, or it would take all lower ranks with it.
+    let rank = 0
+    let sampleRank = 0
+    if (bytes <= settings.maxmemory) {
+      rank = ranking ? rankBy(ranking, hash, expiresAt) : Math.max(time, ignoresReads ? 0 : part.reads.timeOf(hash))
+      sampleRank = sampleRanking ? rankBy(sampleRanking, hash, expiresAt) : rank
+    }
+    if (cutoff === undefined || !isUpTo(cutoff, rank, hash)) return census.add(sampleRank, hash, bytes)
     census.choose(bytes)
     if (owner !== entry) return
     victims.push({ key, time })

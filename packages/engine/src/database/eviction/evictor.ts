@@ -8,6 +8,7 @@ import {
   excessOf,
   nextWalk,
   planEviction,
+  rankingOf,
   restMsAfter,
   toleratedExcess,
   type WalkOrder,
@@ -18,6 +19,8 @@ export const evictorName = 'evictor'
 
 /** What the evictor needs of a directory or a cluster. */
 export interface EvictedDatabase {
+  /** Some parts may run a release that ignores `WalkOrder.ranking`. */
+  readonly hasOnlyLru?: boolean
   /** About so many bytes were written to one copy. It only grows. */
   writtenBytes(): number | Promise<number>
   /** Walks all parts of the database. No key is in two of them. */
@@ -88,9 +91,10 @@ export class Evictor {
   async #evict(round: Round, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks
     const settings = this.#settings
+    const ranking = this.#database.hasOnlyLru ? undefined : rankingOf(settings, () => runtime.random())
     const roundBeganMs = runtime.nowMs()
     try {
-      for (let order: WalkOrder | undefined = { settings }; order !== undefined; await round.pause(0)) {
+      for (let order: WalkOrder | undefined = { settings, ranking }; order !== undefined; await round.pause(0)) {
         const writtenBytes = await this.#database.writtenBytes()
         const beganMs = runtime.nowMs()
         const parts = await this.#database.walk(order, round)
