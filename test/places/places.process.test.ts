@@ -44,7 +44,7 @@ test('the root of a new volume is an empty directory, for every command', async 
   const at = (name: string) => join(directory.path, name)
   const volumes = ['backup', 'restored', 'converted'].map(at)
   for (const volume of volumes)
-    for (const name of ['lost+found', '.snapshot', 'System Volume Information'])
+    for (const name of ['lost+found', '.snapshot', '._.Trashes', 'System Volume Information'])
       mkdirSync(join(volume, name), { recursive: true })
   const db = await open(at('data'))
   await db.put('greeting', 'hello')

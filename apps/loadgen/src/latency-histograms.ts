@@ -16,10 +16,22 @@ const range = {
   numberOfSignificantValueDigits: 3,
 } as const
 
+let hasWebAssembly: boolean | undefined
+
+/** It fails under `ulimit -v`, for example. */
+function startWebAssembly(): boolean {
+  try {
+    initWebAssemblySync()
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** WebAssembly takes about 30 ns per value, a fifth of the JavaScript version. */
 function histogram(): Histogram {
-  initWebAssemblySync()
-  return build({ ...range, useWebAssembly: true })
+  hasWebAssembly ??= startWebAssembly()
+  return build({ ...range, useWebAssembly: hasWebAssembly })
 }
 
 /** Latencies since the last `tick`. */

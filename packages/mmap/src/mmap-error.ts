@@ -18,9 +18,12 @@ export class MmapError extends Error {
 const errnoByName: Record<string, number> = os.constants.errno
 const nameByErrno = new Map(Object.entries(errnoByName).map(([name, errno]) => [errno, name]))
 
-/** Some names share a number (`EWOULDBLOCK` and `EAGAIN`, `EOPNOTSUPP` and `ENOTSUP`). This always gives the first. */
+/**
+ * Gives the first name of the synonyms `EWOULDBLOCK` and `EAGAIN`, and `EOPNOTSUPP` and `ENOTSUP`. The latter two are one
+ * number on Linux, but two on macOS.
+ */
 export function errnoName(errno: number): string {
   if (errno === errnoByName.EWOULDBLOCK) return 'EWOULDBLOCK'
-  if (errno === errnoByName.EOPNOTSUPP) return 'EOPNOTSUPP'
-  return nameByErrno.get(errno) ?? `errno ${errno}`
+  const name = nameByErrno.get(errno) ?? `errno ${errno}`
+  return name === 'ENOTSUP' ? 'EOPNOTSUPP' : name
 }

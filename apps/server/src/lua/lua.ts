@@ -79,7 +79,22 @@ export function writeText(text: string, bytes: Buffer, at: number): void {
 
 let modules: { interpreter: object; adapter: object } | undefined
 
+function instantiate(interpreter: object, imports: Record<string, unknown>): unknown {
+  try {
+    return new WebAssembly.Instance(interpreter, { env: imports, wasi_snapshot_preview1: imports }).exports
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause
+    throw new RangeError(
+      'Lua cannot start: V8 could not reserve 10 GiB of address space for WebAssembly. Raise ulimit -v (LimitAS in systemd), ' +
+        'or start the node with NODE_OPTIONS=--disable-wasm-trap-handler',
+      { cause },
+    )
+  }
+}
+
 function compileModules() {
+  if (typeof WebAssembly === 'undefined')
+    throw new RangeError('Lua needs WebAssembly: start the node without --jitless')
   const require = createRequire(import.meta.url)
   const path = require.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
   return {
@@ -125,7 +140,7 @@ export class Lua {
       imports[name] ??= () => {
         throw new Error(`the Lua interpreter has called ${name}`)
       }
-    const { exports } = new WebAssembly.Instance(modules.interpreter, { env: imports, wasi_snapshot_preview1: imports })
+    const exports = instantiate(modules.interpreter, imports)
     // V8 keeps the exports in a hash table. The properties of a prototype become constants in compiled code.
     this.c = Object.create({ ...(exports as Exports) })
     this.memory = Buffer.from(this.c.memory.buffer)

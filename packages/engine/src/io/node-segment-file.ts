@@ -9,6 +9,7 @@ import { mapWhole, unmap } from './map-whole.js'
 import type { SegmentFile } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 import { readPastErrors } from './unreadable.js'
+import { isUnsupported } from './unsupported.js'
 
 /** Unmapping so many bytes takes half a millisecond. */
 const releasedBytes = 4 << 20
@@ -136,7 +137,7 @@ class AllocatedSpace {
       mmap.fallocate(this.#file.fd, this.end, end - this.end)
       return true
     } catch (error) {
-      if (error instanceof mmap.MmapError && ['EOPNOTSUPP', 'ENOSYS'].includes(error.code)) return false
+      if (error instanceof mmap.MmapError && isUnsupported(error)) return false
       throw storageError('allocate', this.#file.path, error)
     }
   }

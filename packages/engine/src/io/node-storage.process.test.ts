@@ -1,6 +1,6 @@
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import {
+import fs, {
   cpSync,
   existsSync,
   fstatSync,
@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
-import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { storageSuite } from '../testing/storage-suite.js'
 import { type LockTaker, lockDirectory, lockFile, lockTakers, takeByFlockCommand, takeByPerl } from './file-lock.js'
 import { installedMmap } from './load-mmap.js'
@@ -260,6 +260,27 @@ test.skipIf(!tracing).each(['auto', 'off'])(
     const { stdout } = await run('strace', [...inject, process.execPath, child, 'sync', path, mmap])
     const failed = 'CASKADE_IO'
     expect(JSON.parse(stdout)).toEqual(['done', failed, failed, failed, failed, 'done'])
+  },
+)
+
+test.each(['EOPNOTSUPP', 'ENOTSUP', 'ENOSYS', 'ENOTTY', 'EINVAL'])(
+  'a volume works that answers optional calls with %s',
+  (unsupported) => {
+    const mmap = installedMmap()!
+    let code = unsupported
+    const fail = (): never => {
+      throw new mmap.MmapError('call', code, 'refused by the volume')
+    }
+    for (const name of ['linkSync', 'fsyncSync'] as const) vi.spyOn(fs, name).mockImplementation(fail)
+    onTestFinished(() => void vi.restoreAllMocks())
+    const storage = nodeStorage(mmap, { ...mmap, fallocate: fail })
+    storage.createSegment(path, 4096).close()
+    expect(readFileSync(path)).toEqual(Buffer.alloc(4096))
+    expect(storage.link(path, `${path}-2`)).toBe(false)
+    storage.syncDirectory(directory)
+    code = 'EIO'
+    expect(() => storage.syncDirectory(directory)).toThrow('EIO')
+    expect(() => storage.createSegment(`${path}-2`, 4096)).toThrow('EIO')
   },
 )
 

@@ -11,9 +11,11 @@ import { openReadFile } from './node-read-file.js'
 import { createSegmentFile, openSegmentFile, resumeSegmentFile } from './node-segment-file.js'
 import { fileWitnesses, posixWitnesses } from './node-witness.js'
 import { trackLock } from './own-locks.js'
+import { checkSyncIsPermitted } from './permission-model.js'
 import { readerWithoutWait } from './read-now.js'
 import type { DiskBytes, Storage } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
+import { isUnsupported } from './unsupported.js'
 import { lockFileOnWindows, releaseForRemoval } from './windows-lock.js'
 
 const isWindows = () => process.platform === 'win32'
@@ -54,8 +56,12 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     link: (from, to) => attempt('link', from, () => linkIfPossible(from, to)),
     syncFile: (path) => attempt('sync', path, () => syncIfPresent(path)),
     syncDirectory: (directory) => attempt('sync', directory, () => syncDirectory(directory)),
-    lock: (path, mode) =>
-      trackLock(dirname(path), () => (isWindows() ? lockFileOnWindows(path, mode) : lockDirectory(path, mode, takers))),
+    lock(path, mode) {
+      if (mode === 'exclusive') checkSyncIsPermitted(dirname(path))
+      return trackLock(dirname(path), () =>
+        isWindows() ? lockFileOnWindows(path, mode) : lockDirectory(path, mode, takers),
+      )
+    },
     create: (path) => NodeAppendFile.create(path),
     append: (path, length) => NodeAppendFile.append(path, length),
     open: (path, mapped = true) => openReadFile(path, mapped ? map : undefined, readNow, salvages),
@@ -120,14 +126,14 @@ function removeEmptyDirectory(path: string): void {
  * EMLINK: the file has as many names as it can have. EPERM: a file system without links, or a kernel that forbids
  * this one.
  */
-const cannotLink = ['EXDEV', 'EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK']
+const cannotLink = ['EXDEV', 'EPERM', 'EMLINK']
 
 function linkIfPossible(from: string, to: string): boolean {
   try {
     fs.linkSync(from, to)
     return true
   } catch (error) {
-    if (cannotLink.includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    if (isUnsupported(error) || cannotLink.includes((error as NodeJS.ErrnoException).code ?? '')) return false
     throw error
   }
 }
@@ -148,7 +154,7 @@ function syncIfPresent(path: string): void {
 }
 
 /** On Windows, some file systems and rights allow no sync of a directory. NTFS has changes of names in its own journal. */
-const cannotSyncDirectory = ['EPERM', 'EACCES', 'EISDIR', 'EINVAL', 'ENOTSUP', 'EBUSY']
+const cannotSyncDirectory = ['EPERM', 'EACCES', 'EISDIR', 'EBUSY']
 
 function syncDirectory(directory: string): void {
   let fd: number | undefined
@@ -157,6 +163,8 @@ function syncDirectory(directory: string): void {
     fd = fs.openSync(directory, isWindows() ? fs.constants.O_RDWR : fs.constants.O_RDONLY)
     fs.fsyncSync(fd)
   } catch (error) {
+    // Some network and shared-folder file systems have no sync for directories.
+    if (isUnsupported(error)) return
     if (!isWindows() || !cannotSyncDirectory.includes((error as NodeJS.ErrnoException).code ?? '')) throw error
   } finally {
     if (fd !== undefined) fs.closeSync(fd)
@@ -167,6 +175,7 @@ function syncDirectory(directory: string): void {
 function makeDirectories(path: string): boolean {
   const isThere = () => fs.statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
   if (isThere()) return false
+  checkSyncIsPermitted(path)
   const parent = dirname(path)
   if (parent !== path) makeDirectories(parent)
   try {

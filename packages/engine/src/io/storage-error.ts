@@ -11,6 +11,8 @@ const adviceByCode: Record<string, string> = {
   EEXIST: 'a file of this name was not expected: find out who made it and move it away',
   ENOENT: 'it or its directory was removed or never made: restore it from a backup if it should be there',
   ELOOP: 'it is a symbolic link where a file was expected: move it away',
+  ERR_ACCESS_DENIED:
+    "Node's permission model forbids calls that a store needs: run without --permission (--experimental-permission), or connect to a server",
   EIO: 'the device failed: look at the kernel log, then check the disk',
 }
 
@@ -29,7 +31,7 @@ export function storageError(operation: string, path: string, cause: unknown): C
   const advice = adviceByCode[code]
   return new CaskadeError(
     passingFailures[code] ?? 'CASKADE_IO',
-    `cannot ${operation} ${path}: ${message}${advice ? `; ${advice}` : ''}`,
+    `cannot ${operation} ${path}: ${advice ? `${message.replace(/\.$/, '')}; ${advice}` : message}`,
     { cause },
   )
 }

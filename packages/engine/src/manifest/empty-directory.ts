@@ -10,6 +10,7 @@ const namesOfNoContent = new Set([
   '.DS_Store',
   '.fseventsd',
   '.Spotlight-V100',
+  '.TemporaryItems',
   '.Trashes',
   '$RECYCLE.BIN',
   'System Volume Information',
@@ -21,4 +22,5 @@ const namesOfNoContent = new Set([
 
 /** The first of the names in a directory that makes it not empty, for all that write a store into an empty one. */
 export const firstContentOf = (names: readonly string[]): string | undefined =>
-  names.find((name) => !namesOfNoContent.has(name))
+  // On exFAT and SMB, macOS keeps the attributes of a file NAME in `._NAME`.
+  names.find((name) => !namesOfNoContent.has(name.replace(/^\._/, '')))

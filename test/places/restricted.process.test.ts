@@ -1,0 +1,55 @@
+import { execFile, spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { ServerProcess } from '@caskade/server/processes'
+import { open } from 'caskade'
+import { Redis } from 'ioredis'
+import { expect, test } from 'vitest'
+import { TemporaryDirectory } from '../temporary-directory.js'
+
+// The table "Restricted hosts" of docs/guides/install.md.
+
+test('under the permission model, a directory is refused unchanged, and memory and a server work', async () => {
+  using directory = new TemporaryDirectory()
+  using served = new TemporaryDirectory()
+  await using node = await ServerProcess.start({ directory: served.path })
+  await (await open(join(directory.path, 'old'))).close()
+  const known = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
+  const flags = [
+    known('--permission') ? '--permission' : '--experimental-permission',
+    ...['--allow-fs-read=*', '--allow-fs-write=*', '--allow-addons', '--allow-worker', '--allow-net'].filter(known),
+  ]
+  const program = `import { open } from 'caskade'
+    const use = (db) => db.put('a', 1).then(() => db.close()).then(() => 'works')
+    for (const place of process.argv.slice(1)) console.log(await open(place).then(use, (error) => error.message))`
+  const places = [
+    ':memory:',
+    `caskade://127.0.0.1:${node.respPort}`,
+    join(directory.path, 'old'),
+    join(directory.path, 'new'),
+  ]
+  const before = readdirSync(directory.path, { recursive: true })
+  const args = [...flags, '--input-type=module', '-e', program, ...places]
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname })
+  // Older versions of Node allow fsync.
+  const isDenied = spawnSync(process.execPath, [...flags, '-e', 'fs.fsyncSync(1)']).stderr.includes('ERR_ACCESS_DENIED')
+  const ofDirectory = isDenied ? expect.stringContaining('run without --permission') : 'works'
+  expect(stdout.trim().split('\n')).toEqual(['works', 'works', ofDirectory, ofDirectory])
+  if (isDenied) expect(readdirSync(directory.path, { recursive: true })).toEqual(before)
+})
+
+test.runIf(process.platform === 'linux').each([
+  // V8 does not reserve guard regions on every processor.
+  ['', /ulimit -v.*--disable-wasm-trap-handler|^42$/],
+  ['--disable-wasm-trap-handler', /^42$/],
+  ['--jitless', /without --jitless/],
+])('under ulimit -v with NODE_OPTIONS=%s, a script runs or names the way out', async (NODE_OPTIONS, reply) => {
+  using directory = new TemporaryDirectory()
+  const wrapper = ['sh', '-c', 'ulimit -v 8000000; exec "$@"', 'sh']
+  await using node = await ServerProcess.start({ directory: directory.path, wrapper, env: { NODE_OPTIONS } })
+  const redis = new Redis(node.respPort, '127.0.0.1')
+  using _connection = { [Symbol.dispose]: () => redis.disconnect() }
+  expect(await redis.eval('return 42', 0).then(String, String)).toMatch(reply)
+  expect(await redis.set('a', 1)).toBe('OK')
+})
