@@ -71,10 +71,8 @@ test.each([false, true])('a second open in one process names the way out (readOn
   await (await open(path)).close()
   await using _first = await open(path, { readOnly })
   symlinkSync(path, `${path}-link`)
-  vi.resetModules()
-  const reloaded = await import('caskade')
   for (const spelling of [path, `${path}/../data/`, `${path}-link`])
-    await expect(reloaded.open(spelling)).rejects.toThrow('globalThis.db ??= open(')
+    await expect(open(spelling)).rejects.toThrow('globalThis.db ??= open(')
 })
 
 test.each([

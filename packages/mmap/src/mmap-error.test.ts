@@ -1,12 +1,11 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
+import { errnoName } from './mmap-error.js'
 
-test('both numbers that macOS has for an unsupported operation get one name', async () => {
-  vi.resetModules()
-  vi.doMock('node:os', () => ({ default: { constants: { errno: { ENOSPC: 28, ENOTSUP: 45, EOPNOTSUPP: 102 } } } }))
-  onTestFinished(() => {
-    vi.doUnmock('node:os')
-    vi.resetModules()
-  })
-  const { errnoName } = await import('./mmap-error.js')
-  expect([45, 102, 28].map(errnoName)).toEqual(['EOPNOTSUPP', 'EOPNOTSUPP', 'ENOSPC'])
+test('both numbers that macOS has for an unsupported operation get one name', () => {
+  const ofMacos = new Map([
+    [45, 'ENOTSUP'],
+    [102, 'EOPNOTSUPP'],
+    [28, 'ENOSPC'],
+  ])
+  expect([45, 102, 28].map((errno) => errnoName(errno, ofMacos))).toEqual(['EOPNOTSUPP', 'EOPNOTSUPP', 'ENOSPC'])
 })

@@ -22,8 +22,8 @@ const nameByErrno = new Map(Object.entries(errnoByName).map(([name, errno]) => [
  * Gives the first name of the synonyms `EWOULDBLOCK` and `EAGAIN`, and `EOPNOTSUPP` and `ENOTSUP`. The latter two are one
  * number on Linux, but two on macOS.
  */
-export function errnoName(errno: number): string {
+export function errnoName(errno: number, names: ReadonlyMap<number, string> = nameByErrno): string {
   if (errno === errnoByName.EWOULDBLOCK) return 'EWOULDBLOCK'
-  const name = nameByErrno.get(errno) ?? `errno ${errno}`
+  const name = names.get(errno) ?? `errno ${errno}`
   return name === 'ENOTSUP' ? 'EOPNOTSUPP' : name
 }

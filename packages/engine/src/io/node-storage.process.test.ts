@@ -21,6 +21,7 @@ import { storageSuite } from '../testing/storage-suite.js'
 import { type LockTaker, lockDirectory, lockFile, lockTakers, takeByFlockCommand, takeByPerl } from './file-lock.js'
 import { installedMmap } from './load-mmap.js'
 import { nodeStorage, openNodeStorage } from './node-storage.js'
+import { trackLock } from './own-locks.js'
 
 const bodies = [
   { name: 'mapped', make: () => openNodeStorage() },
@@ -358,6 +359,18 @@ describe('lock', () => {
     }
     const lock = lockDirectory(path, 'exclusive', [onlyFiles])
     expect(() => lockDirectory(path, 'exclusive', [onlyFiles])).toThrow('already open')
+    lock.release()
+  })
+
+  test('a reloaded copy of the module knows the readers of this process', async () => {
+    const reloaded: { trackLock: typeof trackLock } = await import(
+      new URL('./own-locks.js?again', import.meta.url).href
+    )
+    expect(reloaded.trackLock).not.toBe(trackLock)
+    const lock = openNodeStorage().lock(path, 'shared')
+    expect(() => reloaded.trackLock(directory, () => lockDirectory(path, 'exclusive', [takeByPerl]))).toThrow(
+      'globalThis',
+    )
     lock.release()
   })
 

@@ -114,7 +114,7 @@ describe('in files', () => {
     const before = snapshot()
     const readers = await Promise.all([1, 2].map(() => openStore(directory, { readOnly: true, mmap })))
     for (const reader of readers) expect(texts(reader)).toHaveLength(2000)
-    await expect(openStore(directory)).rejects.toMatchObject({ code: 'CASKADE_LOCKED', pid: undefined })
+    await expect(openStore(directory)).rejects.toMatchObject({ code: 'CASKADE_LOCKED', pid: process.pid })
     for (const reader of readers) await reader.close()
     expect(snapshot()).toEqual(before)
   })
