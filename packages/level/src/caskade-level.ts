@@ -179,13 +179,15 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /** Also ends a wait for the lock: abstract-level calls `_close` only after `_open` has ended. */
-  override async close(): Promise<void> {
+  override close(): Promise<void> {
     this.#closing.abort(new LevelError('LEVEL_LOCKED', `${this.#location}: closed while waiting for its lock`))
-    try {
-      await super.close()
-    } finally {
+    const closed = super.close()
+    const reset = (): void => {
       this.#closing = new AbortController()
     }
+    // The caller gets this very promise: a derived one would settle after a queued `open()` has changed the status.
+    closed.then(reset, reset)
+    return closed
   }
 
   protected async _close(): Promise<void> {
