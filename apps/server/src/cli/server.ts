@@ -46,7 +46,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
     else process.exit(exitCode.failed)
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
-  prepareServerProcess()
+  prepareServerProcess(nodeConfig.memoryLimitBytes)
   node = await startUnlessStopped({ ...nodeConfig, killDemoNode: parent?.killDemoNode }, stopped, out)
   if (node === undefined) return exitCode.ok
   if (isReloadDue) reload()

@@ -9,17 +9,18 @@ const counterparts = new WeakMap<SharedArrayBuffer, Buffer>()
  * never written, and so takes addresses rather than memory.
  */
 export function countSharedMemory(data: unknown): void {
-  if (typeof data !== 'object' || data === null) return
-  if (!ArrayBuffer.isView(data)) {
-    for (const part of Object.values(data)) countSharedMemory(part)
-    return
-  }
-  if (data.byteLength < countedBytesMin) return
-  const { buffer } = data
-  if (!(buffer instanceof SharedArrayBuffer) || counterparts.has(buffer)) return
   try {
-    counterparts.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
+    for (const buffer of sharedBuffersIn(data))
+      if (!counterparts.has(buffer)) counterparts.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
   } catch {
     // No addresses are left. The job does not depend on this.
   }
+}
+
+/** The large shared buffers in a job or its result. */
+export function sharedBuffersIn(data: unknown, found: Set<SharedArrayBuffer> = new Set()): Set<SharedArrayBuffer> {
+  if (typeof data !== 'object' || data === null) return found
+  if (!ArrayBuffer.isView(data)) for (const part of Object.values(data)) sharedBuffersIn(part, found)
+  else if (data.byteLength >= countedBytesMin && data.buffer instanceof SharedArrayBuffer) found.add(data.buffer)
+  return found
 }

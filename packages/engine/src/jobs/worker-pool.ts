@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
-import { isProcessDedicated } from '../dedicated-process.js'
+import { dedicatedMemoryBytes, isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError } from '../errors.js'
 import { clearTimeout, inNextTurn, setTimeout } from '../real-timers.js'
 import { type JobError, unpackError } from './job-error.js'
@@ -15,8 +15,10 @@ export interface ThreadStart {
   /** Where a thread without a file of its own finds koffi. */
   url: string
   lane: Lane
-  /** See `dedicateProcess`. */
-  isDedicated: boolean
+  /** See `dedicatedMemoryBytes`. */
+  dedicatedBytes: number | undefined
+  /** A thread that never ends frees its memory after so long without a job. */
+  idleMs: number
 }
 
 /** A job as it is posted to a thread. */
@@ -152,7 +154,8 @@ export class WorkerPool {
       done: this.#done,
       url: import.meta.url ?? __filename,
       lane,
-      isDedicated: isProcessDedicated(),
+      dedicatedBytes: dedicatedMemoryBytes(),
+      idleMs: this.#idleMs,
     }
     const worker = new Worker(this.#script, {
       eval: typeof this.#script === 'string',

@@ -157,6 +157,11 @@ function start(): Kernel | undefined {
   }
 }
 
+/** Lets the garbage collector free the memory of this thread's kernel. Its compiled code stays. */
+export function dropKernel(): void {
+  kept = undefined
+}
+
 /**
  * Lends the kernel of this thread to `work`. `undefined`: it cannot start, or has trapped, as it does when it is out of
  * memory. Then the caller does the work in JavaScript.

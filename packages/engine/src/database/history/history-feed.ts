@@ -1,4 +1,5 @@
 import type { Catalog } from '../../catalog.js'
+import { dedicatedMemoryBytes } from '../../dedicated-process.js'
 import { CaskadeError } from '../../errors.js'
 import { type Cancel, type Runtime, realRuntime } from '../../runtime.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
@@ -37,8 +38,8 @@ interface Span extends SourcePage {
   readonly bytes: number
 }
 
-/** Of the newest changes, which readers share. */
-const tailBytesMax = 16 << 20
+/** Of the newest changes, which readers share. A server with little memory keeps fewer. */
+const tailBytesMax = (): number => Math.min(16 << 20, (dedicatedMemoryBytes() ?? Infinity) / 64)
 /** Roughly what a change takes besides its key and value. */
 const changeBytes = 300
 /** Without readers the newest changes are forgotten after once or twice this time. */
@@ -229,7 +230,7 @@ export class HistoryFeed {
     }
     tail.push(span)
     this.#tailBytes += span.bytes
-    while (this.#tailBytes > tailBytesMax && tail.length > 1) this.#tailBytes -= tail.shift()!.bytes
+    while (this.#tailBytes > tailBytesMax() && tail.length > 1) this.#tailBytes -= tail.shift()!.bytes
   }
 
   #keepTail(): void {

@@ -32,6 +32,8 @@ import {
 const writeBytes = 2 << 20
 /** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
 const firstPendingBytes = 32 << 10
+/** The write buffer of the last large table, kept for the next one of this thread. */
+let sparePending: Buffer<ArrayBuffer> | undefined
 
 const storedChecksum = new Uint8Array(checksumBytes)
 const storedChecksumView = viewOf(storedChecksum)
@@ -136,6 +138,8 @@ export class TableFile {
     const footer = { filter, index, properties: propertiesSection }
     this.#write(encodeFooter(footer, this.#fileNumber, this.#offset))
     this.#flush()
+    if (this.#pending.length === writeBytes) sparePending = this.#pending
+    this.#pending = Buffer.alloc(0)
     return { ...summary, ...spanOf(ranges), fileBytes: this.#offset }
   }
 
@@ -156,7 +160,8 @@ export class TableFile {
   #write(bytes: Uint8Array): void {
     this.#offset += bytes.length
     if (this.#pending.length < Math.min(this.#pendingLength + bytes.length, writeBytes)) {
-      const whole = Buffer.allocUnsafeSlow(writeBytes)
+      const whole = sparePending ?? Buffer.allocUnsafeSlow(writeBytes)
+      sparePending = undefined
       whole.set(this.#pending)
       this.#pending = whole
     }
