@@ -6,7 +6,7 @@ export type SoakFigure = (typeof soakFigures)[number]
 export type SoakSample = { seconds: number; mappedBytes: number } & Record<SoakFigure, number>
 
 /** Other mapped files: programs, libraries, and removed files that a scan still reads. */
-const otherMappedBytesMax = 96 << 20
+export const otherMappedBytesMax: number = 96 << 20
 
 /** A figure may grow by `part` of its median plus `extra`. */
 const limits: Readonly<Record<SoakFigure, { part: number; extra: number }>> = {
@@ -16,6 +16,9 @@ const limits: Readonly<Record<SoakFigure, { part: number; extra: number }>> = {
   handles: { part: 0, extra: 4 },
   diskBytes: { part: 0.2, extra: 32 << 20 },
 }
+
+export const exceedsLimit = (figure: SoakFigure, { median, grown }: Growth): boolean =>
+  grown > limits[figure].part * median + limits[figure].extra
 
 export interface SoakResult {
   /** Nothing grew more than its limit. */
@@ -35,10 +38,7 @@ export function checkSoak(samples: readonly SoakSample[]): SoakResult {
       return [figure, { median: Math.round(median), grown: Math.round(grown) }]
     }),
   ) as Record<SoakFigure, Growth>
-  const growing: SoakResult['growing'] = soakFigures.filter((figure) => {
-    const { part, extra } = limits[figure]
-    return figures[figure].grown > part * figures[figure].median + extra
-  })
+  const growing: SoakResult['growing'] = soakFigures.filter((figure) => exceedsLimit(figure, figures[figure]))
   // More is mapped than there are files: some mappings of removed files were not closed.
   if (counted.some(({ mappedBytes, diskBytes }) => mappedBytes > diskBytes + otherMappedBytesMax))
     growing.push('mappedBytes')

@@ -1,6 +1,5 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
 import { type OpenOptions, openStore } from '@caskade/engine'
+import { descriptors, diskBytes, residentMemory } from './process-usage.js'
 import type { SoakSample } from './soak-growth.js'
 import { SoakLoad } from './soak-load.js'
 
@@ -14,29 +13,6 @@ export interface SoakOptions {
   /** How often everything is flushed and compacted. */
   maintainEveryMs: number
   onSample: (sample: SoakSample) => void
-}
-
-/** Bytes that the files of a directory take on disk. Some may be removed during the call. */
-function diskBytes(directory: string): number {
-  let sum = 0
-  for (const name of readdirSync(directory))
-    sum += (statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0) * 512
-  return sum
-}
-
-/** Open descriptors of this process (Linux; elsewhere 0). */
-function descriptors(): number {
-  return process.platform === 'linux' ? readdirSync('/proc/self/fd').length : 0
-}
-
-/**
- * Resident memory, divided into that of mapped files and the rest. On other systems than Linux all is `anonymousBytes`.
- */
-function residentMemory(): { anonymousBytes: number; mappedBytes: number } {
-  if (process.platform !== 'linux') return { anonymousBytes: process.memoryUsage.rss(), mappedBytes: 0 }
-  const status = readFileSync('/proc/self/status', 'latin1')
-  const bytes = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024
-  return { anonymousBytes: bytes('RssAnon'), mappedBytes: bytes('RssFile') + bytes('RssShmem') }
 }
 
 /** Runs the load for `seconds`. Returns samples of what the process uses. */
@@ -62,9 +38,9 @@ export async function soakRun(options: SoakOptions): Promise<{ samples: SoakSamp
       globalThis.gc?.()
       const sample: SoakSample = {
         seconds: (now - startedAt) / 1000,
-        ...residentMemory(),
+        ...residentMemory(process.pid, process.memoryUsage.rss()),
         heapBytes: process.memoryUsage().heapUsed,
-        descriptors: descriptors(),
+        descriptors: descriptors(process.pid),
         handles: process.getActiveResourcesInfo().length,
         diskBytes: diskBytes(directory),
       }

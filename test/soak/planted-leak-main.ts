@@ -1,0 +1,36 @@
+// Loaded into a node with --import, to show that the soak test finds leaks. The query of its URL says what each Redis
+// connection leaves behind, such as `memory=1000000,disk=1000000,descriptors=1,cpu=5000`.
+import { randomBytes } from 'node:crypto'
+import { subscribe } from 'node:diagnostics_channel'
+import { appendFileSync, openSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+
+const flag = (name: string): string => process.argv[process.argv.indexOf(name) + 1]!
+const kept: Buffer[] = []
+let connections = 0
+
+const leaks: Record<string, (amount: number) => void> = {
+  memory: (bytes) => kept.push(Buffer.alloc(bytes, 1)),
+  disk: (bytes) => appendFileSync(join(flag('--data-dir'), 'leaked'), randomBytes(bytes)),
+  descriptors(count) {
+    for (let i = 0; i < count; i++) openSync(process.execPath, 'r')
+  },
+  /** Each connection takes so many microseconds more than the one before. */
+  cpu(us) {
+    const start = process.cpuUsage()
+    for (let used = process.cpuUsage(start); used.user + used.system < us * connections; )
+      used = process.cpuUsage(start)
+  },
+}
+
+const planted = [...new URLSearchParams(new URL(import.meta.url).search.replaceAll(',', '&'))]
+for (const [kind, amount] of planted)
+  if (!(kind in leaks && Number(amount) > 0))
+    throw new Error(`a leak is KIND=AMOUNT, with one of ${Object.keys(leaks)}`)
+
+subscribe('net.server.socket', (message) => {
+  if ((message as { socket: Socket }).socket.localPort !== Number(flag('--resp-port'))) return
+  connections++
+  for (const [kind, amount] of planted) leaks[kind]!(Number(amount))
+})
