@@ -18,6 +18,8 @@ fi
 packages=
 for each in "${debian[@]}"; do has "${each%:*}" || packages+=" ${each##*:}"; done
 /usr/bin/python3 -c 'import redis' 2>/dev/null || packages+=" python3-redis"
+ruby -e 'require "redis"' 2>/dev/null || packages+=" ruby ruby-redis"
+php -r 'require "Predis/Autoloader.php"; new Redis();' &>/dev/null || packages+=" php-cli php-redis php-predis"
 if [ -n "$packages" ] && ! "${as_root[@]}" apt-get --version &>/dev/null; then
   lacks+=("packages of Debian 12. As root, run: apt-get install$packages")
 fi

@@ -26,25 +26,42 @@ x-settings: &settings
   CASKADE_PLAIN_PORTS: "false"
 
 # With a fixed host name and a name as its address, a node whose volume was emptied takes the place of its former self.
+# Sentinel and cluster clients are sent to the ports published on the host. If yours run in containers of this network
+# instead, delete the lines CASKADE_ADVERTISE_*_TLS.
 services:
   caskade-1:
     <<: *node
     hostname: caskade-1
-    environment: { <<: *settings, CASKADE_ADVERTISE: caskade-1 }
+    environment:
+      <<: *settings
+      CASKADE_ADVERTISE: caskade-1
+      CASKADE_ADVERTISE_RESP_TLS: 127.0.0.1:9379
+      CASKADE_ADVERTISE_HTTP_TLS: 127.0.0.1:9380
+      CASKADE_ADVERTISE_CLUSTER_CLIENT_TLS: 127.0.0.1:9879
     volumes: ["data-1:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
-    ports: ["127.0.0.1:9379:9379", "127.0.0.1:9380:9380"]
+    ports: ["127.0.0.1:9379:9379", "127.0.0.1:9380:9380", "127.0.0.1:9879:9879"]
   caskade-2:
     <<: *node
     hostname: caskade-2
-    environment: { <<: *settings, CASKADE_ADVERTISE: caskade-2 }
+    environment:
+      <<: *settings
+      CASKADE_ADVERTISE: caskade-2
+      CASKADE_ADVERTISE_RESP_TLS: 127.0.0.1:9382
+      CASKADE_ADVERTISE_HTTP_TLS: 127.0.0.1:9383
+      CASKADE_ADVERTISE_CLUSTER_CLIENT_TLS: 127.0.0.1:9882
     volumes: ["data-2:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
-    ports: ["127.0.0.1:9382:9379", "127.0.0.1:9383:9380"]
+    ports: ["127.0.0.1:9382:9379", "127.0.0.1:9383:9380", "127.0.0.1:9882:9879"]
   caskade-3:
     <<: *node
     hostname: caskade-3
-    environment: { <<: *settings, CASKADE_ADVERTISE: caskade-3 }
+    environment:
+      <<: *settings
+      CASKADE_ADVERTISE: caskade-3
+      CASKADE_ADVERTISE_RESP_TLS: 127.0.0.1:9385
+      CASKADE_ADVERTISE_HTTP_TLS: 127.0.0.1:9386
+      CASKADE_ADVERTISE_CLUSTER_CLIENT_TLS: 127.0.0.1:9885
     volumes: ["data-3:/var/lib/caskade", "witnesses:/dev/shm:nocopy"]
-    ports: ["127.0.0.1:9385:9379", "127.0.0.1:9386:9380"]
+    ports: ["127.0.0.1:9385:9379", "127.0.0.1:9386:9380", "127.0.0.1:9885:9879"]
   # Docker empties a tmpfs volume when its last container ends. This one keeps it if all nodes crash at once.
   witnesses:
     image: node:22-bookworm-slim

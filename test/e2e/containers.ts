@@ -17,6 +17,8 @@ export interface ContainerSpec {
   readonly hostname: string
   /** By which it is found. */
   readonly names: readonly string[]
+  /** Published on the host, as HOST:OUTER:INNER. */
+  readonly ports?: readonly string[]
   readonly args: readonly string[]
   readonly env: Readonly<Record<string, string>>
   /** By the path inside, which is /dev/shm or below /var/lib or /run: a directory outside. */
@@ -43,7 +45,7 @@ export class Containers implements AsyncDisposable {
 
   static async open(directory: string): Promise<Containers> {
     const setUp =
-      'ip link add name switch type bridge && ip address add 10.1.0.1/24 dev switch && ip link set switch up && echo && exec cat'
+      'ip link add name switch type bridge && ip address add 10.1.0.1/24 dev switch && ip link set switch up && ip link set lo up && echo && exec cat'
     const network = spawn('unshare', ['--net', 'sh', '-c', setUp])
     await once(network.stdout, 'data')
     return new Containers(directory, network)
@@ -109,8 +111,13 @@ export class Containers implements AsyncDisposable {
       ...['--cacert', join(this.#directory, 'ca.crt'), '--connect-to', `::${address}:`],
       `https://localhost:${port}${path}`,
     ]
-    const { stdout } = await promisify(execFile)('nsenter', ['--target', `${this.#network.pid}`, '--net', ...curl])
+    const stdout = await this.onHost(curl)
     return `${stdout.slice(-3)} ${stdout.slice(0, -3)}`
+  }
+
+  /** Runs a program in the network namespace of the bridge, where the names of containers do not resolve. Resolves to its output. */
+  async onHost(command: readonly string[]): Promise<string> {
+    return (await promisify(execFile)('nsenter', ['--target', `${this.#network.pid}`, '--net', ...command])).stdout
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

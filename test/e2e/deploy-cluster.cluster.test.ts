@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { cells } from '@caskade/engine/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test, vi } from 'vitest'
@@ -100,13 +101,14 @@ function ofCompose(directory: string): Deployment {
   expect(declared[witnesses.volumes[0].split(':')[0]].driver_opts.type).toBe('tmpfs')
   makeSecrets('compose.yaml', directory)
   const specs = Object.keys(services).map((name): ContainerSpec => {
-    const { hostname, command = image.args, environment, volumes } = services[name]
+    const { hostname, command = image.args, environment, volumes, ports } = services[name]
     const files = services[name].secrets.map((secret: string) => join('deploy', secrets[secret].file))
     const mounts = volumes.map((each: string) => [each.split(':')[1], join(directory, each.split(':')[0]!)])
     return {
       hostname,
       names: [name],
       args: command,
+      ports,
       env: { ...image.env, ...environment },
       mounts: { ...Object.fromEntries(mounts), '/run/secrets': mountOf(directory, `secrets-${name}`, files) },
     }
@@ -184,6 +186,16 @@ test.skipIf(!canRunContainers).each(cells(deployments, 0))(
     // No port is plain, and the certificate names each advertised host.
     for (const node of nodes) expect(node.output()).not.toContain('unsafe-setup')
     for (const path of ['/metrics', '/api/v1/kv/lock']) await until(nodes[0]!, path, /^401 /)
+    if (specs[0]!.ports !== undefined) {
+      const published = nodes.map(({ address }, i) => ({ address, ports: specs[i]!.ports }))
+      const main = fileURLToPath(new URL('compose-host-main.js', import.meta.url))
+      const command = [process.execPath, main, JSON.stringify([published, join(directory.path, 'ca.crt'), password])]
+      await vi.waitFor(
+        async () =>
+          expect(JSON.parse(await containers.onHost(command))).toEqual({ read: 30, listed: 30, sentinels: 3 }),
+        patiently,
+      )
+    }
 
     await nodes[0]!.stop('SIGKILL')
     rmSync(volumeOf(0), { recursive: true })

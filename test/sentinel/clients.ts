@@ -12,6 +12,8 @@ import { createSentinel } from 'redis'
 
 export interface Target {
   readonly sentinels: Address[]
+  /** A Redis port, if `sentinels` are Sentinel ports. */
+  readonly publishAt?: Address
   readonly login?: { username: string; password: string }
   /** With it, they use TLS. */
   readonly caFile?: string
@@ -25,7 +27,7 @@ export interface Client {
 
 const name = 'mymaster'
 /** Debian's, which finds its package python3-redis. */
-const python = '/usr/bin/python3'
+export const python = '/usr/bin/python3'
 const hasRedisPy: boolean = spawnSync(python, ['-c', 'import redis']).status === 0
 const ignore = (): void => {}
 
@@ -57,7 +59,7 @@ function connectNodeRedis({ sentinels, login, caFile }: Target) {
 /** Publishes at the last Sentinel, which does not fail. Messages are lost while the subscriber has no connection. */
 function publisherTo(channel: string, heard: ReadonlySet<string>, target: Target, close: () => unknown): Client {
   const { tls } = ioredisOptions(target)
-  const redis = new Redis({ ...target.sentinels.at(-1), ...target.login, tls })
+  const redis = new Redis({ ...(target.publishAt ?? target.sentinels.at(-1)), ...target.login, tls })
   return {
     async work(key) {
       await redis.publish(channel, key)
@@ -65,6 +67,21 @@ function publisherTo(channel: string, heard: ReadonlySet<string>, target: Target
       if (!heard.has(key)) throw new Error('the message has not come')
     },
     close: () => Promise.all([redis.disconnect(), close()]),
+  }
+}
+
+/** A client in another language. `file` is in this folder. */
+export function programClient(interpreter: string, file: string, target: Target, ...args: string[]): Client {
+  const program = fileURLToPath(new URL(`../../sentinel/${file}`, import.meta.url))
+  const child = spawn(interpreter, [program, JSON.stringify(target), ...args], { stdio: ['pipe', 'pipe', 'inherit'] })
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  return {
+    async work(key) {
+      child.stdin.write(`${key}\n`)
+      const { value } = await lines.next()
+      if (value !== 'ok') throw new Error(value)
+    },
+    close: () => child.kill(),
   }
 }
 
@@ -93,19 +110,7 @@ export const clients: Record<string, (target: Target) => Promise<Client>> = {
     return publisherTo('app:node-redis', heard, target, () => redis.destroy())
   },
 
-  async 'redis-py'(target) {
-    const program = fileURLToPath(new URL('../../sentinel/redis-py.py', import.meta.url))
-    const child = spawn(python, [program, JSON.stringify(target)], { stdio: ['pipe', 'pipe', 'inherit'] })
-    const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
-    return {
-      async work(key) {
-        child.stdin.write(`${key}\n`)
-        const { value } = await lines.next()
-        if (value !== 'ok') throw new Error(value)
-      },
-      close: () => child.kill(),
-    }
-  },
+  'redis-py': async (target) => programClient(python, 'redis-py.py', target),
 
   /** A job is added, and run by a worker that has waited in a blocking command. */
   async BullMQ(target) {

@@ -15,7 +15,7 @@ let cluster: TestCluster
 let admin: Redis
 
 beforeAll(async () => {
-  const tls = { ...files, respPort: 0, httpPort: 0, clusterClientPort: 0 }
+  const tls = { ...files, respPort: 0, httpPort: 0, clusterClientPort: 0, sentinelPort: 0 }
   cluster = await createTestCluster({ nodes: 3, config: { password, tls, clusterSecret: { secrets: [secret] } } })
   admin = new Redis(cluster.port, cluster.host, { password })
   const rules = `on >of-app ~app:* &app:* +@read +@write +@connection +@transaction +@scripting -@dangerous +info +publish +sentinel`
@@ -29,13 +29,19 @@ afterAll(async () => {
 })
 
 test.for(Object.keys(clients))(
-  '%s finds the master with the password, and as a user with TLS',
+  '%s finds the master with the password, and as a user with TLS at both ports',
   async (name, { skip }) => {
     skip(!clientNames.includes(name), 'it needs python3-redis')
     for (const target of [
       { sentinels: cluster.nodes.map(({ server }) => server.resp), login: { username: 'default', password } },
       {
         sentinels: cluster.nodes.map(({ host, server }) => ({ host, port: server.tlsPorts!.resp })),
+        login: { username: 'app', password: 'of-app' },
+        caFile: files.caFile,
+      },
+      {
+        sentinels: cluster.nodes.map(({ host, server }) => ({ host, port: server.sentinelPorts.tls! })),
+        publishAt: { host: cluster.host, port: cluster.node(1).server.tlsPorts!.resp },
         login: { username: 'app', password: 'of-app' },
         caFile: files.caFile,
       },

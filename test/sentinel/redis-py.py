@@ -10,7 +10,10 @@ options = {"socket_connect_timeout": 0.5, "socket_timeout": 2, **target.get("log
 if "caFile" in target:
     options.update(ssl=True, ssl_ca_certs=target["caFile"])
 sentinels = [(each["host"], each["port"]) for each in target["sentinels"]]
-redis = Sentinel(sentinels, sentinel_kwargs=options).master_for("mymaster", **options)
+if "defaults" in sys.argv:
+    redis = Sentinel(sentinels).master_for("mymaster", **target["login"])
+else:
+    redis = Sentinel(sentinels, sentinel_kwargs=options).master_for("mymaster", **options)
 
 for line in sys.stdin:
     try:

@@ -24,6 +24,7 @@ import { ConfigError } from './config/config-error.js'
 import { httpLimits } from './config/http-limits.js'
 import { isLoopback } from './config/loopback.js'
 import { bindRefusal, clientBufferBytes, type NodeConfig, resolveNodeConfig } from './config/node-config.js'
+import { checkSentinelPorts, hasSentinelPort } from './config/sentinel-ports.js'
 import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
@@ -34,6 +35,7 @@ import { openPorts } from './open-ports.js'
 import { defaultLimits } from './redis/resp-limits.js'
 import { StoreClock } from './redis/scripts/store-clock.js'
 import { RespServer } from './resp/resp-server.js'
+import type { SentinelPort } from './resp/sentinel-port/sentinel-port.js'
 import { advertisedToClients, type OpenedPorts } from './routing/advertised-addresses.js'
 import { openRecords } from './routing/open-records.js'
 import type { Partitions } from './routing/partitions.js'
@@ -57,6 +59,8 @@ export interface Node {
   readonly clusterClientPort: number
   /** On the same hosts. Absent: it has no certificate. */
   readonly tlsPorts: OpenedPorts | undefined
+  /** On the host of `resp`: those that are open. */
+  readonly sentinelPorts: { readonly plain?: number; readonly tls?: number }
   /** Where other nodes reach this one. Absent: they cannot. */
   readonly peers: { host: string; port: number } | undefined
   /** Of its cluster. Absent: this node can have no others. */
@@ -92,6 +96,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
   const refusal = bindRefusal(config)
   if (refusal !== undefined) throw new ConfigError(refusal)
   checkClusterSecret(config)
+  checkSentinelPorts(config)
   if (!isNode) await (await import('./tls/other-runtimes.js')).checkTlsOfRuntime(config)
   const warnings = new RecentWarnings()
   const {
@@ -186,7 +191,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
       scope,
     )
-  const listening: { server: RespServer | HttpPort }[] = []
+  const listening: { server: RespServer | HttpPort | SentinelPort }[] = []
 
   /** After the ports. */
   async function closeRest(): Promise<void> {
@@ -377,8 +382,17 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       ...damageFacts(partitions?.node.files?.damage),
       residentMemoryBytes: process.memoryUsage.rss(),
     })
+    let sentinelPort: SentinelPort | undefined
+    if (hasSentinelPort(config)) {
+      const { SentinelPort } = await import('./resp/sentinel-port/sentinel-port.js')
+      sentinelPort = new SentinelPort(config, resp.sentinel, respLog)
+      listening.push({ server: sentinelPort })
+      await sentinelPort.open(addresses, certificate, partitions)
+    }
     // Redis clients go to other nodes while their last commands can still be answered.
-    void Promise.race([removedSoon, removed]).then(() => resp.close(config.drainMs))
+    void Promise.race([removedSoon, removed]).then(() =>
+      Promise.all([resp.close(config.drainMs), sentinelPort?.close()]),
+    )
     phase = 'running'
     const { durability } = config
     log.info({ event: 'listening', resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })
@@ -398,7 +412,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       const handingOver = handsOver ? handOver() : undefined
       if (handingOver !== undefined) await handingOver
       log.info({ event: 'draining', drainMs: config.drainMs })
-      await Promise.all([resp.close(config.drainMs), http.close(config.drainMs)])
+      await Promise.all(listening.map(({ server }) => server.close(config.drainMs)))
       await closeRest()
       log.info({ event: 'stopped' })
       closeLog()
@@ -411,6 +425,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       http: httpAddress,
       clusterClientPort: ports.clusterClient,
       tlsPorts: ports.tls,
+      sentinelPorts: sentinelPort?.ports ?? {},
       peers,
       partitions,
       get refusal() {

@@ -18,6 +18,8 @@ export const listeners = [
   ['resp-tls-port', 'resp-host'],
   ['http-tls-port', 'http-host'],
   ['cluster-client-tls-port', 'resp-host'],
+  ['sentinel-port', 'resp-host'],
+  ['sentinel-tls-port', 'resp-host'],
 ] as const
 const advertised = [
   'advertise',
@@ -27,6 +29,8 @@ const advertised = [
   'advertise-resp-tls',
   'advertise-http-tls',
   'advertise-cluster-client-tls',
+  'advertise-sentinel',
+  'advertise-sentinel-tls',
 ] as const
 
 /** The first node has the directory itself, so that of a single node can become the first of several. */

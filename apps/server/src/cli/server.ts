@@ -3,6 +3,7 @@ import { addressText } from '@caskade/cluster'
 import { commentWarnings } from '../config/cluster-secret.js'
 import { passwordWarnings } from '../config/load-config.js'
 import { type NodeConfig, nodeConfigFrom } from '../config/node-config.js'
+import { checkSentinelPorts } from '../config/sentinel-ports.js'
 import { defaultLogLevel } from '../log.js'
 import { type Node, startNode } from '../node.js'
 import { version } from '../version.js'
@@ -20,7 +21,12 @@ const startGraceMs = 3000
 export const server: Command = async (context) => {
   const { config, out, err, parent } = context
   const nodeConfig = await nodeConfigFrom(config, defaultLogLevel(config.has('log-file'), err.isTTY === true))
-  const passwords = { password: nodeConfig.password, 'etcd-password': nodeConfig.etcd?.password }
+  checkSentinelPorts(nodeConfig)
+  const passwords = {
+    password: nodeConfig.password,
+    'etcd-password': nodeConfig.etcd?.password,
+    'sentinel-password': nodeConfig.sentinelPassword,
+  }
   const warnings =
     parent === undefined ? [...(await passwordWarnings(config, passwords)), ...commentWarnings(nodeConfig)] : []
   for (const warning of warnings) err.write(`caskade: warning: ${warning}\n`)
@@ -61,6 +67,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
       http: node.http,
       tls: node.tlsPorts && { ...nodeConfig.tls!, ports: node.tlsPorts },
       peers: node.peers,
+      sentinelPorts: node.sentinelPorts,
       passwordSet: nodeConfig.password !== undefined,
       insecure: nodeConfig.insecure,
       command: commandAt(fileURLToPath(import.meta.url)),

@@ -14,6 +14,7 @@ export interface SummaryFacts {
   tls?: (TlsConfig & { ports: { resp: number; http: number } }) | undefined
   /** For other nodes, if they can join. */
   peers: { host: string; port: number } | undefined
+  sentinelPorts?: { plain?: number; tls?: number }
   passwordSet: boolean
   insecure: boolean
   /** How to run the command line. */
@@ -69,6 +70,9 @@ export function startSummary(facts: SummaryFacts): string {
     ...(tls === undefined || isOnlyTls
       ? []
       : [`  TLS     Redis ${shown(resp.host)}:${tls.ports.resp}, https://${shown(http.host)}:${tls.ports.http}`]),
+    ...Object.entries(facts.sentinelPorts ?? {}).map(
+      ([kind, port]) => `  Sentinel ${shown(resp.host)}:${port}${kind === 'tls' ? '   with TLS' : ''}`,
+    ),
     ...(peers === undefined ? [] : [`  nodes   ${shown(peers.host)}:${peers.port}   others join with --join`]),
     `  data    ${facts.directory}   ${keys}, durability ${facts.durability}`,
     ...(facts.insecure && !facts.passwordSet

@@ -5,7 +5,7 @@ import { isMarkedWord, readSecretFile } from './secret-file.js'
 import { type Environment, expandHome } from './setting-text.js'
 import { readTextFile } from './text-file.js'
 
-const passwordNames = ['password', 'etcd-password'] as const
+const passwordNames = ['password', 'etcd-password', 'sentinel-password'] as const
 
 async function readConfigFile(path: string, environment: Environment): Promise<unknown> {
   const text = readTextFile(expandHome(path), 'the config file')
@@ -67,7 +67,7 @@ function checkPassword(password: string, subject: string): void {
 /** About passwords that a node accepts, although they may be accidents. */
 export async function passwordWarnings(
   config: Config,
-  passwords: Record<(typeof passwordNames)[number], string | undefined>,
+  passwords: Partial<Record<(typeof passwordNames)[number], string | undefined>>,
 ): Promise<string[]> {
   const warnings = (await openPasswordFiles(config)).map(
     (path) => `all users of this machine have access to ${path}: unless it is in a container, run "chmod o-rw ${path}"`,

@@ -21,10 +21,11 @@ import { givenPassword } from './load-config.js'
 import { isLoopback } from './loopback.js'
 import { mappedBytesFor, memoryFrom, sizeFrom, warmupBytesFor } from './memory-sizes.js'
 import type { Config } from './resolve-config.js'
+import type { SentinelPortConfig } from './sentinel-ports.js'
 import { type SettingName, settingNamed } from './settings.js'
 import { admitsOnlyCertificates, type TlsConfig, tlsConfigFrom } from './tls-config.js'
 
-export interface NodeConfig {
+export interface NodeConfig extends SentinelPortConfig {
   dataDir: string
   /** Default: beside `dataDir`, with `-backups` after its name. */
   backupDir: string | undefined
@@ -231,6 +232,9 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     keyspaceEvents: keyspaceEventsFrom(config),
     ...evictionFrom(config),
     sentinelName: sentinelNameFrom(config),
+    sentinelPort: config.optionalNumber('sentinel-port'),
+    sentinelPassword: givenPassword(config, 'sentinel-password').password,
+    advertiseSentinel: advertisedFrom(config, 'advertise-sentinel'),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),

@@ -15,10 +15,13 @@ export interface TlsConfig {
   readonly respPort?: number | undefined
   readonly httpPort?: number | undefined
   readonly clusterClientPort?: number | undefined
+  /** Absent: it is closed. */
+  readonly sentinelPort?: number | undefined
   /** `HOST` or `HOST:PORT`. Default: the host that is advertised for the plain port. */
   readonly advertiseResp?: string | undefined
   readonly advertiseHttp?: string | undefined
   readonly advertiseClusterClient?: string | undefined
+  readonly advertiseSentinel?: string | undefined
   /** Only the TLS ports are opened. */
   readonly closesPlainPorts?: boolean
 }
@@ -33,6 +36,8 @@ const needCertificate: readonly SettingName[] = [
   'advertise-resp-tls',
   'advertise-http-tls',
   'advertise-cluster-client-tls',
+  'sentinel-tls-port',
+  'advertise-sentinel-tls',
 ]
 
 /** `advertised` reads and checks a setting with an address. */
@@ -57,6 +62,8 @@ export function tlsConfigFrom(
     advertiseResp: advertised('advertise-resp-tls'),
     advertiseHttp: advertised('advertise-http-tls'),
     advertiseClusterClient: advertised('advertise-cluster-client-tls'),
+    sentinelPort: config.optionalNumber('sentinel-tls-port'),
+    advertiseSentinel: advertised('advertise-sentinel-tls'),
     closesPlainPorts: !config.boolean('plain-ports'),
   }
 }

@@ -209,6 +209,7 @@ export function refused(
 export function refuse(session: Session, command: Command | undefined, message: string, out: ReplyWriter): void {
   const { node, transaction } = session
   if (command !== undefined) node.statistics.rejected[command.number]!++
+  if (session.predatesRefusal && message === node.config.refusal) session.closeAfterReply = true
   if (command?.name === 'exec') {
     session.endTransaction()
     out.error(execAbort(message))

@@ -174,6 +174,8 @@ export class Session {
   /** CLIENT REPLY. `skip`: drop the reply to this command, then back to `on`. */
   replies: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
+  /** It connected before the node began to refuse all clients, so the node may have named itself as the master to it. */
+  predatesRefusal = false
   /** The latest command has had no effect and no reply. It must run again soon. */
   isPostponed = false
   /** How often its next command has waited for pages. */

@@ -83,6 +83,8 @@ export class RespConnection implements SessionLink, Replier {
   #submittedWrites = 0
   /** They were all answered at once, and more commands wait. Other connections are served before those. */
   #yields = false
+  /** A command has got no answer from its leader since the client last had all its replies. */
+  #hasMissedLeader = false
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
     this.#node = node
@@ -459,6 +461,7 @@ export class RespConnection implements SessionLink, Replier {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
+    this.#hasMissedLeader = true
     // After `hasWaitedInVain`, commands are refused at once. If that extended the backlog, a busy client would never be served again.
     if (partitions === undefined || arrivals.hasWaitedInVain) return
     const nowMs = monotonic()
@@ -534,8 +537,19 @@ export class RespConnection implements SessionLink, Replier {
     if (kept !== undefined) {
       this.#receive(kept, kept.length)
       if (!this.#waiting && !this.#ended) this.#wait(nextTurn())
-    } else if (this.isClosing) this.#end()
+    } else if (this.isClosing || (this.#hasMissedLeader && this.#sendsClientAway())) this.#end()
     else this.#resume()
+  }
+
+  /**
+   * Sentinel clients ask for the master again only when their connection ends. So a node that is cut off closes it, once all
+   * received commands are answered. Cluster clients and Caskade's own client choose a node for each command.
+   */
+  #sendsClientAway(): boolean {
+    const { isClusterClient, lastCommand, transaction } = this.session
+    if (this.#received.end > 0 || transaction !== undefined) return false
+    this.#hasMissedLeader = false
+    return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isCutOff === true
   }
 
   #resume(): void {

@@ -34,6 +34,7 @@ import { answerAboutScripts, type ScriptQuestion } from '../redis/scripts/cluste
 import { Scripts } from '../redis/scripts/scripts.js'
 import { StoreClock } from '../redis/scripts/store-clock.js'
 import { Sentinel } from '../redis/sentinel/sentinel.js'
+import { listensToSentinel } from '../redis/sentinel/sentinel-subscriptions.js'
 import type { RespNode } from '../redis/session.js'
 import { SlowLog } from '../redis/slow-log.js'
 import { closeForbidden } from '../redis/users/session-rights.js'
@@ -48,6 +49,8 @@ import type { NodeCertificate } from '../tls/node-certificate.js'
 import { RespConnection } from './resp-connection.js'
 
 const sweepMs = 1000
+/** Subscribers are disconnected when the node has been cut off for so many sweeps in a row. */
+const cutOffSweepsMax = 5
 const defaultDrainMs = 5000
 const outputBytesSoftMin = 128 * 1024
 /** It never changes, so the nodes of a process share it. */
@@ -95,6 +98,7 @@ export class RespServer {
   readonly #ownsRouter: boolean
   readonly #largeRunner: ThreadRunner
   #nextId = 1
+  #cutOffSweeps = 0
   #cancelSweeper: Cancel | undefined
 
   constructor(options: RespServerOptions) {
@@ -145,7 +149,11 @@ export class RespServer {
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
       pubsub: new PubSub(partitions),
       monitors: new Monitors(),
-      sentinel: new Sentinel(options.sentinelName ?? 'mymaster', () => this.#node),
+      sentinel: new Sentinel(options.sentinelName ?? 'mymaster', {
+        runtime: router.runtime,
+        slotMap: (isTls) => this.#node.slotMap(isTls),
+        canServe: () => this.#node.config.refusal === undefined && partitions?.isCutOff !== true,
+      }),
       notifications,
       effects: router.effects,
       clock,
@@ -229,6 +237,10 @@ export class RespServer {
   /** For all ports. */
   get users(): Users {
     return this.#node.users
+  }
+
+  get sentinel(): Sentinel {
+    return this.#node.sentinel
   }
 
   get runId(): string {
@@ -338,6 +350,7 @@ export class RespServer {
     if (reason === undefined) return
     for (const connection of [...this.#connections.values()])
       if (connection.session.subscriber !== undefined) connection.kill()
+      else connection.session.predatesRefusal = true
   }
 
   #connected(socket: Socket, isClusterClient: boolean): void {
@@ -381,5 +394,15 @@ export class RespServer {
     for (const connection of this.#connections.values()) connection.sweep(now)
     this.#node.counters.sampleRate(now)
     void this.#node.notifications.spread()
+    this.#cutOffSweeps = this.#node.partitions?.isCutOff === true ? this.#cutOffSweeps + 1 : 0
+    if (this.#cutOffSweeps === cutOffSweepsMax) this.#disconnectSubscribers()
+  }
+
+  /** Subscribers send no command that could fail, so they would stay here and miss the messages of the other nodes. */
+  #disconnectSubscribers(): void {
+    for (const connection of [...this.#connections.values()]) {
+      const { isSubscribed, subscriber } = connection.session
+      if (isSubscribed && !listensToSentinel(subscriber!)) connection.shutDown()
+    }
   }
 }

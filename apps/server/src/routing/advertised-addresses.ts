@@ -59,10 +59,12 @@ function advertised(given: Advertise, suffix: string, hosts: ClientPorts, ports:
 
 /** The addresses for a client that has reached this machine at `localHost`. */
 export function asSeenAt(localHost: string, addresses: ClientAddresses): ClientAddresses {
-  const seen = (ports: ClientPorts) =>
-    eachPort((name) => {
-      const { host, port } = addressFrom(ports[name])!
-      return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : ports[name]
-    })
+  const seen = (ports: ClientPorts) => eachPort((name) => addressSeenAt(localHost, ports[name]))
   return { ...seen(addresses), ...(addresses.tls && { tls: seen(addresses.tls) }) }
+}
+
+/** The same for one address. */
+export function addressSeenAt(localHost: string, address: string): string {
+  const { host, port } = addressFrom(address)!
+  return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : address
 }

@@ -67,6 +67,8 @@ export class LeaderTries {
       return await runOnce(partitions, keys, bytes, () => session.closed)
     } catch (error) {
       if (!(error instanceof RequestError) || error.code !== 'CASKADE_UNAVAILABLE') throw error
+      // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
+      if (partitions.isCutOff) throw error
       await partitions.runtime.sleep(pauseMs)
       this.#waiter.wake()
       return undefined

@@ -1,4 +1,4 @@
-import { type Address, addressFrom, type ClientPorts } from '@caskade/cluster'
+import { type Address, addressFrom } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
 import { asSeenAt } from '../../routing/advertised-addresses.js'
 import { idOf, type SlotMap, type SlotNode } from '../../routing/slot-map.js'
@@ -12,11 +12,8 @@ import type { Session } from '../session.js'
 export type WriteSlotMap = (out: ReplyWriter, map: SlotMap, session: Session) => void
 
 /** Where the client of this session reaches the node. */
-export const endpointOf = (
-  { addresses }: SlotNode,
-  { link }: Session,
-  port: keyof ClientPorts = 'clusterClient',
-): Address => addressFrom(asSeenAt(addressFrom(link.localAddress)?.host ?? '127.0.0.1', addresses)[port])!
+export const endpointOf = ({ addresses }: SlotNode, { link }: Session): Address =>
+  addressFrom(asSeenAt(addressFrom(link.localAddress)?.host ?? '127.0.0.1', addresses).clusterClient)!
 
 export const writeMyId: WriteSlotMap = (out, { self }) => out.bulkText(idOf(self))
 

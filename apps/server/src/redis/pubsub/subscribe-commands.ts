@@ -3,6 +3,7 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Command, CommandSpec } from '../command.js'
 import { Glob } from '../glob.js'
 import type { ReplyWriter } from '../reply-writer.js'
+import { noteSubscription } from '../sentinel/sentinel-subscriptions.js'
 import type { Session } from '../session.js'
 import { channelsIn } from '../users/uses.js'
 import { Subscriber, type SubscriptionKind, subscriptionBytes } from './subscriber.js'
@@ -43,8 +44,8 @@ function subscribe(kind: SubscriptionKind, session: Session, args: CommandArgume
   const problem = subscriptionProblem(subscriber, kind, names)
   if (problem !== undefined) throw new LimitError(problem)
   for (const name of names) {
-    node.sentinel.welcome(subscriber, kind, name)
     subscriber.add(kind, name)
+    noteSubscription(subscriber, kind, name)
     confirm(out, args, name, subscriber.count(kind))
   }
   if (node.clientBytes > node.limits.clientsBytesMax) node.evict()

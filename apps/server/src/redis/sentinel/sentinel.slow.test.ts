@@ -50,7 +50,7 @@ describe.each(places)('$where', ({ testNode }) => {
   })
 })
 
-test('a master that is cut off names nobody, and both sides tell their subscribers', async () => {
+test('a master that is cut off names nobody, and only the other side announces a switch', async () => {
   const cluster = await createTestCluster({ nodes: 3, partitions: 1 })
   onTestFinished(() => cluster.close())
   const old = cluster.leaderOf('any')
@@ -63,6 +63,10 @@ test('a master that is cut off names nobody, and both sides tell their subscribe
   for (const each of subscribers)
     await each.all('HELLO 3', 'SUBSCRIBE +switch-master', 'PSUBSCRIBE [-+]sdown', 'PSUBSCRIBE *')
 
+  const lettuce = await redisClient(others[0]!.server)
+  await lettuce.all('CLIENT SETINFO lib-name Lettuce(spring-data-redis)', 'PSUBSCRIBE *')
+  const [cutOff] = subscribers.splice(cluster.nodes.indexOf(old), 1)
+
   cluster.partition(old)
   const from = `mymaster 127.0.0.1 ${old.port}`
   for (const each of subscribers) {
@@ -72,7 +76,10 @@ test('a master that is cut off names nobody, and both sides tell their subscribe
     expect(others.map(({ port }) => `>3 message +switch-master ${from} 127.0.0.1 ${port}`)).toContain(heard.at(-1))
     expect(heard.join()).not.toContain('pmessage *')
   }
+  expect((await lettuce.read(1))[0]).toContain(`*4 pmessage * +switch-master ${from} `)
   await expect.poll(() => atOld.all(...questions)).toEqual(noMaster)
+  expect(await cutOff!.read(1)).toEqual([`>4 pmessage [-+]sdown +sdown master ${from}`])
+  expect(await cutOff!.last('PING')).toBe('+PONG')
   expect(others.map(({ port }) => `*2 127.0.0.1 ${port}`)).toContain(await atOther.last(askAddress))
   expect(await atOther.last('SENTINEL SENTINELS mymaster')).toMatch(
     new RegExp(`port ${old.port} runid \\w+ flags s_down,`),
@@ -82,6 +89,39 @@ test('a master that is cut off names nobody, and both sides tell their subscribe
   await expect
     .poll(async () => (await atOld.last(askAddress)) === `*2 127.0.0.1 ${cluster.leaderOf('any').port}`)
     .toBe(true)
+})
+
+test('a node that is cut off closes the connections that it cannot serve, after their replies', async () => {
+  const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 1000 } })
+  onTestFinished(() => cluster.close())
+  const connect = () => redisClient(cluster.node(1).server)
+  const [idle, subscriber, listener, blocked] = [await connect(), await connect(), await connect(), await connect()]
+  await Promise.all([subscriber.all('SUBSCRIBE news'), listener.all('SUBSCRIBE +switch-master')])
+  const popped = blocked.all('BLPOP jobs 0')
+  await expect.poll(() => idle.last('INFO clients')).toContain('blocked_clients:1')
+  cluster.partition(1)
+  await expect.poll(() => idle.all(...questions)).toEqual(noMaster)
+  const pipelines = [
+    ['SET a 1', 'PING', 'GET a'],
+    ['MSET a 1 b 2'],
+    ['MULTI', 'INCR a', 'EXEC'],
+    ['MULTI', 'INCR a', 'INCR b', 'EXEC'],
+    ['WATCH a'],
+    ["EVAL return(redis.call('incr','a')) 1 a"],
+    ['BLPOP a 0'],
+    ['SCAN 0'],
+    ['DBSIZE'],
+  ]
+  await Promise.all(
+    pipelines.map(async (commands) => {
+      const redis = await connect()
+      expect(await redis.last(...commands), commands[0]).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
+      expect(await redis.all('PING'), commands[0]).toEqual([])
+    }),
+  )
+  expect((await popped)[0]).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
+  for (const each of [subscriber, blocked]) expect(await each.read(1)).toEqual([])
+  expect([await idle.last('PING'), await listener.last('PING')]).toEqual(['+PONG', '*2 pong'])
 })
 
 test('a member that has lost its data names nobody', async () => {

@@ -1,12 +1,9 @@
-import type { Cancel } from '@caskade/engine/internal'
+import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { SlotMap, SlotNode } from '../../routing/slot-map.js'
-import { endpointOf } from '../cluster/slot-replies.js'
 import { switchChannel } from '../pubsub/channels.js'
-import type { Subscriber, SubscriptionKind } from '../pubsub/subscriber.js'
-import type { RespNode } from '../session.js'
+import { reachedAt, type SentinelView } from './sentinel-replies.js'
 
-/** node-redis listens to this in place of `switchChannel`, and asks for the master after each message. */
-const downPattern = '[-+]sdown'
+export const downChannel = '+sdown'
 const lookEveryMs = 100
 /** node-redis asks first and subscribes then. So a new subscriber is told of a change that is at most so old. */
 const recentMs = 1000
@@ -16,16 +13,29 @@ const recentMs = 1000
  */
 const switchDelayMs = 1000
 
-export interface SentinelView extends SlotMap {
-  /** `undefined`: this node cannot serve, and does not know which one can. Clients then ask the next Sentinel. */
-  readonly master: SlotNode | undefined
+/** A connection that has subscribed to events of the Sentinel. */
+export interface SentinelListener {
+  readonly isTls: boolean
+  /** HOST:PORT at which it has reached this node. */
+  readonly localAddress: string
+  /** Once this is false, the listener is dropped. */
+  readonly isListening: boolean
+  /** Sends the message if a subscription matches the channel. */
+  hear(channel: string, text: string): void
 }
 
-interface Told {
-  readonly master: number | undefined
-  /** The master. Without one, a node that this one cannot reach: the cluster may go on there. */
-  readonly target: SlotNode
-  readonly change?: { readonly from: SlotNode; readonly atMs: number }
+export interface SentinelSources {
+  readonly runtime: Pick<Runtime, 'after' | 'nowMs'>
+  slotMap(isTls: boolean): SlotMap
+  /** False: this node is cut off, or has lost its data. */
+  canServe(): boolean
+}
+
+interface MasterHistory {
+  current: SlotNode | undefined
+  /** The target of the latest `+switch-master`. */
+  announced: SlotNode
+  change?: { readonly from: SlotNode; readonly atMs: number }
 }
 
 /**
@@ -34,84 +44,86 @@ interface Told {
  */
 export class Sentinel {
   readonly name: string
-  readonly #node: () => RespNode
+  readonly #sources: SentinelSources
   /** By whether the clients use TLS. */
-  readonly #told = new Map<boolean, Told>()
+  readonly #histories = new Map<boolean, MasterHistory>()
+  /** By connection. */
+  readonly #listeners = new Map<object, SentinelListener>()
   #cancelLook: Cancel | undefined
 
-  constructor(name: string, node: () => RespNode) {
+  constructor(name: string, sources: SentinelSources) {
     this.name = name
-    this.#node = node
+    this.#sources = sources
   }
 
   /** The view for clients with or without TLS. If the master has changed, their subscribers are told. */
   look(isTls: boolean): SentinelView {
-    const { slotMap, partitions, config, monotonic } = this.#node()
+    const { slotMap, canServe, runtime } = this.#sources
     const map = slotMap(isTls)
     const leader = map.byPartition[0]!
-    const master = config.refusal !== undefined || partitions?.isCutOff === true ? undefined : leader
-    const target = master ?? map.nodes.find(({ isAlive }) => !isAlive) ?? leader
-    const before = this.#told.get(isTls)
-    const hasChanged = before !== undefined && before.master !== master?.number
-    const change = hasChanged ? { from: before.target, atMs: monotonic() } : before?.change
-    this.#told.set(isTls, { master: master?.number, target, change })
-    if (hasChanged) this.#tellChange(isTls, before.target, target)
-    return { ...map, master }
+    const master = canServe() ? leader : undefined
+    const history = this.#histories.get(isTls) ?? { current: master, announced: leader }
+    this.#histories.set(isTls, history)
+    const former = history.current
+    history.current = master
+    if (former?.number !== master?.number) {
+      history.change = { from: former ?? history.announced, atMs: runtime.nowMs() }
+      const listeners = [...this.#listeners.values()].filter((each) => each.isTls === isTls)
+      for (const listener of listeners) this.#tellDown(listener, history.change.from)
+      if (master !== undefined) this.#announceLater(isTls, master, listeners)
+    }
+    return { ...map, name: this.name, master }
   }
 
-  /** Call it before each new subscription. */
-  welcome(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
-    if (name !== (kind === 'pattern' ? downPattern : switchChannel)) return
-    const { isTls, node } = subscriber.session
-    this.look(isTls)
-    const { change } = this.#told.get(isTls)!
-    if (kind === 'pattern' && change !== undefined && node.monotonic() - change.atMs <= recentMs)
-      this.#tellDown(subscriber, change.from)
+  /** Call it after each new subscription that matches an event. */
+  listen(connection: object, listener: SentinelListener, matchesDown: boolean): void {
+    this.look(listener.isTls)
+    this.#listeners.set(connection, listener)
+    const { change } = this.#histories.get(listener.isTls)!
+    if (matchesDown && change !== undefined && this.#sources.runtime.nowMs() - change.atMs <= recentMs)
+      this.#tellDown(listener, change.from)
     this.#lookSoon()
   }
 
   stop(): void {
     this.#cancelLook?.()
+    this.#listeners.clear()
   }
 
   /** The timer runs only while somebody listens. */
   #lookSoon(): void {
-    const { router, pubsub } = this.#node()
-    this.#cancelLook ??= router.runtime.after(lookEveryMs, () => {
+    this.#cancelLook ??= this.#sources.runtime.after(lookEveryMs, () => {
       this.#cancelLook = undefined
-      const { channel, pattern } = pubsub.channels.subscribers
-      if (!channel.has(switchChannel) && !pattern.has(downPattern)) return
-      for (const isTls of this.#told.keys()) this.look(isTls)
+      for (const [connection, { isListening }] of this.#listeners) if (!isListening) this.#listeners.delete(connection)
+      if (this.#listeners.size === 0) return
+      for (const isTls of this.#histories.keys()) this.look(isTls)
       this.#lookSoon()
     })
   }
 
-  /** Other patterns, such as `*`, are those of programs, which expect only their own messages. */
-  #tellChange(isTls: boolean, from: SlotNode, to: SlotNode): void {
-    const { pubsub, router } = this.#node()
-    const listeners = (kind: SubscriptionKind, name: string): Subscriber[] =>
-      [...(pubsub.channels.subscribers[kind].get(name) ?? [])].filter(({ session }) => session.isTls === isTls)
-    for (const subscriber of listeners('pattern', downPattern)) this.#tellDown(subscriber, from)
-    const subscribers = listeners('channel', switchChannel)
-    if (from.number === to.number || subscribers.length === 0) return
-    router.runtime.after(switchDelayMs, () => {
-      for (const each of subscribers)
-        if (each.names.channel.has(switchChannel))
-          tell(each, switchChannel, `${this.name} ${addressFor(each, from)} ${addressFor(each, to)}`)
+  /** Jedis follows the last message of any Sentinel without asking again, so `to` must still be the master when it is sent. */
+  #announceLater(isTls: boolean, to: SlotNode, listeners: readonly SentinelListener[]): void {
+    const history = this.#histories.get(isTls)!
+    if (listeners.length === 0) {
+      history.announced = to
+      return
+    }
+    this.#sources.runtime.after(switchDelayMs, () => {
+      if (this.#listeners.size > 0) this.look(isTls)
+      const from = history.announced
+      if (history.current?.number !== to.number || from.number === to.number) return
+      history.announced = to
+      for (const each of listeners)
+        each.hear(switchChannel, `${this.name} ${addressFor(each, from)} ${addressFor(each, to)}`)
     })
   }
 
-  #tellDown(subscriber: Subscriber, former: SlotNode): void {
-    tell(subscriber, '+sdown', `master ${this.name} ${addressFor(subscriber, former)}`, downPattern)
+  #tellDown(listener: SentinelListener, former: SlotNode): void {
+    listener.hear(downChannel, `master ${this.name} ${addressFor(listener, former)}`)
   }
 }
 
-function addressFor({ session }: Subscriber, node: SlotNode): string {
-  const { host, port } = endpointOf(node, session, 'resp')
+function addressFor({ localAddress }: SentinelListener, { addresses }: SlotNode): string {
+  const { host, port } = reachedAt(localAddress, addresses.resp)
   return `${host} ${port}`
-}
-
-function tell(subscriber: Subscriber, channel: string, text: string, pattern?: string): void {
-  const message = { isSharded: false, channel: Buffer.from(channel), payload: Buffer.from(text) }
-  subscriber.session.node.pubsub.channels.send(message, [subscriber], pattern)
 }

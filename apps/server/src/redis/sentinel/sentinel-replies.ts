@@ -1,0 +1,117 @@
+import { type Address, addressFrom } from '@caskade/cluster'
+import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { addressSeenAt } from '../../routing/advertised-addresses.js'
+import { idOf, type SlotMap, type SlotNode } from '../../routing/slot-map.js'
+import { helpReply } from '../command-replies.js'
+import type { ReplyWriter } from '../reply-writer.js'
+
+/* The subcommands of SENTINEL, for the Redis port and the Sentinel port. */
+
+export interface SentinelView extends SlotMap {
+  readonly name: string
+  /** `undefined`: this node cannot serve, and does not know which one can. Clients then ask the next Sentinel. */
+  readonly master: SlotNode | undefined
+}
+
+export interface SentinelClient {
+  /** HOST:PORT at which it has reached this node. */
+  readonly localAddress: string
+  /** HOST:PORT at which it can use another node as a Sentinel. */
+  sentinelAddressOf(node: SlotNode): string | undefined
+}
+
+type WriteView = (out: ReplyWriter, view: SentinelView, client: SentinelClient) => void
+
+export interface SentinelSubcommand {
+  readonly name: string
+  /** With 3, the last argument is the name of a master. */
+  readonly arity: 2 | 3
+  readonly summary: string
+  answer(args: CommandArguments, out: ReplyWriter, view: SentinelView, client: SentinelClient): void
+}
+
+/** An advertised address, for a client that has reached this node at `localAddress`. */
+export const reachedAt = (localAddress: string, advertised: string): Address =>
+  addressFrom(addressSeenAt(addressFrom(localAddress)?.host ?? '127.0.0.1', advertised))!
+
+export const otherSentinels = ({ nodes, self }: SentinelView, client: SentinelClient): SlotNode[] =>
+  nodes.filter((node) => node !== self && client.sentinelAddressOf(node) !== undefined)
+
+/** As in Redis, numbers are strings too. Predis reads the first five fields by their position. */
+function writeNode(
+  out: ReplyWriter,
+  node: SlotNode,
+  { host, port }: Address,
+  own: Record<string, string | number>,
+): void {
+  const fields = Object.entries({ name: idOf(node), ip: host, port, runid: idOf(node), ...own })
+  out.map(fields.length)
+  for (const each of fields.flat()) out.bulkText(String(each))
+}
+
+/** With the flag `s_down` in place of the error, node-redis would ask this node again and again. */
+const writeMaster: WriteView = (out, view, client) => {
+  const { name, master, epoch } = view
+  if (master === undefined) return out.error('TRYAGAIN this node does not reach its cluster: ask another one')
+  writeNode(out, master, reachedAt(client.localAddress, master.addresses.resp), {
+    name,
+    flags: 'master',
+    'role-reported': 'master',
+    'config-epoch': epoch,
+    'num-slaves': 0,
+    'num-other-sentinels': otherSentinels(view, client).length,
+  })
+}
+
+/** After an error, redis-py would not ask the next Sentinel. */
+const writeMasters: WriteView = (out, view, client) => {
+  out.array(view.master === undefined ? 0 : 1)
+  if (view.master !== undefined) writeMaster(out, view, client)
+}
+
+const writeAddress: WriteView = (out, { master }, { localAddress }) => {
+  if (master === undefined) return out.noneArray()
+  const { host, port } = reachedAt(localAddress, master.addresses.resp)
+  out.array(2)
+  out.bulkText(host)
+  out.bulkText(String(port))
+}
+
+const writeSentinels: WriteView = (out, view, client) => {
+  const others = otherSentinels(view, client)
+  out.array(others.length)
+  for (const node of others) {
+    const address = reachedAt(client.localAddress, client.sentinelAddressOf(node)!)
+    writeNode(out, node, address, { flags: node.isAlive ? 'sentinel' : 's_down,sentinel' })
+  }
+}
+
+const showing = (name: string, arity: 2 | 3, summary: string, write: WriteView): SentinelSubcommand => ({
+  name,
+  arity,
+  summary,
+  answer(args, out, view, client) {
+    if (arity === 2 || args.text(2) === view.name) write(out, view, client)
+    else if (write === writeAddress) out.noneArray()
+    else out.error(`ERR No such master with that name: the setting sentinel-name is ${view.name}`)
+  },
+})
+
+const subcommands: readonly SentinelSubcommand[] = [
+  showing('get-master-addr-by-name', 3, 'Show the address of the node that clients should use', writeAddress),
+  showing('master', 3, 'Describe that node', writeMaster),
+  showing('masters', 2, 'Describe that node, in a list', writeMasters),
+  showing('sentinels', 3, 'List the other nodes', writeSentinels),
+  showing('replicas', 3, 'List the replicas: there are none', (out) => out.array(0)),
+  showing('slaves', 3, 'The same as REPLICAS', (out) => out.array(0)),
+]
+
+const help = subcommands.flatMap(({ name, arity, summary }) => [
+  name.toUpperCase() + (arity === 3 ? ' <master-name>' : ''),
+  `    ${summary}.`,
+])
+
+export const sentinelSubcommands: readonly SentinelSubcommand[] = [
+  ...subcommands,
+  showing('help', 2, 'Show the subcommands', (out) => helpReply(out, 'sentinel', help)),
+]

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import type { SlotNode } from '../../routing/slot-map.js'
+import { Sentinel } from './sentinel.js'
+
+const nodes = [1, 2, 3].map(
+  (number): SlotNode => ({
+    number,
+    addresses: { resp: `db:${number}`, http: '', clusterClient: '' },
+    peers: '',
+    isAlive: true,
+    slots: [],
+  }),
+)
+
+/** Each character is the node's view for half a second: the number of the master, or `-` while it is cut off. */
+function switchesDuring(views: string): string[] {
+  let nowMs = 0
+  const timers = new Set<{ atMs: number; run: () => void }>()
+  const view = (): number => Number(views[Math.floor(nowMs / 500)])
+  const sentinel = new Sentinel('m', {
+    runtime: {
+      nowMs: () => nowMs,
+      after(ms, run) {
+        const timer = { atMs: nowMs + ms, run }
+        timers.add(timer)
+        return () => void timers.delete(timer)
+      },
+    },
+    slotMap: () => ({ epoch: 1, self: nodes[2]!, nodes, byPartition: [nodes[(view() || 3) - 1]!] }),
+    canServe: () => view() > 0,
+  })
+  const heard: string[] = []
+  const hear = (channel: string, text: string): void => void (channel === '+switch-master' && heard.push(text))
+  sentinel.listen({}, { isTls: false, localAddress: 'db:3', isListening: true, hear }, false)
+  for (; nowMs < 500 * views.length; nowMs += 100)
+    for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run()
+  return heard
+}
+
+test.each([
+  ['12222', ['m db 1 db 2']],
+  ['1----', []],
+  ['12----', []],
+  ['123333', ['m db 1 db 3']],
+  ['1---1111', []],
+  ['12---2222', ['m db 1 db 2']],
+  ['12221111', ['m db 1 db 2', 'm db 2 db 1']],
+])('only a master that still holds is announced: %s', (views, expected) => {
+  expect(switchesDuring(views)).toEqual(expected)
+})

@@ -1,0 +1,64 @@
+import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
+import type { Partitions } from '../../routing/partitions.js'
+
+/** HOST:PORT of a node's Sentinel ports. */
+export interface SentinelAddresses {
+  plain?: string
+  tls?: string
+}
+
+interface Greeting {
+  readonly about: typeof topic
+  readonly from: number
+  readonly addresses: SentinelAddresses
+}
+
+const topic = 'sentinel-ports'
+const checkEveryMs = 250
+/** A node may restart without its Sentinel port, so addresses are requested again after this time. */
+const refreshMs = 10_000
+
+/**
+ * Exchanges the addresses of Sentinel ports with the other nodes in the background, so that `SENTINEL SENTINELS` never waits
+ * for a node. Nodes without such a port, and those of earlier releases, give an empty answer.
+ */
+export class SentinelAddressExchange {
+  readonly #partitions: Partitions
+  readonly #own: SentinelAddresses
+  readonly #known = new Map<number, SentinelAddresses>()
+  readonly #askedAtMs = new Map<number, number>()
+  readonly stop: Cancel
+
+  constructor(partitions: Partitions, runtime: Runtime, own: SentinelAddresses) {
+    this.#partitions = partitions
+    this.#own = own
+    partitions.topics.set(topic, ({ from, addresses }: Greeting) => {
+      this.#known.set(from, addresses)
+      return own
+    })
+    this.stop = every(runtime, checkEveryMs, () => this.#refresh(runtime.nowMs()))
+    this.#refresh(runtime.nowMs())
+  }
+
+  of(node: number): SentinelAddresses | undefined {
+    return this.#known.get(node)
+  }
+
+  #refresh(nowMs: number): void {
+    for (const node of this.#partitions.livingOthers) {
+      if (nowMs - (this.#askedAtMs.get(node) ?? -Infinity) < refreshMs) continue
+      this.#askedAtMs.set(node, nowMs)
+      void this.#ask(node)
+    }
+  }
+
+  async #ask(node: number): Promise<void> {
+    const partitions = this.#partitions
+    const before = this.#known.get(node)
+    const greeting: Greeting = { about: topic, from: partitions.node.member, addresses: this.#own }
+    const answer = await partitions.askNode<SentinelAddresses>(node, greeting)
+    if (answer !== undefined) this.#known.set(node, answer)
+    // A dead node stays listed, and so does one whose own greeting has arrived meanwhile.
+    else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
+  }
+}

@@ -1,0 +1,110 @@
+import type { Socket } from 'node:net'
+import { isTls } from '@caskade/cluster'
+import type { Runtime } from '@caskade/engine/internal'
+import { ReplyWriter } from '../../redis/reply-writer.js'
+import { defaultLimits } from '../../redis/resp-limits.js'
+import { downChannel, type Sentinel, type SentinelListener } from '../../redis/sentinel/sentinel.js'
+import { ReceiveBuffer } from '../receive-buffer.js'
+import { RespParser } from '../resp-parser.js'
+import { SentinelSession, type SessionContext } from './sentinel-session.js'
+
+const commandBytesMax = 16 * 1024
+const unsentBytesMax = 64 * 1024
+const commandsPerTurn = 16
+/** Shared by all connections, and empty between their turns. */
+const out = new ReplyWriter(Number.POSITIVE_INFINITY)
+
+/** A client of the Sentinel port. It may have no login, so its memory and its work in each turn are tightly bounded. */
+export class SentinelConnection implements SentinelListener {
+  readonly isTls: boolean
+  readonly localAddress: string
+  readonly #socket: Socket
+  readonly #sentinel: Sentinel
+  readonly #runtime: Runtime
+  readonly #session: SentinelSession
+  readonly #parser = new RespParser({ argumentsMax: 64, bulkBytesMax: commandBytesMax })
+  readonly #received = new ReceiveBuffer()
+  /** When it was last logged in, and had either run a command or nothing pending. */
+  #progressAtMs: number
+
+  constructor(socket: Socket, sentinel: Sentinel, runtime: Runtime, context: Omit<SessionContext, 'onSubscribed'>) {
+    this.isTls = isTls(socket)
+    this.localAddress = context.localAddress
+    this.#socket = socket
+    this.#sentinel = sentinel
+    this.#runtime = runtime
+    this.#progressAtMs = runtime.nowMs()
+    this.#session = new SentinelSession({
+      ...context,
+      onSubscribed: (events) => sentinel.listen(this, this, events.includes(downChannel)),
+    })
+  }
+
+  get isListening(): boolean {
+    return this.#socket.writable && this.#session.subscriptions > 0
+  }
+
+  hear(channel: string, text: string): void {
+    // Deferred, because a command may be writing its reply to `out`.
+    queueMicrotask(() => this.#send(() => this.#session.writeEvent(channel, text, out)))
+  }
+
+  /** Answers commands until the connection ends. Rejects with the errors of the socket. */
+  async serve(): Promise<void> {
+    const socket = this.#socket
+    for await (const chunk of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      this.#received.add(chunk, chunk.length, this.#parser)
+      for (let hasMore = true; hasMore && socket.writable; await this.#runtime.nextTurn()) {
+        const next = this.#send(() => this.#runCommands())
+        if (next === 'close') return socket.destroySoon()
+        hasMore = next === 'continue'
+      }
+    }
+    socket.destroySoon()
+  }
+
+  /** Closes the connection if it takes too long to log in, to complete a command, or to read its replies. */
+  sweep(nowMs: number): void {
+    const isPending = this.#received.end > 0 || this.#socket.writableLength > 0
+    if (this.#session.isAuthenticated && !isPending) this.#progressAtMs = nowMs
+    else if (nowMs - this.#progressAtMs > defaultLimits.frameTimeoutMs) this.close()
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  #runCommands(): 'continue' | 'read' | 'close' {
+    const [parser, received, session] = [this.#parser, this.#received, this.#session]
+    const view = this.#sentinel.look(this.isTls)
+    // Predis gives up after a null reply, and redis-rb after an error. Every client skips a Sentinel that hangs up.
+    if (view.master === undefined && session.subscriptions === 0) return 'close'
+    for (let i = 0; i < commandsPerTurn; i++) {
+      const parsed = parser.next(received.bytes, received.end)
+      if (parsed === 'more') received.compact(parser)
+      if (parsed === 'more' && received.end <= commandBytesMax) return 'read'
+      if (parsed !== 'command') {
+        out.error(`ERR ${parser.error || `Protocol error: a command is larger than ${commandBytesMax} bytes`}`)
+        return 'close'
+      }
+      session.run(parser.args, out, view)
+      if (session.hasQuit) return 'close'
+      if (session.isAuthenticated) this.#progressAtMs = this.#runtime.nowMs()
+    }
+    return 'continue'
+  }
+
+  /** Sends what `write` puts into `out`. */
+  #send<Result>(write: () => Result): Result {
+    const socket = this.#socket
+    out.protocol = this.#session.protocol
+    try {
+      const result = write()
+      if (socket.writableLength > unsentBytesMax) this.close()
+      if (socket.writable && out.length > 0) socket.write(Buffer.from(out.bytes.subarray(0, out.length)))
+      return result
+    } finally {
+      out.clear()
+    }
+  }
+}

@@ -1,0 +1,117 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { createServer as createTlsServer } from 'node:tls'
+import { addressFrom, addressText, type ClientAddresses, isTls } from '@caskade/cluster'
+import { type Cancel, every } from '@caskade/engine/internal'
+import { listenBacklog } from '../../config/listen-backlog.js'
+import { type NodeConfig, peerAddress } from '../../config/node-config.js'
+import type { limitRepeats } from '../../log.js'
+import { defaultLimits } from '../../redis/resp-limits.js'
+import type { Sentinel } from '../../redis/sentinel/sentinel.js'
+import type { Partitions } from '../../routing/partitions.js'
+import type { NodeCertificate } from '../../tls/node-certificate.js'
+import { SentinelAddressExchange, type SentinelAddresses } from './sentinel-addresses.js'
+import { SentinelConnection } from './sentinel-connection.js'
+
+const sweepMs = 1000
+/** The port takes one connection for so much of the node's memory. A connection buffers about half of it at worst. */
+const memoryBytesPerConnection = 512 * 1024
+
+const digest = (password: string | Uint8Array): Buffer => createHash('sha256').update(password).digest()
+
+/** The ports that answer only as a Redis Sentinel. Their connections do not count against those of the Redis port. */
+export class SentinelPort {
+  readonly ports: { plain?: number; tls?: number } = {}
+  readonly #config: NodeConfig
+  readonly #sentinel: Sentinel
+  readonly #log: ReturnType<typeof limitRepeats>
+  readonly #servers: Server[] = []
+  readonly #connections = new Set<SentinelConnection>()
+  readonly #stopSweeping: Cancel
+  #others: SentinelAddressExchange | undefined
+  #nextId = 1
+
+  constructor(config: NodeConfig, sentinel: Sentinel, log: ReturnType<typeof limitRepeats>) {
+    this.#config = config
+    this.#sentinel = sentinel
+    this.#log = log
+    this.#stopSweeping = every(config.runtime, sweepMs, () => {
+      const nowMs = config.runtime.nowMs()
+      for (const connection of this.#connections) connection.sweep(nowMs)
+    })
+  }
+
+  /** `advertised`: the node's other ports. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
+  async open(
+    advertised: ClientAddresses,
+    certificate: NodeCertificate | undefined,
+    partitions: Partitions | undefined,
+  ): Promise<void> {
+    const config = this.#config
+    const own: SentinelAddresses = {}
+    for (const kind of ['plain', 'tls'] as const) {
+      const { sentinelPort, advertiseSentinel } = (kind === 'tls' ? config.tls : config) ?? {}
+      if (sentinelPort === undefined) continue
+      const port = await this.#listen(sentinelPort, kind === 'tls' ? certificate : undefined)
+      const { host } = addressFrom((kind === 'tls' ? advertised.tls! : advertised).resp)!
+      this.ports[kind] = port
+      own[kind] = addressText(
+        advertiseSentinel ? peerAddress(advertiseSentinel, 'advertise-sentinel', port) : { host, port },
+      )
+    }
+    this.#others = partitions && new SentinelAddressExchange(partitions, config.runtime, own)
+  }
+
+  async close(): Promise<void> {
+    this.#stopSweeping()
+    this.#others?.stop()
+    const closed = this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)))
+    for (const connection of this.#connections) connection.close()
+    await Promise.all(closed)
+  }
+
+  async #listen(port: number, certificate: NodeCertificate | undefined): Promise<number> {
+    const accept = (socket: Socket): void => {
+      socket.on('error', () => {})
+      if (server.listening && socket.remoteAddress !== undefined) this.#accept(socket)
+      else socket.destroy()
+    }
+    const server: Server =
+      certificate?.serve((options) => createTlsServer(options, accept)) ?? createServer({ noDelay: true }, accept)
+    await once(server.listen({ port, host: this.#config.respHost, backlog: listenBacklog }), 'listening')
+    server.on('error', ({ message }) => this.#log('warn', { reason: message }, 'error on the Sentinel port'))
+    this.#servers.push(server)
+    return (server.address() as AddressInfo).port
+  }
+
+  #accept(socket: Socket): void {
+    const { maxClients, memoryLimitBytes, runtime, sentinelPassword } = this.#config
+    const client = addressText({ host: socket.remoteAddress!, port: socket.remotePort! })
+    if (this.#connections.size >= Math.min(maxClients, memoryLimitBytes / memoryBytesPerConnection)) {
+      this.#log('warn', { client }, 'the Sentinel port has too many connections')
+      socket.end('-ERR max number of clients reached\r\n')
+      socket.destroySoon()
+      return
+    }
+    socket.allowHalfOpen = true
+    socket.setKeepAlive(true, defaultLimits.keepAliveMs)
+    const checkLogin = (user: string, password: Uint8Array): boolean => {
+      const isRight = timingSafeEqual(digest(password), digest(sentinelPassword!)) && user === 'default'
+      if (!isRight) this.#log('warn', { event: 'login-refused', client }, 'a login at the Sentinel port was refused')
+      return isRight
+    }
+    const connection = new SentinelConnection(socket, this.#sentinel, runtime, {
+      id: this.#nextId++,
+      localAddress: addressText({ host: socket.localAddress!, port: socket.localPort! }),
+      checkLogin: sentinelPassword === undefined ? undefined : checkLogin,
+      sentinelAddressOf: ({ number }) => this.#others?.of(number)?.[isTls(socket) ? 'tls' : 'plain'],
+    })
+    this.#connections.add(connection)
+    socket.once('close', () => this.#connections.delete(connection))
+    connection.serve().catch((error: unknown) => {
+      if (!socket.destroyed) this.#log('error', { client, err: error }, 'unexpected error at the Sentinel port')
+      connection.close()
+    })
+  }
+}
