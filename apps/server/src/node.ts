@@ -28,7 +28,7 @@ import { checkSentinelPorts, hasSentinelPort } from './config/sentinel-ports.js'
 import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
-import { estimatedKeys } from './keyspace/database-sizes.js'
+import { estimatedKeys, sampledKeys } from './keyspace/database-sizes.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
 import { isNode } from './node-flags.js'
 import { openPorts } from './open-ports.js'
@@ -339,6 +339,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
         http,
         resp,
         stats: () => store.stats(),
+        userKeys: () => inTurns(router.runtime, sampledKeys(store)),
         loopDelay,
         ready: () => reasons().length === 0,
         backups,

@@ -50,6 +50,8 @@ export const isDerivedSpace = (space: number): boolean => space >> 4 === 2
 export const isDerivedKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
   isDerivedSpace(hiddenSpaceOf(bytes, start, end))
 
+export const transactionKeyPrefix: Uint8Array = Buffer.from('\0caskade\0{')
+
 /** Whether the key is one of a lock, an outcome or a token. They begin with "\0caskade\0{". */
 export function isTransactionKey(bytes: Uint8Array, start = 0, end: number = bytes.length): boolean {
   const braceAt = spaceAt - 2

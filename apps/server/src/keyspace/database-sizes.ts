@@ -9,6 +9,10 @@ import {
   type Store,
 } from '@caskade/engine'
 import {
+  addKeys,
+  type CensusScope,
+  type KeyCount,
+  keyCensus,
   type ListedStore,
   type ListRange,
   paging,
@@ -18,22 +22,34 @@ import {
   visiting,
 } from '@caskade/engine/internal'
 
+export interface DatabaseSize {
+  readonly keys: number
+  /** Those with an expiry. Absent: they were not counted, see `withExpiries`. */
+  readonly expiring?: KeyCount
+}
+
 /** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
-const countWithoutSortingAhead = (store: Store, range: ListRange): Steps<number> =>
-  countIn(store, { ...range, sortsAhead: false })
+function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
+  const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
+  yield* visiting(store, { ...range, keysOnly: true, sortsAhead: false }, ({ expiresAt }) => {
+    size.keys++
+    if (expiresAt !== 0) addKeys(size.expiring, 1, expiresAt)
+  })
+  return size
+}
 
 /**
  * About how many keys the store has, by database. Up to `countedMax` are counted exactly: in each database of an ordered
  * store, or in all of an unordered one.
  */
-export function* databaseSizes(store: Store, countedMax = 1000): Steps<number[]> {
+export function* databaseSizes(store: Store, countedMax = 1000): Steps<DatabaseSize[]> {
   const { keysEstimate } = store.stats()
   try {
     return yield* (store.capabilities.ordered ? countedSizes : sampledSizes)(store, keysEstimate, countedMax)
   } catch (error) {
     // Clients send INFO when they connect, so it must work with a damaged table too.
     if (!(error instanceof CorruptionError)) throw error
-    return [keysEstimate]
+    return [{ keys: keysEstimate }]
   }
 }
 
@@ -41,13 +57,35 @@ export function* databaseSizes(store: Store, countedMax = 1000): Steps<number[]>
 export function* estimatedKeys(store: Store): Steps<number> {
   if (store.isFormatRaised !== true || !(yield* mayHave(store, hiddenPrefix(hiddenSpace.owner))))
     return store.stats().keysEstimate
-  return Math.round(sum(yield* databaseSizes(store, 20_000)))
+  return Math.round(sum((yield* databaseSizes(store, 20_000)).map(({ keys }) => keys)))
+}
+
+/** Adds an estimate of the expiring keys to the databases in which they were not counted. */
+export function* withExpiries(store: Store, sizes: readonly DatabaseSize[]): Steps<readonly DatabaseSize[]> {
+  if (sizes.every(({ keys, expiring }) => keys === 0 || expiring !== undefined)) return sizes
+  const census = yield* censusUnlessDamaged(store, 'expiring')
+  return sizes.map(({ keys, expiring }, database) => ({ keys, expiring: expiring ?? census?.[database] }))
+}
+
+/** About how many keys all databases have. Unlike `estimatedKeys` it never sorts a memtable, so it suits every scrape. */
+export function* sampledKeys(store: Store): Steps<number> {
+  const census = yield* censusUnlessDamaged(store, 'all')
+  return census === undefined ? store.stats().keysEstimate : Math.round(sum(census.map(({ keys }) => keys)))
+}
+
+function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[] | undefined> {
+  try {
+    return yield* keyCensus(store, scope)
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+    return undefined
+  }
 }
 
 /** A look at one space does not sort a memtable that has none of its records. */
 function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
-    return !store.capabilities.ordered || (yield* countWithoutSortingAhead(store, { prefix, limit: 1 })) > 0
+    return !store.capabilities.ordered || (yield* countWithoutSortingAhead(store, { prefix, limit: 1 })).keys > 0
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return false
@@ -66,12 +104,13 @@ export function* countIn(store: ListedStore, range: ListRange): Steps<number> {
   return count
 }
 
-function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps<number[]> {
-  const counts: number[] = []
+function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps<DatabaseSize[]> {
+  const sizes: DatabaseSize[] = []
   for (const database of databasePrefixes.keys())
-    counts.push(yield* countWithoutSortingAhead(store, { purpose: 'counted', database, limit }))
-  if (!counts.includes(limit)) return counts
-  counts.push(yield* countWithoutSortingAhead(store, { ...pageKeys, limit }))
+    sizes.push(yield* countWithoutSortingAhead(store, { purpose: 'counted', database, limit }))
+  const counts = sizes.map(({ keys }) => keys)
+  if (!counts.includes(limit)) return sizes
+  counts.push((yield* countWithoutSortingAhead(store, { ...pageKeys, limit })).keys)
   yield* sorting(store)
   // The large databases share the keys that were not counted with the pages of collections, by their bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
@@ -79,15 +118,17 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
     return Math.max(1, store.approximateSize(range) - (index === 0 ? store.approximateSize(databaseKeys) : 0))
   })
   const uncounted = keysEstimate - sum(counts.filter((count) => count < limit))
-  return counts.slice(0, -1).map((count, database) => Math.max(count, (uncounted * bytes[database]!) / sum(bytes)))
+  return sizes.map((size, database) =>
+    size.keys < limit ? size : { keys: Math.max(limit, (uncounted * bytes[database]!) / sum(bytes)) },
+  )
 }
 
 /** The first keys in the order of their hashes are a random sample. */
-function* sampledSizes(store: Store, keysEstimate: number, limit: number): Steps<number[]> {
+function* sampledSizes(store: Store, keysEstimate: number, limit: number): Steps<DatabaseSize[]> {
   const { entries } = yield* paging(store, { keysOnly: true, limit })
   const weight = entries.length < limit ? 1 : keysEstimate / limit
   const found = entries.filter(({ tag }) => tagIs.counted(tag)).map(({ key }) => databaseOfKey(key))
-  return databasePrefixes.map((_, database) => weight * found.filter((each) => each === database).length)
+  return databasePrefixes.map((_, database) => ({ keys: weight * found.filter((each) => each === database).length }))
 }
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)

@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os'
 import { evicts, type Steps, withinWork } from '@caskade/engine/internal'
-import { databaseSizes, mayHaveDatabases } from '../keyspace/database-sizes.js'
+import { type DatabaseSize, databaseSizes, mayHaveDatabases, withExpiries } from '../keyspace/database-sizes.js'
 import type { RespNode, Session } from './session.js'
 
 /** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
@@ -23,11 +23,20 @@ function humanBytes(bytes: number): string {
 
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
+/** `part`: of the cluster's keys, the fraction that this node has. */
+function keyspaceLine(size: DatabaseSize, part: number, nowMs: number): string {
+  const keys = Math.round(size.keys / part)
+  const { keys: expiring = 0, expirySum = 0 } = size.expiring ?? {}
+  if (expiring === 0) return `keys=${keys},expires=0,avg_ttl=0`
+  const expires = Math.min(keys, Math.max(1, Math.round(expiring / part)))
+  return `keys=${keys},expires=${expires},avg_ttl=${Math.max(0, Math.round(expirySum / expiring - nowMs))}`
+}
+
 /** The most that an INFO of this process has seen. */
 let usedBytesMax = 0
 
 /** In the order of the report. */
-const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes: readonly number[]) => Fields> = {
+const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes: readonly DatabaseSize[]) => Fields> = {
   server: (node, isClusterClient) => {
     const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
     return {
@@ -138,11 +147,11 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   errorstats: ({ errorCounts }) =>
     Object.fromEntries([...errorCounts].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])),
   cluster: (_node, isClusterClient) => ({ cluster_enabled: Number(isClusterClient) }),
-  keyspace: ({ router }, _isClusterClient, sizes) => {
+  keyspace: ({ router, clock }, _isClusterClient, sizes) => {
     const part = router.route.partHere
     const fields: Fields = {}
     for (const [database, size] of sizes.entries())
-      if (size >= 1 && part > 0) fields[`db${database}`] = `keys=${Math.round(size / part)},expires=0,avg_ttl=0`
+      if (size.keys >= 1 && part > 0) fields[`db${database}`] = keyspaceLine(size, part, clock())
     return fields
   },
   caskade: (node) => ({ ...node.info() }),
@@ -152,25 +161,25 @@ const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
 /** Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable. */
-function* readSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
+function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { keysEstimate } = node.store.stats()
   const { databaseUses } = node
   if (!isNamed && (databaseUses === 0 || !(yield* mayHaveDatabases(node.store)))) {
     const counted = keysEstimate < fewKeys ? yield* withinWork(countingWorkMax, databaseSizes(node.store)) : undefined
-    return counted ?? [keysEstimate]
+    return counted ?? [{ keys: keysEstimate }]
   }
   return yield* databaseSizes(node.store)
 }
 
 /** Also notes whether other databases than 0 are in use. */
-function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<number[]> {
+function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { databaseUses } = node
   const sizes = yield* readSizes(node, isNamed)
-  const hasDatabases = sizes.some((size, database) => database > 0 && size > 0)
+  const hasDatabases = sizes.some((size, database) => database > 0 && size.keys > 0)
   if (hasDatabases) node.databaseUses++
   // Unless a client has used another database meanwhile.
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
-  return sizes
+  return yield* withExpiries(node.store, sizes)
 }
 
 /** `asked`: names of sections, in any case. Empty: the default sections. */

@@ -521,7 +521,7 @@ export const serverCommands: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Show figures of the server',
     differs:
-      '`keyspace` estimates numbers above 1,000, and has 0 for `expires` and `avg_ttl`. If that section is not named ' +
+      '`keyspace` estimates `keys`, `expires` and `avg_ttl` of a database with 1,000 keys or more. If that section is not named ' +
       'and only database 0 has keys, it also estimates after thousands of new writes. `persistence` counts ' +
       'the backups made in any way',
     ...inSteps(info),

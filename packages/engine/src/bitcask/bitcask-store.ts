@@ -19,6 +19,8 @@ import { CaskadeError, isPassing } from '../errors.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { removeQuietly } from '../io/write-whole.js'
 import type { Job } from '../jobs/job-runner.js'
+import { type CensusScope, type KeyCount, runKeyCensus } from '../key-census.js'
+import type { Steps } from '../listing.js'
 import { type WakeLater, wakeLater } from '../log/background-work.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { ClockFile } from '../log/clock-file.js'
@@ -65,6 +67,7 @@ import type {
 import { ActiveFile } from './active-file.js'
 import { bareCatalogOf } from './bare-catalog.js'
 import { BitcaskBackground } from './bitcask-background.js'
+import { bitcaskCensus } from './bitcask-census.js'
 import { bitcaskChanges } from './bitcask-changes.js'
 import type { VerifyDataJob } from './bitcask-jobs.js'
 import { FileTable } from './file-table.js'
@@ -606,6 +609,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       const details = { message: error.message }
       this.#options.onEvent({ level: 'warn', name: 'segment-not-prepared', details })
     }
+  }
+
+  [runKeyCensus](scope: CensusScope): Steps<KeyCount[]> {
+    return bitcaskCensus(this, [...this.#files], scope)
   }
 
   stats(): StoreStats {

@@ -88,6 +88,11 @@ export class LsmReads {
     return this.#find(source, start, end, Infinity)?.lend(this.#borrowed)
   }
 
+  /** For estimates: without a snapshot, a compaction may have dropped the record that the key had at this sequence. */
+  recordAt(key: Uint8Array, sequence: number): RecordFields | undefined {
+    return this.#find(key, 0, key.length, sequence)
+  }
+
   /** As `Store.prefetch`, for up to 64 keys. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     const keys = this.#prefetched

@@ -15,6 +15,8 @@ import { CorruptionError, isPassing } from '../errors.js'
 import { derivedKeys, isDerivedKey } from '../hidden-key-format.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { type Job, resultOf } from '../jobs/job-runner.js'
+import { type CensusScope, type KeyCount, runKeyCensus } from '../key-census.js'
+import type { Steps } from '../listing.js'
 import { type WakeLater, wakeLater } from '../log/background-work.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { ClockFile } from '../log/clock-file.js'
@@ -55,6 +57,7 @@ import type {
   VerifyReport,
 } from '../store.js'
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
+import { LsmCensus } from './census/lsm-census.js'
 import { defaultPolicy, type PolicyOptions } from './compaction/compaction-policy.js'
 import { sizesFor } from './compaction/growth-policy.js'
 import type { SpannedTable } from './compaction/table-span.js'
@@ -144,6 +147,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected override readonly warmup: Warmup
   readonly #reads: LsmReads
   #queryStep: LsmQueryStep | undefined
+  readonly #censuses: Partial<Record<CensusScope, LsmCensus>> = {}
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
   /** Only while the store has a catalog of its own. */
@@ -388,6 +392,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const reads = this.#open
     this.#queryStep ??= new LsmQueryStep(this.log, this.#tree, reads, this.loader)
     return withPlainReads(true, () => this.#queryStep!.run(range, sink))
+  }
+
+  [runKeyCensus](scope: CensusScope): Steps<KeyCount[]> {
+    this.#censuses[scope] ??= new LsmCensus(scope, this.log, this.#tree, this.clock, () => this.#open)
+    return this.#censuses[scope].run()
   }
 
   prepareScan(): boolean {

@@ -38,6 +38,7 @@ export interface MetricSources {
   http: HttpFigures
   resp: RespFigures
   stats: () => StoreStats
+  userKeys: () => number | Promise<number>
   loopDelay: LoopDelay
   ready: () => boolean
   isCollectionStopped: () => boolean
@@ -330,6 +331,11 @@ export function createMetrics(sources: MetricSources): Metrics {
 
   const { stats } = sources
   gauge('caskade_store_keys', 'Estimate of live keys.', () => stats().keysEstimate)
+  gauge(
+    'caskade_store_user_keys',
+    'Estimate of live keys, without pages of collections, index entries and history.',
+    sources.userKeys,
+  )
   gauge('caskade_store_disk_bytes', 'Bytes of all files of the store.', () => stats().diskBytes)
   gauge('caskade_store_memory_bytes', 'Bytes that the store holds off the JavaScript heap.', () => stats().memoryBytes)
   gauge('caskade_store_writes_refused', '1 if the disk is full or the store is read-only.', () =>

@@ -1,0 +1,147 @@
+import { addKeys, type CensusScope, emptyCensus, type KeyCount } from '../../key-census.js'
+import { Pause, type Steps } from '../../listing.js'
+import type { StoreClock } from '../../store.js'
+import type { LsmReads } from '../lsm-reads.js'
+import type { Memtable } from '../memtable/memtable.js'
+import type { MemtableLog } from '../memtable-log.js'
+import type { Tree } from '../tree.js'
+import type { LiveTable } from '../version/live-table.js'
+import type { Version } from '../version/version.js'
+import { censusLimits, type PlannedTable, planCensus } from './census-plan.js'
+import type { KeySample, SampledKey } from './key-sample.js'
+import { MemtableSampler } from './memtable-sampler.js'
+import { sampleTable, type TableSamples } from './table-sampler.js'
+
+/** For all samples of one census together. */
+const lookupsMax = 512
+/** For each sample. */
+const lookupsMin = 4
+/** A value of this size costs as much as one more lookup. */
+const bytesPerLookup = 8192
+
+interface WeightedSamples extends TableSamples {
+  readonly weight: number
+}
+
+/** Callers that overlap advance the same steps, so a table is read once. */
+interface TableReading {
+  readonly steps: Steps<TableSamples>
+  result?: TableSamples
+}
+
+/**
+ * Estimates the live keys of an LSM store without sorting or merging. Each memtable, and each of some tables, gives a count
+ * of its keys and a sample of them, which are kept between calls. Point lookups then tell what part of each sample has not been
+ * overwritten, deleted or expired.
+ */
+export class LsmCensus {
+  readonly #scope: CensusScope
+  readonly #log: MemtableLog
+  readonly #tree: Tree
+  readonly #clock: StoreClock
+  readonly #reads: () => LsmReads
+  readonly #samplers = new WeakMap<Memtable, MemtableSampler>()
+  readonly #plans = new WeakMap<Version, PlannedTable<LiveTable>[]>()
+  /** By reader. */
+  #readings = new WeakMap<object, TableReading>()
+
+  /** `reads` throws once the store is closed. */
+  constructor(scope: CensusScope, log: MemtableLog, tree: Tree, clock: StoreClock, reads: () => LsmReads) {
+    this.#scope = scope
+    this.#log = log
+    this.#tree = tree
+    this.#clock = clock
+    this.#reads = reads
+  }
+
+  *run(): Steps<KeyCount[]> {
+    this.#reads()
+    const { sequence } = this.#log
+    const version = this.#tree.version.retain()
+    const memtables = [...this.#log.sealed, this.#log.active].map((memtable) => memtable.retain())
+    try {
+      const sources: WeightedSamples[] = []
+      for (const memtable of memtables.toReversed()) {
+        const sampler = this.#samplers.get(memtable) ?? new MemtableSampler()
+        this.#samplers.set(memtable, sampler)
+        yield* sampler.catchUp(memtable, this.#scope)
+        sources.push({ samples: sampler.samples, weight: 1 })
+      }
+      for (const [planned, reading] of this.#readingsOf(version))
+        sources.push({ ...(yield* finish(reading)), weight: planned.weight })
+      return yield* this.#countLive(sources, sequence)
+    } finally {
+      for (const each of [version, ...memtables]) each.release()
+    }
+  }
+
+  /** Forgets the samples of tables that are no longer chosen. */
+  #readingsOf(version: Version): [PlannedTable<LiveTable>, TableReading][] {
+    const plan = this.#plans.get(version) ?? planCensus(version.tables(), this.#scope, censusLimits)
+    this.#plans.set(version, plan)
+    const former = this.#readings
+    this.#readings = new WeakMap()
+    return plan.map((planned) => {
+      const { reader } = planned.table
+      const reading = former.get(reader) ?? { steps: sampleTable(planned, this.#scope) }
+      this.#readings.set(reader, reading)
+      return [planned, reading]
+    })
+  }
+
+  *#countLive(sources: readonly WeightedSamples[], sequence: number): Steps<KeyCount[]> {
+    const now = this.#clock.now()
+    const strata = sources
+      .filter(({ unseenExpiry = Infinity }) => unseenExpiry > now)
+      .flatMap(({ samples, ...source }) =>
+        Array.from(samples, ([database, sample]) => ({
+          ...source,
+          database,
+          sample,
+          keys: source.weight * sample.count,
+        })),
+      )
+      .filter(({ keys }) => keys > 0)
+    const allKeys = strata.reduce((sum, { keys }) => sum + keys, 0)
+    const census = emptyCensus()
+    for (const { database, sample, keys, unseenExpiry } of strata) {
+      const live = yield* this.#livePart(sample, Math.max(lookupsMin, (lookupsMax * keys) / allKeys), sequence)
+      if (live.keys > 0) addKeys(census[database]!, keys * live.keys, unseenExpiry ?? live.expirySum / live.keys)
+    }
+    return census
+  }
+
+  /** The result's `keys` is a fraction. Writes after `sequence` are ignored, or else a key that is often written would seem dead. */
+  *#livePart(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
+    const { count, longestLived } = sample
+    const live: KeyCount = { keys: 0, expirySum: 0 }
+    let [checked, cost] = [0, 0]
+    const isLive = ({ key, sequence: sampled }: SampledKey): boolean => {
+      const found = this.#reads().recordAt(key, Math.max(sequence, sampled))
+      cost += 1 + Math.floor(found === undefined ? 0 : (found.valueEnd - found.valueStart) / bytesPerLookup)
+      return found?.sequence === sampled
+    }
+    for (const sampled of sample.keys.slice(0, Math.ceil(lookups))) {
+      if (cost >= lookups) break
+      checked++
+      if (isLive(sampled)) addKeys(live, 1, sampled.expiresAt)
+      yield new Pause(undefined, 4)
+    }
+    if (live.keys > 0) return { keys: live.keys / checked, expirySum: live.expirySum / checked }
+    // After many deletions in a memtable, none of the remaining keys may be in its sample.
+    const part = checked === 0 ? 1 : Math.min(1, 1 / count)
+    if (longestLived === undefined ? checked === 0 : isLive(longestLived))
+      addKeys(live, part, longestLived?.expiresAt ?? this.#clock.now())
+    return live
+  }
+}
+
+function* finish(reading: TableReading): Steps<TableSamples> {
+  while (reading.result === undefined) {
+    const step = reading.steps.next()
+    // Steps that have thrown end without a value: a damaged table is left out from then on.
+    if (step.done) reading.result = step.value ?? { samples: new Map() }
+    else yield step.value
+  }
+  return reading.result
+}

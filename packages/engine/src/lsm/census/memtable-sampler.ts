@@ -1,0 +1,52 @@
+import { CorruptionError } from '../../errors.js'
+import type { CensusScope } from '../../key-census.js'
+import { Pause, type Steps } from '../../listing.js'
+import { FoundRecord } from '../../log/record.js'
+import { align8, frameHeaderBytes, framesStart, previousAt } from '../../log/segment-format.js'
+import { readRecord, recordEnd } from '../../log/segment-record.js'
+import type { Memtable } from '../memtable/memtable.js'
+import { type KeySamples, sampleFor } from './key-sample.js'
+
+const recordsPerPause = 1024
+
+/** Samples the keys of one memtable. It reads each record once, in the order of the log, so writes do nothing for it. */
+export class MemtableSampler {
+  readonly samples: KeySamples = new Map()
+  #offset = framesStart
+  #frameEnd = framesStart;
+
+  /** Reads what was written since the last call. Calls may overlap. */
+  *catchUp(memtable: Memtable, scope: CensusScope): Steps<void> {
+    const { wholeEnd } = memtable
+    while (this.#readSome(memtable, scope, wholeEnd)) yield new Pause(undefined, recordsPerPause / 8)
+  }
+
+  /** Returns whether more is left. */
+  #readSome(memtable: Memtable, scope: CensusScope, end: number): boolean {
+    const { view } = memtable
+    const record = new FoundRecord()
+    for (let i = 0; i < recordsPerPause; i++) {
+      if (this.#offset === this.#frameEnd) {
+        const start = align8(this.#frameEnd)
+        if (start >= end) return false
+        this.#offset = start + frameHeaderBytes
+        this.#frameEnd = this.#offset + view.getUint32(start + 4, true)
+        // A seal has no records.
+        if (this.#offset === this.#frameEnd) return false
+      }
+      const offset = this.#offset
+      const previous = view.getUint32(offset + previousAt, true)
+      const next = recordEnd(view, offset)
+      if (previous >= offset || next <= offset || next > this.#frameEnd || this.#frameEnd > memtable.wholeEnd)
+        throw new CorruptionError(memtable.file.path, offset, 'a record reaches beyond its frame')
+      if (previous !== 0 && this.samples.size > 0) {
+        readRecord(memtable, previous, record)
+        sampleFor(this.samples, record, scope)?.remove(record)
+      }
+      readRecord(memtable, offset, record)
+      sampleFor(this.samples, record, scope)?.add(record)
+      this.#offset = next
+    }
+    return true
+  }
+}

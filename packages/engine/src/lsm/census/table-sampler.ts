@@ -1,0 +1,85 @@
+import { sameSlices } from '../../bytes/bytes.js'
+import { isTransactionKey, transactionKeyPrefix } from '../../hidden-key-format.js'
+import type { CensusScope } from '../../key-census.js'
+import { Pause, type Steps } from '../../listing.js'
+import { FoundRecord } from '../../log/record.js'
+import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
+import { newPlace } from '../table/block-memory.js'
+import { BlockScratch } from '../table/table-blocks.js'
+import type { TableReader } from '../table/table-reader.js'
+import type { LiveTable } from '../version/live-table.js'
+import type { PlannedTable } from './census-plan.js'
+import { type KeySamples, sampleFor } from './key-sample.js'
+
+/** Keys are rare in a table if they are less than this part of the sampled records. */
+const rarePart = 1 / 16
+
+export interface TableSamples {
+  readonly samples: KeySamples
+  /** Set if the samples are of other keys, which stand in for one key with this expiry that was not found. */
+  readonly unseenExpiry?: number
+}
+
+interface BlockSamples extends TableSamples {
+  /** The part of the records that are keys of the scope. */
+  readonly density: number
+  readonly hasSeenExpiry: boolean
+}
+
+export function* sampleTable(
+  { table, sampledBytes, maySearch }: PlannedTable<LiveTable>,
+  scope: CensusScope,
+): Steps<TableSamples> {
+  const { reader, meta } = table
+  const { blocks } = reader.index
+  const count = Math.min(blocks, Math.ceil((blocks * sampledBytes) / meta.fileBytes))
+  const found = yield* sampleBlocks(table, count, scope)
+  if (count === blocks || found.density >= rarePart) return found
+  if (maySearch) return yield* sampleBlocks(table, blocks, scope)
+  if (scope === 'all' || found.hasSeenExpiry || hasTransactionNotes(reader)) return found
+  // The table's properties prove that a key expires. It is taken to live as long as its neighbours do.
+  const { samples, density } = yield* sampleBlocks(table, count, 'all')
+  for (const sample of samples.values()) sample.count /= density * meta.entries
+  return { samples, unseenExpiry: meta.soonestExpiry }
+}
+
+/** They expire too, but are no keys. */
+function hasTransactionNotes(reader: TableReader): boolean {
+  const cursor = reader.cursor()
+  cursor.seek(transactionKeyPrefix, 0, transactionKeyPrefix.length)
+  return cursor.valid && isTransactionKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd)
+}
+
+/** Reads evenly spaced blocks past the cache, and extrapolates to the table. It decompresses no value. */
+function* sampleBlocks({ reader, meta }: LiveTable, count: number, scope: CensusScope): Steps<BlockSamples> {
+  const { blocks, index, sequenceShift } = reader.contents
+  const scratch = new BlockScratch(count === index.blocks ? 'sequential' : 'random')
+  const [place, record] = [newPlace(), new FoundRecord()]
+  const samples: KeySamples = new Map()
+  let [records, keys, hasSeenExpiry] = [0, 0, false]
+  for (let i = 0; i < count; i++) {
+    const block = Math.floor(((i + 0.5) * index.blocks) / count)
+    blocks.readPastCache(block, place, scratch, false)
+    const { bytes, start, length } = place
+    const entries = bytes[start]! | (bytes[start + 1]! << 8)
+    const baseSequence = getUint48(bytes, start + 4) + sequenceShift
+    for (let entry = 0; entry < entries; entry++) {
+      const { keyStart, keyEnd } = record
+      const offset = offsetAt(bytes, start + blockHeaderBytes + entries, bytes[start + 2]!, entry)
+      decodeRecord(bytes, start + offset, baseSequence, 0, record)
+      hasSeenExpiry ||= record.expiresAt !== 0
+      const isOlderVersion =
+        entry === 0
+          ? index.continues(block)
+          : sameSlices(bytes, keyStart, keyEnd, bytes, record.keyStart, record.keyEnd)
+      if (!isOlderVersion) sampleFor(samples, record, scope)?.add(record)
+    }
+    records += entries
+    yield new Pause(undefined, Math.ceil(length / 512))
+  }
+  for (const sample of samples.values()) {
+    keys += sample.count
+    sample.count *= meta.entries / records
+  }
+  return { samples, density: keys / records, hasSeenExpiry }
+}
