@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { RespServer } from '../../resp/resp-server.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { fixedNodes, untilWhole } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
@@ -133,4 +134,15 @@ test('a member that has lost its data names nobody', async () => {
   empty(1)
   const redis = await redisClient(await start(1))
   await expect.poll(() => redis.all(...questions)).toEqual(noMaster)
+})
+
+test('a client that came before its node began to refuse all clients is disconnected after its first error', async () => {
+  const server = new RespServer({ store: (await testNode()).node.store })
+  onTestFinished(() => server.close(0))
+  const resp = await server.listen(0, '127.0.0.1')
+  const early = await redisClient({ resp })
+  await early.all(askAddress)
+  server.refuseClients('lost')
+  expect(await early.all('GET a', 'GET a')).toEqual(['-MISCONF lost'])
+  expect(await (await redisClient({ resp })).all('GET a', askAddress)).toEqual(['-MISCONF lost', '*-1'])
 })
