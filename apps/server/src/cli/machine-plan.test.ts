@@ -19,12 +19,16 @@ test('nodes have their own directories and ports, and share all other settings',
     advertise: 'a:9000',
     'advertise-resp': 'b',
     zone: 'z',
+    'sentinel-port': 26379,
+    'advertise-sentinel': 'c:5000',
   })
   expect([first!['data-dir'], first!['resp-port'], first!.join]).toEqual(['/none', 7379, undefined])
   expect(third).toMatchObject({
     'data-dir': '/none/nodes/3',
     'backup-dir': '/none-backups/nodes/3',
     'resp-port': 7385,
+    'sentinel-port': 26385,
+    'advertise-sentinel': 'c:5006',
     advertise: 'a:9006',
     'advertise-resp': 'b',
     join: '127.0.0.1:7381',

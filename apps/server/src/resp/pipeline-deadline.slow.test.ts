@@ -11,6 +11,8 @@ async function withoutMajority(requestTimeoutMs: number) {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs } })
   await Promise.all([cluster.kill(2), cluster.kill(3)])
   const { server } = cluster.node(1)
+  // Keeps the connection open after an error, as when only some partitions are down.
+  vi.spyOn(server.partitions!, 'isInMinority', 'get').mockReturnValue(false)
   // Whatever else runs on this machine.
   const heldUp = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
   const timeouts = spyOnTimeouts(server)

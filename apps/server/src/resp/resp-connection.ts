@@ -85,6 +85,8 @@ export class RespConnection implements SessionLink, Replier {
   #yields = false
   /** A command has got no answer from its leader since the client last had all its replies. */
   #hasMissedLeader = false
+  /** The latest read filled the buffer, so more of a pipeline is on its way. */
+  #wasReadFull = false
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
     this.#node = node
@@ -204,7 +206,8 @@ export class RespConnection implements SessionLink, Replier {
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
     // After a full read more bytes are ready. They would be read before those of other connections.
-    if (!this.#waiting) this.#process(length >= receiveBytes)
+    this.#wasReadFull = length >= receiveBytes
+    if (!this.#waiting) this.#process(this.#wasReadFull)
     else if (this.#received.end > receivedAheadMax) this.#socket.pause()
     // The next connection will use the shared buffer.
     if (this.#received.end > 0 && this.#received.capacity === 0) this.#compact()
@@ -547,9 +550,9 @@ export class RespConnection implements SessionLink, Replier {
    */
   #sendsClientAway(): boolean {
     const { isClusterClient, lastCommand, transaction } = this.session
-    if (this.#received.end > 0 || transaction !== undefined) return false
+    if (this.#received.end > 0 || this.#wasReadFull || transaction !== undefined) return false
     this.#hasMissedLeader = false
-    return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isCutOff === true
+    return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isInMinority === true
   }
 
   #resume(): void {

@@ -394,7 +394,7 @@ export class RespServer {
     for (const connection of this.#connections.values()) connection.sweep(now)
     this.#node.counters.sampleRate(now)
     void this.#node.notifications.spread()
-    this.#cutOffSweeps = this.#node.partitions?.isCutOff === true ? this.#cutOffSweeps + 1 : 0
+    this.#cutOffSweeps = this.#node.partitions?.isInMinority === true ? this.#cutOffSweeps + 1 : 0
     if (this.#cutOffSweeps === cutOffSweepsMax) this.#disconnectSubscribers()
   }
 

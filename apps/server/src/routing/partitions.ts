@@ -311,8 +311,13 @@ export class Partitions {
 
   /** This node reaches too few others to serve most keys. */
   get isCutOff(): boolean {
+    return this.isStartingMember || this.isInMinority
+  }
+
+  /** As `isCutOff`, but not during the moment in which a node becomes a member, which its clients can wait out. */
+  get isInMinority(): boolean {
     const { topology, strong, member } = this.node
-    if (topology === undefined || strong === undefined) return this.isStartingMember
+    if (topology === undefined || strong === undefined) return false
     return strong.dead.length > 0 && isMinority(topology, [member, ...strong.livingOthers])
   }
 

@@ -18,11 +18,15 @@ function tagOf(partitions: Partitions, partition: number): string {
   return known.get(partition)!
 }
 
+/** A node that is cut off waits for so many request timeouts to learn the outcome of a command. */
+const cutOffTimeoutsMax = 2
+
 const hasCode = (error: unknown, ...codes: string[]) => error instanceof RequestError && codes.includes(error.code)
 
 /**
  * Runs a Redis command that writes, and finds out its reply also if its leader dies. `CASKADE_UNAVAILABLE`: it has written
- * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, or after `isGivenUp`.
+ * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, after `isGivenUp`, or
+ * if this node stays cut off, so that the client can move to another one.
  * A script may use other keys, and is sent again if its leader has died before it could run.
  */
 export async function runOnce(
@@ -45,9 +49,12 @@ export async function runOnce(
   } catch (error) {
     if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
   }
+  let connectedAtMs = runtime.nowMs()
   // With the same token, a fence gets the reply of the command if that has written. Otherwise it takes the token, so that the
   // command does nothing if it still arrives.
   while (runtime.nowMs() < deadlineMs && !isGivenUp() && !partitions.isClosed) {
+    if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
+    else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.requestTimeoutMs) break
     const answer = await partitions
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {

@@ -68,7 +68,7 @@ export class LeaderTries {
     } catch (error) {
       if (!(error instanceof RequestError) || error.code !== 'CASKADE_UNAVAILABLE') throw error
       // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
-      if (partitions.isCutOff) throw error
+      if (partitions.isInMinority) throw error
       await partitions.runtime.sleep(pauseMs)
       this.#waiter.wake()
       return undefined

@@ -100,11 +100,14 @@ test('a node that is cut off closes the connections that it cannot serve, after 
   await Promise.all([subscriber.all('SUBSCRIBE news'), listener.all('SUBSCRIBE +switch-master')])
   const popped = blocked.all('BLPOP jobs 0')
   await expect.poll(() => idle.last('INFO clients')).toContain('blocked_clients:1')
-  cluster.partition(1)
+  const inFlight = await connect()
+  cluster.partition(1, { silent: true })
+  expect(await inFlight.last('BLPOP other 0')).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
   await expect.poll(() => idle.all(...questions)).toEqual(noMaster)
   const pipelines = [
     ['SET a 1', 'PING', 'GET a'],
     ['MSET a 1 b 2'],
+    Array<string>(500).fill(`SET a ${'x'.repeat(996)}`),
     ['MULTI', 'INCR a', 'EXEC'],
     ['MULTI', 'INCR a', 'INCR b', 'EXEC'],
     ['WATCH a'],
@@ -116,12 +119,12 @@ test('a node that is cut off closes the connections that it cannot serve, after 
   await Promise.all(
     pipelines.map(async (commands) => {
       const redis = await connect()
-      expect(await redis.last(...commands), commands[0]).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
+      expect((await redis.all(...commands))[commands.length - 1], commands[0]).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
       expect(await redis.all('PING'), commands[0]).toEqual([])
     }),
   )
   expect((await popped)[0]).toMatch(/^-(?:TRYAGAIN|UNCERTAIN) /)
-  for (const each of [subscriber, blocked]) expect(await each.read(1)).toEqual([])
+  for (const each of [subscriber, blocked, inFlight]) expect(await each.read(1)).toEqual([])
   expect([await idle.last('PING'), await listener.last('PING')]).toEqual(['+PONG', '*2 pong'])
 })
 
