@@ -32,7 +32,12 @@ const cluster = new Cluster([seed], { redisOptions: { password, tls }, clusterRe
 const keys = Array.from({ length: 30 }, (_, i) => `host:${i}`)
 await Promise.all(keys.map((key) => cluster.set(key, 'v')))
 const listed = await Promise.all(cluster.nodes('master').map((node) => node.keys('host:*')))
-const ids = await Promise.all(sentinels.map((each) => new Redis({ ...each, password, tls }).cluster('MYID')))
+const others = (await viaSentinel.call('SENTINEL', 'SENTINELS', 'mymaster')) as string[][]
+const addresses = [
+  { host: seed.host, port: viaSentinel.stream.remotePort },
+  ...others.map((fields) => ({ host: fields[3], port: Number(fields[5]) })),
+]
+const ids = await Promise.all(addresses.map((each) => new Redis({ ...each, password, tls }).cluster('MYID')))
 console.log(
   JSON.stringify({ read: await viaSentinel.exists(keys), listed: listed.flat().length, sentinels: new Set(ids).size }),
 )
