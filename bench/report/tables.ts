@@ -43,6 +43,10 @@ export const tables: Record<string, Table[]> = {
     { ...rate, bytesPerKey: 'bytes for a key' },
     { ...rate, diskRatio: 'disk for a live byte', diskRatioMax: 'at most' },
   ],
+  deletions: [
+    { keys: 'keys', liveMb: 'live data, MB', tablesMb: 'tables, MB', logMb: 'log, MB' },
+    { subject: 'queue', earlyUs: 'job at first', jobs: 'after jobs', lateUs: 'job then', times: 'times' },
+  ],
   compaction: [
     { bench: '', subject: '', cpuUsPerRecord: 'processor time for a record' },
     { bench: '', subject: '', openUs: 'until the first read' },

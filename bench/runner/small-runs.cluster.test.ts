@@ -23,6 +23,11 @@ test('bench:cluster gives its figures to the page', async () => {
   expect(page).toMatch(/main threads.*strong, pipeline 16 /s)
 })
 
+test('bench:deletions gives its figures to the page', async () => {
+  const { page } = await run('engine', 'deletions --keys 1000 --seconds 0.1 --jobs 2000')
+  expect(page).toMatch(/live data.*random ids/s)
+})
+
 test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
   const sizes = '--flush-writes 10000 --reopen-keys 1000 --rounds 1'
   const { page } = await run(

@@ -3,6 +3,7 @@ import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { inTurns } from '@caskade/engine/internal'
 import { ClusterView } from './admin/cluster-view.js'
+import { ManualCompaction } from './admin/compaction/manual-compaction.js'
 import { LiveView } from './admin/live/live-view.js'
 import { RecentWarnings } from './admin/live/recent-warnings.js'
 import { GivingUp } from './admin/members/giving-up.js'
@@ -325,6 +326,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       },
       cluster,
       scrub,
+      compaction: new ManualCompaction(store, partitions, ground.tasks),
       members: new Members(partitions, { host: config.machine, zone: config.zone }),
       givingUp: partitions && new GivingUp(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),

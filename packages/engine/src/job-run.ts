@@ -9,6 +9,7 @@ import { packError } from './jobs/job-error.js'
 import type { JobAnswer, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
+import { runSample } from './lsm/garbage/sample-run.js'
 import { build, compact, flush } from './lsm/kernel/kernel-jobs.js'
 import type { LsmJob } from './lsm/lsm-jobs.js'
 import { runSalvage } from './lsm/repair/salvage-run.js'
@@ -38,6 +39,8 @@ export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): 
       return build(storage, job)
     case 'salvage':
       return runSalvage(storage, job)
+    case 'sample':
+      return runSample(storage, job)
     case 'verify':
       return runVerify(storage, job)
     case 'warmup':

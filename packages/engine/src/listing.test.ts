@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { databasePrefixes } from './database-key-format.js'
 import { hiddenPrefix, hiddenSpace } from './hidden-key-format.js'
-import { atOnce, inTurns, type ListPage, type ListRange, paging } from './listing.js'
+import { atOnce, inTurns, type ListPage, type ListRange, Pause, paging, renewedListing } from './listing.js'
 import type { Store } from './store.js'
 import { openInline } from './testing/inline-store.js'
 import { PowerCutStorage } from './testing/power-cut-storage.js'
@@ -55,4 +55,26 @@ test('pages that end among expired records lose nothing', async () => {
   while (pages.at(-1)!.last !== undefined)
   expect(pages.flatMap(names)).toEqual(['first', 'other', 'head'])
   expect(pages.length).toBeGreaterThan(3)
+})
+
+test('a renewed listing lists each key once, releases replaced files, and ends behind a writer of ascending keys', async () => {
+  const storage = new PowerCutStorage({ mapped: true })
+  await using store = await openInline(storage, { memtableBytes: 8 << 20, tableBytes: 8 << 20 })
+  let written = 0
+  const put = () => store.putSync(bytes(String(1e6 + written++)), bytes('value'))
+  while (written < 120_000) put()
+  await store.flush()
+  const { openFiles } = storage
+  let listed = 0
+  for (const step of renewedListing(store, { purpose: 'copied' })) {
+    if (step instanceof Pause) continue
+    if (Number(Buffer.from(step.key)) !== 1e6 + listed++ || listed > 500_000) expect.unreachable(`at key ${listed}`)
+    if (listed === 1) {
+      await store.compactRange()
+      expect(storage.openFiles).toBeGreaterThan(openFiles)
+    }
+    if (listed === 18_000) expect(storage.openFiles).toBe(openFiles)
+    if (listed > 18_000) put()
+  }
+  expect(listed).toBeGreaterThanOrEqual(120_000)
 })

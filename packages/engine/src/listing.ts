@@ -84,6 +84,38 @@ export function* listing(store: ListedStore, range: ListRange): Generator<Entry 
   }
 }
 
+/** `renewedListing` keeps one scan for this much work, and for four times the work of sorting that the scan began with. */
+const workPerScanMin = 16_384
+
+/**
+ * Lists all keys for a long background task. One scan would keep the files on disk that flushes and compactions replace
+ * meanwhile, so it continues with a new scan from time to time. It may therefore list records that were written after its start.
+ */
+export function* renewedListing(
+  store: ListedStore & Pick<Store, 'logged'>,
+  range: Pick<ListRange, 'purpose' | 'sortsAhead'>,
+): Generator<Entry | Pause, undefined, undefined> {
+  const firstSequence = store.capabilities.ordered ? store.logged!.sequence : -1
+  let after: Uint8Array | undefined
+  do {
+    const steps = listing(store, { ...range, gt: after })
+    let workLeft = workPerScanMin
+    // A scan that finds only new records runs to its end. Otherwise it could follow a writer of ascending keys for ever.
+    let hasOldRecords = false
+    after = undefined
+    for (const step of steps) {
+      yield step
+      if (!(step instanceof Pause)) hasOldRecords ||= step.sequence <= firstSequence
+      else if (step.after === undefined) workLeft += 4 * step.work
+      else if (workLeft > 0 || !hasOldRecords) workLeft -= step.work
+      else {
+        after = step.after
+        break
+      }
+    }
+  } while (after !== undefined)
+}
+
 /** In an ordered store they leave out other databases and hidden spaces. */
 function scannedParts({ capabilities }: ListedStore, { purpose, database, ...options }: ListRange): ScanOptions[] {
   if (purpose === undefined && database === undefined) return [options]

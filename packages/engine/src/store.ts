@@ -409,7 +409,7 @@ export interface Store extends AsyncDisposable {
    */
   flush(options?: AbortOptions): Promise<void>
   /** Rewrites the files of the range without the records that are overwritten, deleted or expired. */
-  compactRange(options?: { gte?: Uint8Array; lt?: Uint8Array } & AbortOptions): Promise<void>
+  compactRange(options?: CompactOptions): Promise<void>
   /**
    * Raises the directory's format to a version, by default 2, for good: releases that know only lower ones refuse it from
    * then on, and so its checkpoints. Await it before you store what they would misread. A second call does nothing.
@@ -437,6 +437,13 @@ export type StoreKind = 'lsm' | 'bitcask'
 export interface AbortOptions {
   /** When it aborts, the operation rejects with the signal's reason, and leaves nothing half done. */
   signal?: AbortSignal
+}
+
+export interface CompactOptions extends AbortOptions {
+  gte?: Uint8Array
+  lt?: Uint8Array
+  /** Called before the first step and after each one, with sizes of input files. `totalBytes` is an estimate that can change. */
+  onProgress?: (progress: { doneBytes: number; totalBytes: number }) => void
 }
 
 /** What an acknowledged write survives: see docs/engine/durability.md. */

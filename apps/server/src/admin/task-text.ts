@@ -15,6 +15,7 @@ export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>
   'clock-leads': undefined,
   scrub: 'records',
   'file-check': 'bytes',
+  compaction: 'bytes',
   'expiry-scan': 'records',
   'expiry-events': 'records',
   'big-keys': 'records',

@@ -424,6 +424,15 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./directory-commands.js')).check,
   },
   {
+    name: 'compact',
+    arguments: [
+      ['[directory]', 'a data directory that no process has open; default: the running node or cluster at --url'],
+    ],
+    help: 'Free the disk space of overwritten, deleted and expired records now',
+    examples: ['caskade compact', 'caskade compact --node 1', 'caskade compact ./data'],
+    load: async () => (await import('./compact.js')).compact,
+  },
+  {
     name: 'repair',
     arguments: [['[directory]', 'a damaged data directory that no node has open; default: --data-dir']],
     help: 'Make a damaged data directory usable again; damaged files move to lost/',

@@ -62,11 +62,12 @@ const connecting = [
   'restore',
   'verify',
   'check',
+  'compact',
 ] as const
 const ofTargets = ['backup run', 'backup list', 'backup verify', 'backup prune', 'restore'] as const
 const ofSources = ['import', 'compare'] as const
 const ofKeys = ['key status', 'key rewrite'] as const
-const withFiles = ['server', 'check', 'repair', 'dump', 'convert', 'backup', 'restore', ...ofKeys] as const
+const withFiles = ['server', 'check', 'compact', 'repair', 'dump', 'convert', 'backup', 'restore', ...ofKeys] as const
 const serverAndClients = [...server, ...connecting] as const
 
 /** On one machine. */
@@ -1066,7 +1067,7 @@ export const settings = [
     type: 'boolean',
     default: true,
     help: 'show the progress',
-    commands: ['import', 'export', 'compare', 'check', 'backup run', 'backup verify', 'restore'],
+    commands: ['import', 'export', 'compare', 'check', 'compact', 'backup run', 'backup verify', 'restore'],
   },
   {
     name: 'cluster',
@@ -1074,6 +1075,15 @@ export const settings = [
     default: false,
     help: 'check the running cluster of the node at --url, and heal what is damaged',
     commands: ['check'],
+  },
+  {
+    name: 'node',
+    type: 'integer',
+    min: 1,
+    max: 65_535,
+    unset: 'all nodes, one at a time',
+    help: 'number of the only node to compact',
+    commands: ['compact'],
   },
   {
     name: 'seconds',

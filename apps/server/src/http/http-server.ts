@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener } from 'node:http'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
+import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import type { GivingUp } from '../admin/members/giving-up.js'
 import type { Members } from '../admin/members/members.js'
 import type { Scrub } from '../admin/scrub/scrub.js'
@@ -21,6 +22,7 @@ import type { Caller } from './caller.js'
 import { checkpointRoute } from './checkpoint-route.js'
 import { clearRoute } from './clear-route.js'
 import { clusterRoutes } from './cluster-routes.js'
+import { compactionRoutes } from './compaction-routes.js'
 import { headerBytesMax } from './connections.js'
 import { DirectRoute } from './direct-route.js'
 import { giveUpRoute } from './give-up-route.js'
@@ -55,6 +57,7 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   cluster: ClusterView
   members: Members
   scrub: Pick<Scrub, 'request' | 'report'>
+  compaction: Pick<ManualCompaction, 'ask'>
   givingUp?: GivingUp | undefined
   limits?: Partial<HttpLimits>
   /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
@@ -194,6 +197,7 @@ async function createRouter(
     giveUpRoute(options.givingUp),
     upgradeRoutes(options.members.upgrade),
     scrubRoutes(options.scrub),
+    compactionRoutes(options.compaction),
   ]
   for (const plugin of documented) await app.register(plugin)
   await app.register(pageRoutes(options))

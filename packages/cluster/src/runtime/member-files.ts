@@ -89,10 +89,14 @@ export class MemberFiles {
     return node.strong?.distrust(partitions) ?? false
   }
 
-  /** Of the files, about. */
+  /** The store of the strong partitions, and the one with the node's state and the multi-master buckets. */
+  get stores(): Store[] {
+    return [this.#parts.disk.store.records, this.#parts.state]
+  }
+
+  /** Approximate size of the stores' files. */
   get bytes(): number {
-    const { disk, state } = this.#parts
-    return disk.store.records.stats().diskBytes + state.stats().diskBytes
+    return this.stores.reduce((sum, store) => sum + store.stats().diskBytes, 0)
   }
 
   async *check(): AsyncGenerator<CheckedBytes> {
@@ -101,10 +105,7 @@ export class MemberFiles {
     const known = damages.size
     // Damaged segments of the journal heal with its records.
     const ofJournal = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
-    const ofManifests = [
-      ...ofJournal,
-      ...[disk.store.records, state].flatMap(({ healing }) => healing!.checkManifest()),
-    ]
+    const ofManifests = [...ofJournal, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
     this.#manifestDamage = ofManifests.find(({ isHealed }) => isHealed !== true)?.message
     for (const { message } of ofManifests) yield { bytes: 0, damage: message }
     yield* this.#checkJournal(known)

@@ -6,6 +6,7 @@ import type { StoreRunners } from '../log/log-store.js'
 import type { ReadWindow } from '../log/segment-reader.js'
 import { dataPath, hintPath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
+import type { CompactOptions } from '../store.js'
 import type { ActiveFile } from './active-file.js'
 import type { FinalizeJob, MergeJob, MergeOutputFile, MergeResult } from './bitcask-jobs.js'
 import { DataFile } from './data-file.js'
@@ -128,15 +129,18 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /** Merges all files, some at a time, the oldest first. */
-  async compactAll(signal?: AbortSignal): Promise<void> {
+  async compactAll({ signal, onProgress }: CompactOptions = {}): Promise<void> {
     this.#manual++
     try {
       while (this.#merging !== undefined) await this.progress()
       let left = new Set([...this.#finalized()].map(({ number }) => number))
-      while (left.size > 0) {
+      for (let totalBytes = 0; ; ) {
         while (this.#merging !== undefined) await this.progress()
         signal?.throwIfAborted()
         const candidates = this.#candidates().filter(({ number }) => left.has(number))
+        const bytesLeft = candidates.reduce((sum, { bytes }) => sum + bytes, 0)
+        totalBytes ||= bytesLeft
+        onProgress?.({ doneBytes: totalBytes - bytesLeft, totalBytes })
         const chosen = upTo(candidates, this.#policy.copyBytesMax)
         left = new Set(candidates.map(({ number }) => number).filter((number) => !chosen.includes(number)))
         if (chosen.length === 0) return

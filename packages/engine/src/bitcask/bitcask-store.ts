@@ -52,6 +52,7 @@ import type {
   BatchOperation,
   BorrowedEntry,
   BorrowedRecord,
+  CompactOptions,
   Entry,
   IngestRecord,
   KeyRange,
@@ -140,6 +141,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly #found = new FoundRecord()
   readonly #written = new FoundRecord()
   readonly #borrowed = newBorrowed()
+  /** The sequence at the last `reclaim`. */
+  #reclaimedAt = 0
 
   private constructor(
     storage: Storage,
@@ -561,11 +564,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   // Maintenance
 
+  /** Deletions are small, so they may not fill a data file for a long time. */
+  protected override reclaim(): void {
+    if (this.log.sequence === this.#reclaimedAt) return
+    this.#reclaimedAt = this.log.sequence
+    this.background.schedule()
+  }
+
   /** Merges all files, because every file can have keys of the range. */
-  async compactRange(options: { gte?: Uint8Array; lt?: Uint8Array } & AbortOptions = {}): Promise<void> {
-    checkRange(options)
-    await this.flush(options)
-    await abortable(this.background.compactAll(options.signal), options)
+  async compactRange(options: CompactOptions = {}): Promise<void> {
+    await this.flushForCompaction(options)
+    await abortable(this.background.compactAll(options), options)
     await this.live.drain()
   }
 

@@ -3,6 +3,7 @@ import { CaskadeError, isDiskFull } from '../errors.js'
 import type { DiskBytes, Storage } from '../io/storage.js'
 import { reserveName } from '../manifest/file-names.js'
 import type { StoreEvent } from '../store.js'
+import { spaceDelayPerMiB, toleratesShortage } from './space-policy.js'
 
 /** Enough to open and close a small store, which takes a new manifest and a small segment. */
 const reserveBytesMin = 64 << 10
@@ -10,6 +11,17 @@ const reserveBytesMin = 64 << 10
 const reserveBytesMax = 1 << 20
 /** Of a small disk, the reserve takes no more than this part. */
 const reservePart = 1 / 8
+
+/** What `DiskSpace` asks its store. */
+export interface SpaceUser {
+  /** What background work may come to need before it gives space back. */
+  neededBytes(): number
+  writtenBytes(): number
+  /** Whether a job is running that removes files at its end. */
+  isFreeingSpace(): boolean
+}
+
+const withoutJobs: SpaceUser = { neededBytes: () => 0, writtenBytes: () => 0, isFreeingSpace: () => false }
 
 /**
  * Makes sure that a store on a full disk can free space again.
@@ -24,17 +36,25 @@ export class DiskSpace {
   hasMargin = false
   /** There is a `refusal`, but values are still taken. */
   isInMargin = false
+  /** See `spaceDelayPerMiB`. 0 while values are refused, so that deletions run at full speed. */
+  delayPerMiB = 0
   readonly #storage: Storage
   readonly #directory: string
-  readonly #neededBytes: () => number
+  readonly #user: SpaceUser
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
+  /** `writtenBytes` when the present shortage began during a background job. */
+  #toleratedFrom: number | undefined
 
-  /** `neededBytes`: what background work may come to need before it gives space back. */
-  constructor(storage: Storage, directory: string, neededBytes: () => number, onEvent: (event: StoreEvent) => void) {
+  constructor(
+    storage: Storage,
+    directory: string,
+    onEvent: (event: StoreEvent) => void,
+    user: SpaceUser = withoutJobs,
+  ) {
     this.#storage = storage
     this.#directory = directory
-    this.#neededBytes = neededBytes
+    this.#user = user
     this.#onEvent = onEvent
   }
 
@@ -45,13 +65,22 @@ export class DiskSpace {
     const wasRefused = this.refusal !== undefined
     // Once values are refused, more space is needed to take them again: otherwise this would change every few writes.
     // And there must be space for a new reserve file, before values can fill the disk again.
-    const least = this.#neededBytes()
+    const least = this.#user.neededBytes()
     const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
     const needed = Math.ceil(least * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
     this.isInMargin = this.hasMargin && free >= least
-    this.refusal = free >= needed ? undefined : refusalOf(this.#directory, free, needed)
+    if (free >= needed) this.#toleratedFrom = undefined
+    const accepts = free >= needed || (!wasRefused && this.#toleratesShortage(disk, needed))
+    this.refusal = accepts ? undefined : refusalOf(this.#directory, free, needed)
+    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed) : 0
     if (wasRefused) this.reserve(true)
     return this.refusal !== undefined && !wasRefused
+  }
+
+  #toleratesShortage(disk: DiskBytes, neededBytes: number): boolean {
+    const written = this.#user.writtenBytes()
+    if (this.#user.isFreeingSpace()) this.#toleratedFrom ??= written
+    return this.#toleratedFrom !== undefined && toleratesShortage(disk, neededBytes, written - this.#toleratedFrom)
   }
 
   #reserveMissing(disk: DiskBytes): number {

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { checkBatchType, checkedStamp, checkKey, checkValue, checkWriteOptions } from '../arguments.js'
+import { checkBatchType, checkedStamp, checkKey, checkRange, checkValue, checkWriteOptions } from '../arguments.js'
 import type { Batches } from '../batches.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
@@ -19,6 +19,7 @@ import type {
   BatchOperation,
   Changes,
   ChangesOptions,
+  CompactOptions,
   Durability,
   KeyRange,
   Store,
@@ -29,7 +30,7 @@ import type {
 import type { StoreFeatures } from '../store-features.js'
 import { passingEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
-import { DiskSpace, releaseReserve } from './disk-space.js'
+import { DiskSpace, releaseReserve, type SpaceUser } from './disk-space.js'
 import { GroupSync, syncSegments } from './group-sync.js'
 import type { LogChanges } from './log-changes.js'
 import { verifyFile, verifySegment } from './segment-jobs.js'
@@ -65,7 +66,7 @@ export interface StoreRunners {
   remover: JobRunner
   /** Does what a caller asked for: verify, copy, ingest. */
   onDemand: JobRunner
-  /** Writes a table of an ingest while `onDemand` is busy. */
+  /** Writes a table of an ingest while `onDemand` is busy, and samples tables. */
   builder: JobRunner
   /** Finds and removes damage for `StoreHealing`. */
   healer: JobRunner
@@ -147,7 +148,12 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.readOnlyReason =
         options.refusal ??
         new CaskadeError('CASKADE_READ_ONLY', `${directory} was opened with readOnly: to write, open it without`)
-    this.#space = new DiskSpace(storage, directory, () => this.backgroundBytes(), options.onEvent)
+    const user: SpaceUser = {
+      neededBytes: () => this.backgroundBytes(),
+      writtenBytes: () => this.log.bytesWritten,
+      isFreeingSpace: () => runners.flusher.busy || runners.compactor.busy || runners.remover.busy,
+    }
+    this.#space = new DiskSpace(storage, directory, options.onEvent, user)
     this.live = new LiveFiles(manifest, runners.remover, (error) => this.fail(error))
     this.supply = new SegmentSupply(storage, directory, segmentBytes, runners.allocator, {
       manifest,
@@ -171,6 +177,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.clock.keepNow()
       this.#clockFile.settle(durability !== 'os')
       this.#warnOfClock()
+      if (this.readOnlyReason === undefined) this.reclaim()
     })
     if (durability !== 'interval') return
     this.#syncTimer = setInterval(() => {
@@ -178,6 +185,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     }, syncIntervalMs)
     this.#syncTimer.unref()
   }
+
+  /** Called each second: starts the background work that frees the space of deleted records. */
+  protected abstract reclaim(): void
 
   /** Once for each time that the clock falls behind. */
   #warnOfClock(): void {
@@ -281,7 +291,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.background.pump()
     runners.allocator.pump()
     runners.remover.pump()
-    this.throttle.throttle(log.bytesWritten)
+    this.throttle.throttle(log.bytesWritten, this.#space.delayPerMiB)
     if (this.#space.check()) {
       const { message } = this.#space.refusal!
       this.#base.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
@@ -492,6 +502,14 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.background.flushed().then(() => this.live.drain()),
       options,
     )
+  }
+
+  /** The first step of `compactRange`. A compaction of all keys also frees the space that is allocated for later writes. */
+  protected flushForCompaction(options: CompactOptions): Promise<void> {
+    checkRange(options)
+    this.admitMaintenance('compactRange')
+    if (options.gte === undefined && options.lt === undefined) this.supply.discardPrepared()
+    return this.flush(options)
   }
 
   async raiseFormat(version?: 2 | 3 | 4): Promise<void> {

@@ -69,7 +69,26 @@ export class SegmentSupply {
     const ahead = this.#ahead.path === path ? Math.max(this.#ahead.allocated, allocated) : allocated
     const next = nextAllocation(ahead, capacity, 0)
     if (ahead < capacity && end > ahead - (next - ahead) / 2) this.#allocateAhead(path, allocated, next)
-    else if (this.#next === undefined && end > capacity / 4) this.#createNext(this.#capacityAfter(capacity))
+    else if (this.#next === undefined && end > capacity / 4) {
+      const nextCapacity = this.#capacityAfter(capacity)
+      // A writer that fills one segment will use much of the next, and more of the one after.
+      this.#createNext(nextCapacity, nextCapacity >>> (this.#taken === 0 ? 3 : 1))
+    }
+  }
+
+  /**
+   * Call before a rotation that is meant to free disk space. Replaces the prepared segment by one with little space allocated.
+   * Once it has resolved, the rotation does not wait for an fsync.
+   */
+  prepareSmall(usedBytes: number): Promise<void> {
+    this.discardPrepared()
+    return new Promise((resolve) => this.#createNext(this.#capacityAfter(usedBytes), 0, resolve))
+  }
+
+  /** Frees the space of the prepared segment. One that is not ready yet is removed when its job ends. */
+  discardPrepared(): void {
+    if (this.#next?.ready === true) this.#remove(this.#next)
+    this.#next = undefined
   }
 
   /** One segment of a random size is enough: stores that get the same writes stay apart from then on. */
@@ -100,21 +119,21 @@ export class SegmentSupply {
     }
   }
 
-  #createNext(capacity: number): void {
+  #createNext(capacity: number, allocatedMin: number, onEnd?: () => void): void {
     const { manifest } = this.#host
     const number = manifest.allocateFile()
     const next = {
       number,
       path: segmentPath(this.#directory, number),
       capacity,
-      // A writer that fills one segment will use much of the next, and more of the one after.
-      allocated: Math.max(firstAllocation(capacity), capacity >>> (this.#taken === 0 ? 3 : 1)),
+      allocated: Math.max(firstAllocation(capacity), allocatedMin),
       ready: false,
     }
     this.#next = next
     const { path, allocated } = next
     const job: CreateJob = { type: 'create', manifest: manifest.path, path, capacity, allocated }
     this.#runner.run(job, (error) => {
+      onEnd?.()
       next.ready = error === undefined
       if (next.ready && this.#next === next) return
       if (this.#next === next) this.#next = undefined

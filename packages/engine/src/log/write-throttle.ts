@@ -42,12 +42,12 @@ export class WriteThrottle {
     return bytesWritten >= this.#dueAt
   }
 
-  /** Call when it is due, before a write. */
-  throttle(bytesWritten: number): void {
+  /** Call when it is due, before a write. `delayPerMiBMin` applies even while the background keeps up. */
+  throttle(bytesWritten: number, delayPerMiBMin = 0): void {
     const { everyBytes, owedPauseMsMax, delayPerMiB, wait } = this.#options
     const bytes = bytesWritten - this.#countedTo
     this.#countedTo = bytesWritten
-    const delay = delayPerMiB()
+    const delay = Math.max(delayPerMiB(), delayPerMiBMin)
     this.#owedMs = delay === 0 ? 0 : this.#owedMs + delay * (bytes / (1 << 20))
     const late = bytesWritten - this.#dueAt
     if (this.#owedMs >= owedPauseMsMax) wait(this.#take(Math.max(1, late / pauseBytes)))
@@ -57,8 +57,9 @@ export class WriteThrottle {
   /** The pause that is owed, to be awaited; `undefined`: none. */
   pause(): Promise<void> | undefined {
     if (this.#sharedPause !== undefined || this.#owedMs < owedPauseMsMin) return this.#sharedPause
-    const pause = sleep(this.#take(1))
-    if (this.#options.sharesPauses !== true) return pause
+    if (this.#options.sharesPauses !== true) return sleep(this.#take(1))
+    // Many writers together can write too much between two short pauses. A longer pause keeps the thread from being blocked.
+    const pause = sleep(this.#take(Math.max(1, (this.#owedMs - this.#options.owedPauseMsMax / 4) / pauseMsMax)))
     this.#sharedPause = pause.then(() => {
       this.#sharedPause = undefined
     })

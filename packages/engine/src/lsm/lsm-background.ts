@@ -5,18 +5,18 @@ import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-wo
 import type { StoreRunners } from '../log/log-store.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import { inNextTurn, setImmediate } from '../real-timers.js'
-import { successor } from '../scan-range.js'
+import { type KeyInterval, successor } from '../scan-range.js'
+import type { CompactOptions } from '../store.js'
 import { type CompactionPiece, splitCompaction } from './compaction/compaction-pieces.js'
 import {
-  chooseBeforeRange,
   chooseCompaction,
   chooseCovered,
   chooseExpired,
-  chooseRange,
   nextExpiry,
   type PolicyOptions,
 } from './compaction/compaction-policy.js'
 import type { CompactionChoice, Levels } from './compaction/policy-tables.js'
+import { independentRanges, RangeCompaction, spanOfRange } from './compaction/range-compaction.js'
 import { overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
 import { chooseDropped } from './lsm-changes.js'
@@ -51,6 +51,9 @@ interface Installation {
   abandon: () => void
 }
 
+type RangeOptions = Pick<CompactOptions, 'signal' | 'onProgress'> & Pick<CompactJob, 'renewsDictionaries'>
+type JobOptions = Pick<CompactJob, 'aborted' | 'renewsDictionaries'>
+
 /** Decides when to flush and compact, has workers do it, and installs the results in the tree. */
 export class LsmBackground extends BackgroundWork {
   readonly #log: MemtableLog
@@ -62,6 +65,8 @@ export class LsmBackground extends BackgroundWork {
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
   #installing: Installation | undefined
+  /** Number of steps of `compactRanges` that wait for the compactor. */
+  #stepsWaiting = 0
   /**
    * Tables in which a compaction found damage. They are not compacted before another range has been deleted, which may
    * cover the damage.
@@ -123,12 +128,17 @@ export class LsmBackground extends BackgroundWork {
     if (!this.#compacting) this.#dropObsolete(now)
     if (this.#aside.size > 0 && this.#tree.version.ranges.latest > this.#asideSince) this.#aside.clear()
     for (const number of this.#aside) if (!this.#tree.has(number)) this.#aside.delete(number)
-    while (!this.#compacting && !this.isHalted) {
+    while (!this.#compacting && !this.isHalted && !this.#yieldsToStep) {
       const choice = chooseCompaction(this.#levels, this.#aside, this.#policy, this.#snapshots.oldest, now)
       if (choice === undefined) break
       this.#compact(choice)
     }
     this.wakeAt(nextExpiry(this.#levels, now), now)
+  }
+
+  /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is about to slow the writers. */
+  get #yieldsToStep(): boolean {
+    return this.#stepsWaiting > 0 && this.#levels[0]!.length < 2 * this.#policy.level0Tables
   }
 
   /** Whether the writes up to `sequence` may leave the log. */
@@ -179,7 +189,8 @@ export class LsmBackground extends BackgroundWork {
    */
   get #policy(): PolicyOptions {
     const policy = this.#options.policy()
-    if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#refusedBytes > 0 }
+    if (!this.#options.isSpaceShort())
+      return { ...policy, isTableByTable: this.#refusedBytes > 0, level0BytesMax: this.#outputBytesMax }
     return {
       ...policy,
       isTableByTable: true,
@@ -187,6 +198,12 @@ export class LsmBackground extends BackgroundWork {
       level0Tables: 1,
       level0InputsMax: this.#disksFull % 2 === 0 ? 1 : Infinity,
     }
+  }
+
+  /** The disk space that one job may take. The rest is for writers and flushes. */
+  get #outputBytesMax(): number {
+    const { storage, directory } = this.#options
+    return storage.space(directory).free / 3
   }
 
   get #compacting(): boolean {
@@ -252,30 +269,51 @@ export class LsmBackground extends BackgroundWork {
     return this.#running
   }
 
-  async compactRange(
-    gte: Uint8Array | undefined,
-    lt: Uint8Array | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
+  get independentRanges(): KeyInterval[] {
+    return independentRanges(this.#levels, this.#options.policy())
+  }
+
+  /** Whether a compaction of the range would have to read a table that is set aside. */
+  hasDamageIn(range: KeyInterval): boolean {
+    const damaged = [...this.#aside].flatMap((number) => this.#tree.table(number)?.meta ?? [])
+    return damaged.some((table) => table.level === 0 || overlap(spanOf(table), spanOfRange(range)))
+  }
+
+  /** Rewrites the tables of the ranges, which are in key order, into the last level. */
+  async compactRanges(ranges: readonly KeyInterval[], options: RangeOptions): Promise<void> {
     await this.flushed()
-    const range = { lower: gte ?? new Uint8Array(0), upper: lt, closed: false }
-    const isPart = gte !== undefined || lt !== undefined
-    const isRunMade = isPart && (await this.#compactNext(() => chooseBeforeRange(this.#levels, this.#policy), signal))
-    // What has come into level 0 since is newer than the call.
-    const levels = () => (isRunMade ? this.#levels.with(0, []) : this.#levels)
-    await this.#compactNext(() => chooseRange(levels(), (table) => overlap(spanOf(table), range)), signal)
+    const steps = new RangeCompaction(ranges, this.#tree.version.largestSequence)
+    const choose = () => steps.next(this.#levels, this.#policy, this.#outputBytesMax)
+    do {
+      const doneBytes = steps.chosenBytes
+      options.onProgress?.({ doneBytes, totalBytes: doneBytes + steps.bytesLeft(this.#levels) })
+    } while (await this.#compactNext(choose, options))
   }
 
   /** Runs a compaction as soon as no other one runs. Returns whether there was one to run. */
-  async #compactNext(choose: () => CompactionChoice | undefined, signal: AbortSignal | undefined): Promise<boolean> {
-    while (this.#compacting) await this.progress()
+  async #compactNext(
+    choose: () => CompactionChoice | undefined,
+    { signal, renewsDictionaries = false }: RangeOptions,
+  ): Promise<boolean> {
+    this.#stepsWaiting++
+    try {
+      while (this.#compacting) await this.progress()
+    } finally {
+      this.#stepsWaiting--
+    }
+    if (this.failure !== undefined) throw this.failure
     const choice = signal?.aborted ? undefined : choose()
-    if (choice === undefined) return false
+    if (choice === undefined) {
+      this.schedule()
+      return false
+    }
     const aborted = new Int32Array(new SharedArrayBuffer(4))
     const onAbort = () => Atomics.store(aborted, 0, 1)
     signal?.addEventListener('abort', onAbort)
     await new Promise<void>((resolve, reject) => {
-      this.#compact(choice, aborted, (error) => (error === undefined ? resolve() : reject(error)))
+      this.#compact(choice, { aborted, renewsDictionaries }, (error) =>
+        error === undefined ? resolve() : reject(error),
+      )
     }).finally(() => signal?.removeEventListener('abort', onAbort))
     return true
   }
@@ -412,7 +450,7 @@ export class LsmBackground extends BackgroundWork {
     return { addKept: [segment], dropKept: [...dropKept] }
   }
 
-  #compact(choice: CompactionChoice, aborted?: Int32Array, done?: (error: unknown) => void): void {
+  #compact(choice: CompactionChoice, jobOptions: JobOptions = {}, done?: (error: unknown) => void): void {
     const { outputLevel } = choice
     const inputs = choice.inputs.map((number) => this.#tree.table(number)!.meta)
     if (choice.move) {
@@ -430,7 +468,7 @@ export class LsmBackground extends BackgroundWork {
     this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const { free } = this.#options.storage.space(this.#options.directory)
     if (free > 2 * this.#refusedBytes) this.#refusedBytes = 0
-    const pieces = splitCompaction(inputs, outputLevel, free / 2)
+    const pieces = splitCompaction(inputs, outputLevel, this.#outputBytesMax)
     const end = (failure: unknown) => {
       this.#running = undefined
       this.changed()
@@ -439,7 +477,7 @@ export class LsmBackground extends BackgroundWork {
     const runNext = () => {
       const piece = pieces.shift()
       if (piece === undefined) end(undefined)
-      else this.#runPiece(choice, piece, aborted, (failure) => (failure === undefined ? runNext() : end(failure)))
+      else this.#runPiece(choice, piece, jobOptions, (failure) => (failure === undefined ? runNext() : end(failure)))
     }
     runNext()
   }
@@ -447,7 +485,7 @@ export class LsmBackground extends BackgroundWork {
   #runPiece(
     choice: CompactionChoice,
     piece: CompactionPiece,
-    aborted: Int32Array | undefined,
+    jobOptions: JobOptions,
     end: (failure: unknown) => void,
   ): void {
     const { directory, tables, tableBytes, clock } = this.#options
@@ -479,12 +517,11 @@ export class LsmBackground extends BackgroundWork {
       now: clock(),
       tables,
       buildsIndexes: true,
-      // Only `compactRange` can be aborted.
-      ...(aborted && { aborted, renewsDictionaries: true }),
+      ...jobOptions,
     }
     this.#compactor.run(job, (error, written = []) => {
       if (error === undefined) return this.#installInSteps(choice.outputLevel, piece, written, isWanted, end)
-      if (aborted?.[0] === 1) return end(error)
+      if (job.aborted?.[0] === 1) return end(error)
       if (!isWanted()) return end(undefined)
       if (
         error.code === 'CASKADE_CORRUPTION' &&

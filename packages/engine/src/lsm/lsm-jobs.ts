@@ -8,7 +8,7 @@ import type { RangeFragment } from './range/range-tombstones.js'
 import type { BuiltIndex } from './table/block-index.js'
 import type { TableOptions } from './table/table-format.js'
 
-export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob
+export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob | SampleJob
 
 /** Writes the records of a sealed segment as one table. */
 export interface FlushJob extends Job<WrittenTable[]> {
@@ -73,6 +73,24 @@ export interface WarmupJob extends Job<boolean>, OutputFile {
   pages: MappedPages | undefined
   /** False: this process has written and checked the table. */
   verifies: boolean
+}
+
+/** Reads a sample of a table's records. */
+export interface SampleJob extends Job<SampledRecord[]> {
+  type: 'sample'
+  input: InputTable
+  count: number
+}
+
+export interface SampledRecord {
+  readonly key: Uint8Array
+  readonly sequence: number
+  readonly kind: number
+  readonly expiresAt: number
+  /** Stored size of the record itself. */
+  readonly recordBytes: number
+  /** The part of the table's size that the sample represents. */
+  readonly bytes: number
 }
 
 /** Writes what is readable of a damaged table as a new one. */

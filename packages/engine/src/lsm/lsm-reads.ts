@@ -20,6 +20,7 @@ import type {
   Snapshot,
   StoreClock,
 } from '../store.js'
+import type { SkippedKeys } from './garbage/skipped-keys.js'
 import { LazyScan } from './lazy-scan.js'
 import type { MemtableLog } from './memtable-log.js'
 import { UnwrittenKeys } from './merge/empty-ranges.js'
@@ -50,6 +51,7 @@ export class LsmReads {
   /** See `StoreCatalog.change`. */
   hidesDerived = false
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
+  readonly skipped: SkippedKeys
   readonly #log: MemtableLog
   readonly #tree: Tree
   readonly #sequences: SnapshotSequences
@@ -66,7 +68,15 @@ export class LsmReads {
   #hitScore = 0
 
   /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
-  constructor(log: MemtableLog, tree: Tree, sequences: SnapshotSequences, clock: StoreClock, onRelease: () => void) {
+  constructor(
+    log: MemtableLog,
+    tree: Tree,
+    sequences: SnapshotSequences,
+    clock: StoreClock,
+    skipped: SkippedKeys,
+    onRelease: () => void,
+  ) {
+    this.skipped = skipped
     this.#log = log
     this.#tree = tree
     this.#sequences = sequences
@@ -337,6 +347,7 @@ export class LsmReads {
       clock: this.#clock,
       isDeleted: view.deletedUpTo(sequenceMax),
       empty: emptyRanges.at(sequenceMax, now),
+      skipped: this.skipped,
       emptyKeysMin: emptyRanges.keysMin,
       hidesDerived: this.hidesDerived && !isWithinDerived(range),
       onEmpty: (range) => {

@@ -4,7 +4,6 @@ import {
   checkExpiresAt,
   checkedStamp,
   checkKeyLength,
-  checkRange,
   checkStamp,
   checkTag,
   checkValueLength,
@@ -44,6 +43,7 @@ import type {
   AbortOptions,
   BorrowedEntry,
   BorrowedRecord,
+  CompactOptions,
   Entry,
   IngestRecord,
   KeyRange,
@@ -62,6 +62,8 @@ import { defaultPolicy, type PolicyOptions } from './compaction/compaction-polic
 import { sizesFor } from './compaction/growth-policy.js'
 import type { SpannedTable } from './compaction/table-span.js'
 import { delayPerMiB } from './compaction/throttle-policy.js'
+import { Reclaimer } from './garbage/reclaimer.js'
+import { SkippedKeys } from './garbage/skipped-keys.js'
 import { buildTables } from './ingest/build-tables.js'
 import { ingestLevel } from './ingest/ingest-policy.js'
 import { LsmBackground } from './lsm-background.js'
@@ -101,6 +103,8 @@ export interface LsmOptions extends LogStoreOptions {
   addFeatures: AddFeatures
   /** Scans remember where they met so many deleted keys in a row. */
   emptyKeysMin: number
+  /** Less garbage than this causes no flush or compaction. */
+  garbageBytesMin: number
   sequenceMax?: number
   repairs?: boolean
   blocksWriters?: boolean
@@ -123,6 +127,7 @@ export const lsmDefaults = {
   damagedTables: 'set-aside',
   wakeLater,
   emptyKeysMin: 32,
+  garbageBytesMin: 4 << 20,
   readOnly: false,
 } as const satisfies Partial<LsmOptions>
 
@@ -153,6 +158,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   /** Only while the store has a catalog of its own. */
   #commits: CommitHook | undefined
   readonly loader: LsmLoader
+  readonly reclaimer: Reclaimer
   readonly #stopLooking: () => void
 
   private constructor(
@@ -201,13 +207,32 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       isSpaceShort: () => this.isSpaceShort,
       beforeRetry: () => this.rotateForSpace(),
     })
-    this.#reads = new LsmReads(this.log, this.#tree, this.#snapshots, this.clock, () => this.background.schedule())
+    const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
+    this.#reads = new LsmReads(this.log, this.#tree, this.#snapshots, this.clock, skipped, () =>
+      this.background.schedule(),
+    )
     this.loader = new LsmLoader(
       this.log,
       this.#tree,
       this.#reads.residency,
       (source, start, end) => this.#commits?.isIndexed(source, start, end) === true,
     )
+    this.reclaimer = new Reclaimer({
+      ...options,
+      directory,
+      log: this.log,
+      tree: this.#tree,
+      snapshots: this.#snapshots,
+      loader: this.loader,
+      sampler: runners.builder,
+      clock: this.clock.now,
+      background: this.background,
+      skipped,
+      flush: async (signal) => {
+        if (!this.log.active.isEmpty) await this.supply.prepareSmall(this.log.active.end)
+        await this.flush({ signal })
+      },
+    })
     this.healing = new LsmHealing({
       directory,
       live: this.live,
@@ -296,6 +321,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       memtableBytes: fileBytesFor(disk, options.memtableBytes),
       memtableBytesMax: fileBytesFor(disk, options.memtableBytesMax),
       tableBytes: fileBytesFor(disk, options.tableBytes),
+      garbageBytesMin: fileBytesFor(disk, options.garbageBytesMin),
     }
     const open = async (lock: StorageLock) => {
       const clockFile = new ClockFile(storage, directory, readOnly, onEvent)
@@ -571,11 +597,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   // Maintenance
 
-  async compactRange(options: { gte?: Uint8Array; lt?: Uint8Array } & AbortOptions = {}): Promise<void> {
-    checkRange(options)
-    await this.flush(options)
-    await abortable(this.background.compactRange(options.gte, options.lt, options.signal), options)
+  async compactRange(options: CompactOptions = {}): Promise<void> {
+    await this.flushForCompaction(options)
+    const range = { lower: options.gte, upper: options.lt }
+    await abortable(this.background.compactRanges([range], { ...options, renewsDictionaries: true }), options)
     await this.#drain()
+  }
+
+  protected override reclaim(): void {
+    this.reclaimer.tick()
   }
 
   async ingest(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>, options?: AbortOptions): Promise<number> {
@@ -690,6 +720,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       details: {
         ...figures.details,
         'lsm.loads': this.loader.loads.count,
+        'lsm.garbageCompactions': this.reclaimer.count,
+        'lsm.skippedKeys': this.#reads.skipped.count,
         'lsm.warmupBytesLeft': this.warmupBytesLeft,
       },
       writes: this.writes,
@@ -715,6 +747,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       }),
     )
     return [...tables, ...kept]
+  }
+
+  override close(): Promise<void> {
+    this.reclaimer.stop()
+    return super.close()
   }
 
   protected override async dropActive(): Promise<void> {

@@ -32,6 +32,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   /** Of the whole store. */
   readonly emptyRanges: EmptyRanges
   readonly spareCells = new SpareCells()
+  /** Sequence of the last deletion since the store was opened, or 0. */
+  lastDeletion = 0
   /** These are sequences: of the last scan, of the next put that sorts, and after which no put does. */
   #scannedAt = -Infinity
   #sortAt = Infinity
@@ -98,6 +100,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.sequence = sequence
     this.bytesWritten += bytes
     if (kind === kindPut) this.emptyRanges.exclude(keySource, keyStart, keyEnd)
+    else this.lastDeletion = sequence
     if (this.onWrite !== undefined) this.tell()
     return sequence
   }
@@ -169,6 +172,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.active.deleteRange(lower, upper, sequence, snapshots)
     this.#ranges = this.#ranges.with(lower, upper, sequence, snapshots)
     this.sequence = sequence
+    this.lastDeletion = sequence
     this.bytesWritten += bytes
     this.tell()
     return sequence

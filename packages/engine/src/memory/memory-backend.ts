@@ -40,6 +40,7 @@ import type {
   Change,
   Changes,
   ChangesOptions,
+  CompactOptions,
   Entry,
   IngestRecord,
   KeyRange,
@@ -487,7 +488,7 @@ export class MemoryBackend implements Store {
     this.#admitMaintenance('flush')
   }
 
-  async compactRange(options: Pick<KeyRange, 'gte' | 'lt'> & AbortOptions = {}): Promise<void> {
+  async compactRange(options: CompactOptions = {}): Promise<void> {
     checkRange(options)
     checkedSignal(options)?.throwIfAborted()
     this.#admitMaintenance('compactRange')

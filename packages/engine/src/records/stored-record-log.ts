@@ -118,7 +118,7 @@ export class StoredRecordLog implements RecordLog {
       onFailure: (error) => this.#fail(error),
       onWarning: (error) => this.#warn('segment-not-prepared', error),
     })
-    this.#space = new DiskSpace(storage, directory, () => 0, options.onEvent)
+    this.#space = new DiskSpace(storage, directory, options.onEvent)
     this.#space.reserve(false)
     this.#groupSync = new GroupSync(() => this.#syncChain(), this.#openedEnd)
     const host = {

@@ -46,7 +46,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the disk, then restart the node. Until then it may only answer reads.',
   ],
   [
-    /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared)$/,
+    /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared|space-not-reclaimed)$/,
     'The node could not write one of its files.',
     'Check the free space and the permissions of the data directory.',
   ],

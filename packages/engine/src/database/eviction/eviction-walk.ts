@@ -2,7 +2,7 @@ import { compareBytes } from '../../bytes/bytes.js'
 import { stampOf } from '../../bytes/hybrid-time.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { hiddenSpace } from '../../hidden-key-format.js'
-import { listing, Pause } from '../../listing.js'
+import { Pause, renewedListing } from '../../listing.js'
 import { isOfCollection, isPageKey } from '../../spaces.js'
 import type { BorrowedRecord, Entry, Store } from '../../store.js'
 import { inSpace } from '../collections/collection-format.js'
@@ -50,7 +50,7 @@ const urgentStepMsMax = 40
 const keyBytesPerStep = 1 << 20
 const restoreKeyBytes = Buffer.from(restoreKey)
 
-/** Evicts the keys up to the cutoff, and counts the others as they were at the start. Pages count with their head. */
+/** Evicts the keys up to the cutoff, and counts the others. Pages count with their head. */
 export async function walk(
   { store, runtime }: Pick<Ground, 'store' | 'runtime'>,
   part: WalkedPart,
@@ -93,7 +93,7 @@ export async function walk(
   const urgentFrom = isUrgent ? 0 : store.logged!.bytesWritten + urgentExcess * settings.maxmemory
   round.done = 0
   let stepEndMs = runtime.nowMs() + stepMs
-  for (const step of listing(store, { purpose: 'copied', sortsAhead: false })) {
+  for (const step of renewedListing(store, { purpose: 'copied', sortsAhead: false })) {
     if (!(step instanceof Pause)) {
       round.done++
       if (part.has(step.key)) visit(step)

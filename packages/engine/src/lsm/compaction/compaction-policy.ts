@@ -8,7 +8,7 @@ import {
   runBytesOf,
 } from './policy-tables.js'
 import { chooseCrowded, chooseCut, chooseFullest, chooseSinking, crossesCut, cutsOf, slicesOf } from './slice-policy.js'
-import { overlap, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
+import { overlap, overlappingInRun, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
 
 export interface PolicyOptions {
   /** Level 0 is compacted from this many tables on. */
@@ -19,6 +19,8 @@ export interface PolicyOptions {
   growth: number
   /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
   level0InputsMax?: number
+  /** Maximum size of a new run, from the free disk space. A merge into the last level is split into pieces instead. */
+  level0BytesMax?: number
   /** The disk may have no room for the merge of a slice. */
   isTableByTable?: boolean
 }
@@ -27,6 +29,11 @@ export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 <<
 
 /** A table of which all will have expired within this time is not rewritten: then it is dropped without being read. */
 const expiresSoonMs = 10 * 60_000
+
+export const expiresSoon = ({ latestExpiry = Infinity }: PolicyTable, now: number): boolean =>
+  latestExpiry > now && latestExpiry <= now + expiresSoonMs
+
+const entriesOf = (tables: readonly PolicyTable[]): number => tables.reduce((sum, { entries }) => sum + entries, 0)
 
 const spanOfAll = (tables: readonly PolicyTable[]): TableSpan => tables.map(spanOf).reduce(union)
 
@@ -47,7 +54,10 @@ const runBytesMax = (levels: Levels, options: PolicyOptions): number =>
 /** Each slice has a table of each run, so more slices would mean very many small files. */
 const slicesMax = 64
 
-const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
+/** Whether the store is large enough to have runs, and so slices. */
+export const isSliced = (levels: Levels, options: PolicyOptions): boolean => runShareMax(levels, options) > 0
+
+export const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
   Math.max(baseBytes / 2, bytesOf(levels.at(-1)!) / slicesMax)
 
 /** Bytes that compaction still has to move: level 0 if it is due, and level 1 or what the runs have too much. */
@@ -77,7 +87,7 @@ export function chooseCompaction(
   return (
     (hasDebt ? chooseForDebt(levels, busy, options) : undefined) ??
     (hasDebt && busy.size > 0 ? chooseAroundBusy(levels, busy) : undefined) ??
-    chooseDead(levels, busy, oldestSnapshot) ??
+    chooseDead(levels, busy, options, oldestSnapshot) ??
     chooseHalfExpired(levels, busy, oldestSnapshot, now) ??
     (hasDebt && options.isTableByTable ? chooseOneTable(levels, busy, options) : undefined) ??
     (hasDebt && busy.size > 0 ? chooseBesideBusy(levels, busy, options) : undefined)
@@ -111,6 +121,11 @@ function chooseForDebt(
   )
 }
 
+/** The oldest of these tables of level 0 that fit into `bytesMax`, and one at least. */
+function oldestUpTo(tables: readonly PolicyTable[], bytesMax = Infinity): readonly PolicyTable[] {
+  return tables.length > 1 && bytesOf(tables) > bytesMax ? oldestUpTo(tables.slice(1), bytesMax) : tables
+}
+
 function chooseLevel0(
   levels: Levels,
   busy: ReadonlySet<number>,
@@ -123,12 +138,13 @@ function chooseLevel0(
   const isSmall = runShareMax(levels, options) === 0 && runBytesOf(levels) === 0
   const direct = isSmall ? choose(levels, 0, oldest, levels.length - 1, busy) : undefined
   if (direct !== undefined) return direct
-  const choice = choose(levels, 0, oldest, 1, busy)
+  const inputs = oldestUpTo(oldest, options.level0BytesMax)
+  const choice = choose(levels, 0, inputs, 1, busy)
   return (
     choice && {
       ...choice,
       cuts,
-      move: choice.move && oldest[0]!.rangeSpan === undefined && !crossesCut(oldest[0]!, cuts),
+      move: choice.move && inputs[0]!.rangeSpan === undefined && !crossesCut(inputs[0]!, cuts),
     }
   )
 }
@@ -195,15 +211,22 @@ function chooseOneTable(
 /**
  * Chooses a table of which more than half is tombstones, or that has deleted ranges, even if nothing else is due: the
  * records that it deletes take space below it. In the last level, it waits until all tombstones can be dropped, or else
- * it would be rewritten for ever.
+ * it would be rewritten for ever. Unless the disk is full, a few tombstones do not cause a rewrite of many records.
  */
-function chooseDead(levels: Levels, busy: ReadonlySet<number>, oldestSnapshot: number): CompactionChoice | undefined {
+function chooseDead(
+  levels: Levels,
+  busy: ReadonlySet<number>,
+  options: PolicyOptions,
+  oldestSnapshot: number,
+): CompactionChoice | undefined {
   for (let level = 1; level < levels.length; level++) {
     const isLast = level === levels.length - 1
     for (const table of levels[level]!) {
       const dead = table.tombstones + (isLast ? (table.olderVersions ?? 0) : 0)
       if (dead * 2 <= table.entries && table.rangeSpan === undefined) continue
       if (isLast && table.largestSequence > oldestSnapshot) continue
+      const isForced = isLast || table.rangeSpan !== undefined || options.isTableByTable === true
+      if (!isForced && 3 * dead < entriesOf(overlappingInRun(levels[level + 1]!, spanOf(table)))) continue
       const choice = choose(levels, level, [table], Math.min(level + 1, levels.length - 1), busy)
       if (choice !== undefined) return choice
     }
@@ -291,11 +314,11 @@ export function nextExpiry(levels: Levels, now: number): number {
   return next
 }
 
-/** In a large store, makes a run of all of level 0. Otherwise its wide tables would draw every slice into `chooseRange`. */
+/** In a large store, makes a run of as much of level 0 as the disk has room for. Otherwise its wide tables would draw every slice into `chooseRange`. */
 export function chooseBeforeRange(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
-  if (levels[0]!.length === 0 || runShareMax(levels, options) === 0) return undefined
+  if (levels[0]!.length === 0 || !isSliced(levels, options)) return undefined
   const cuts = cutsOf(slicesOf(levels), sliceBytesOf(levels, options))
-  return { ...choose(levels, 0, levels[0]!, 1, new Set())!, cuts, move: false }
+  return { ...choose(levels, 0, oldestUpTo(levels[0]!, options.level0BytesMax), 1, new Set())!, cuts, move: false }
 }
 
 /** Chooses everything that overlaps a range, to be rewritten into the last level. */

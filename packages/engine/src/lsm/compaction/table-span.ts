@@ -42,11 +42,25 @@ export function endsBefore({ upper, closed }: TableSpan, key: Uint8Array): boole
 
 /** Whether the span overlaps one of the tables, which are in key order and do not overlap each other. */
 export function overlapsRun(tables: readonly SpannedTable[], span: TableSpan): boolean {
+  const first = tables[firstReaching(tables, span.lower)]
+  return first !== undefined && overlap(spanOf(first), span)
+}
+
+/** The tables of such a run that the span overlaps. */
+export function overlappingInRun<T extends SpannedTable>(tables: readonly T[], span: TableSpan): T[] {
+  const start = firstReaching(tables, span.lower)
+  let end = start
+  while (end < tables.length && overlap(spanOf(tables[end]!), span)) end++
+  return tables.slice(start, end)
+}
+
+/** Index of the first table of a run that does not end before the key. */
+function firstReaching(tables: readonly SpannedTable[], key: Uint8Array): number {
   let low = 0
   for (let high = tables.length; low < high; ) {
     const middle = (low + high) >>> 1
-    if (endsBefore(spanOf(tables[middle]!), span.lower)) low = middle + 1
+    if (endsBefore(spanOf(tables[middle]!), key)) low = middle + 1
     else high = middle
   }
-  return low < tables.length && overlap(spanOf(tables[low]!), span)
+  return low
 }

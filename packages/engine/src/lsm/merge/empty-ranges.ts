@@ -10,8 +10,36 @@ export interface EmptyRange {
   readonly keys: number
 }
 
-const rangesMax = 16
+const rangesMax = 1024
 const none: readonly EmptyRange[] = []
+
+/** Index of the first range whose bound is greater than the key. */
+function firstAbove(
+  ranges: readonly EmptyRange[],
+  bound: 'lower' | 'upper',
+  source: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  let low = 0
+  for (let high = ranges.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    const key = bound === 'lower' ? ranges[middle]!.lower : ranges[middle]!.upper
+    if (compareSlices(key, 0, key.length, source, start, end) <= 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** The range that holds the key, or else the next one in the direction of the scan. */
+export function nextEmptyRange(
+  ranges: readonly EmptyRange[],
+  key: Uint8Array,
+  length: number,
+  reverse: boolean,
+): EmptyRange | undefined {
+  return ranges[reverse ? firstAbove(ranges, 'lower', key, 0, length) - 1 : firstAbove(ranges, 'upper', key, 0, length)]
+}
 
 /** The part of a scan's interval, from where the scan began, into which nothing was put since. */
 export class UnwrittenKeys {
@@ -70,16 +98,16 @@ export class EmptyRanges {
   /** Adds a range that is empty from `sequence` and `now` on. */
   add(range: EmptyRange, sequence: number, now: number): void {
     let { lower, upper, keys } = range
-    const others: EmptyRange[] = []
-    for (const other of this.#ranges) {
-      if (compareBytes(other.upper, lower) < 0 || compareBytes(upper, other.lower) < 0) others.push(other)
-      else {
-        if (compareBytes(other.lower, lower) < 0) lower = other.lower
-        if (compareBytes(upper, other.upper) < 0) upper = other.upper
-        keys += other.keys
-      }
+    const ranges = this.#ranges
+    const end = firstAbove(ranges, 'lower', upper, 0, upper.length)
+    let start = end
+    while (start > 0 && compareBytes(ranges[start - 1]!.upper, lower) >= 0) {
+      const other = ranges[--start]!
+      if (compareBytes(other.lower, lower) < 0) lower = other.lower
+      if (compareBytes(upper, other.upper) < 0) upper = other.upper
+      keys += other.keys
     }
-    this.#replace([...others, { lower, upper, keys }].sort((a, b) => compareBytes(a.lower, b.lower)))
+    this.#replace(ranges.toSpliced(start, end - start, { lower, upper, keys }))
     this.#sequence = Math.max(sequence, this.#sequence)
     this.#now = Math.max(now, this.#now)
   }
@@ -87,14 +115,12 @@ export class EmptyRanges {
   /** Call it for each key that is put. */
   exclude(source: Uint8Array, start: number, end: number): void {
     this.unwritten?.exclude(source, start, end)
-    for (let i = this.#ranges.length - 1; i >= 0; i--) {
-      const { lower, upper } = this.#ranges[i]!
-      if (compareSlices(source, start, end, upper, 0, upper.length) >= 0) return
-      if (compareSlices(source, start, end, lower, 0, lower.length) >= 0) {
-        this.#split(i, keptCopy(source, start, end))
-        return
-      }
-    }
+    const ranges = this.#ranges
+    if (ranges.length === 0) return
+    const i = firstAbove(ranges, 'upper', source, start, end)
+    if (i === ranges.length) return
+    const { lower } = ranges[i]!
+    if (compareSlices(source, start, end, lower, 0, lower.length) >= 0) this.#split(i, keptCopy(source, start, end))
   }
 
   #split(i: number, key: Uint8Array): void {
@@ -106,11 +132,17 @@ export class EmptyRanges {
     this.#replace(this.#ranges.toSpliced(i, 1, ...(keys / 2 < this.keysMin ? [] : parts)))
   }
 
-  /** Of too many ranges, the one with the fewest keys is dropped. */
+  /**
+   * Of too many ranges, the quarter with the fewest keys is dropped. The estimates of the others decay, since compactions
+   * remove their keys: otherwise old ranges would keep new ones out for ever.
+   */
   #replace(ranges: readonly EmptyRange[]): void {
-    const fewest = Math.min(...ranges.map(({ keys }) => keys))
-    const i = ranges.findIndex(({ keys }) => keys === fewest)
-    this.#ranges = ranges.length <= rangesMax ? ranges : ranges.toSpliced(i, 1)
+    this.#ranges = ranges
+    if (ranges.length <= rangesMax) return
+    const dropped = new Set(ranges.toSorted((a, b) => a.keys - b.keys).slice(0, rangesMax / 4))
+    this.#ranges = ranges
+      .filter((range) => !dropped.has(range))
+      .map(({ lower, upper, keys }) => ({ lower, upper, keys: 0.9 * keys }))
   }
 
   clear(): void {

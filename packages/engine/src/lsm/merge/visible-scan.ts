@@ -5,7 +5,7 @@ import { FoundRecord, kindPut, newBorrowed, type RecordFields } from '../../log/
 import { type KeyInterval, successor } from '../../scan-range.js'
 import type { BorrowedEntry, StoreClock } from '../../store.js'
 import type { RecordCursor } from '../record-cursor.js'
-import type { EmptyRange } from './empty-ranges.js'
+import { type EmptyRange, nextEmptyRange } from './empty-ranges.js'
 import type { MergeCursor } from './merge-cursor.js'
 
 export interface VisibleScanOptions<T extends object> {
@@ -26,9 +26,11 @@ export interface VisibleScanOptions<T extends object> {
   isDeleted?: ((record: RecordFields) => boolean) | undefined
   /** Ranges in key order that have no visible record. The scan jumps over them. */
   empty: readonly EmptyRange[]
-  /** Called for each range in which the scan met only keys that are not visible, at least `emptyKeysMin`. */
+  /** Called for each range in which the scan met only keys that are not visible: at least `emptyKeysMin`, or two of `empty`. */
   onEmpty: (range: EmptyRange) => void
   emptyKeysMin: number
+  /** Gets each deleted or expired key that the scan steps over. */
+  skipped?: { add(key: Uint8Array, length: number): void }
   /** Called when `prepareStep` returns false. */
   onPause?: () => void
   /** The scan jumps over `derivedKeys`. */
@@ -79,14 +81,16 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   /** Number of keys since the last visible one, and the first of them. */
   #skipped = 0
   #skippedFrom: Uint8Array = noBytes
-  /** Those of `options.empty` that are still ahead, the next one last. */
-  readonly #emptyAhead: EmptyRange[]
+  /** Number of empty ranges that the scan has jumped over since the last visible key. */
+  #jumps = 0
+  /** None of `options.empty` lies between the scan and this one. The scan may have passed it. `undefined`: none is ahead. */
+  #nextEmpty: EmptyRange | undefined
 
   constructor(merge: MergeCursor, options: VisibleScanOptions<T>) {
     this.#merge = merge
     this.#options = options
     this.#left = options.limit
-    this.#emptyAhead = options.reverse ? [...options.empty] : options.empty.toReversed()
+    this.#nextEmpty = options.empty.at(options.reverse ? -1 : 0)
   }
 
   next(): IteratorResult<T, undefined> {
@@ -198,30 +202,46 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
       // These are not reported as empty: other scans read them.
       this.#skipped = 0
+      this.#jumps = 0
       this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
       this.#sameRun = false
       return
     }
     if (this.#skipped++ === 0) this.#skippedFrom = ownedCopy(this.#key, 0, this.#keyLength)
-    for (let range = this.#emptyAhead.at(-1); range !== undefined; range = this.#emptyAhead.at(-1)) {
-      const { lower, upper } = range
-      const fromLower = compareSlices(this.#key, 0, this.#keyLength, lower, 0, lower.length)
-      const fromUpper = compareSlices(this.#key, 0, this.#keyLength, upper, 0, upper.length)
-      if (reverse ? fromUpper >= 0 : fromLower < 0) return
-      this.#emptyAhead.pop()
-      if (fromLower < 0 || fromUpper >= 0) continue
-      this.#merge.start(reverse ? lower : upper)
-      this.#sameRun = false
+    const range = this.#emptyRangeAtKey()
+    if (range === undefined) {
+      this.#options.skipped?.add(this.#key, this.#keyLength)
       return
     }
+    this.#jumps++
+    this.#merge.start(reverse ? range.lower : range.upper)
+    this.#sameRun = false
+  }
+
+  #emptyRangeAtKey(): EmptyRange | undefined {
+    if (!this.#hasReached(this.#nextEmpty)) return undefined
+    const { empty, reverse } = this.#options
+    this.#nextEmpty = nextEmptyRange(empty, this.#key, this.#keyLength, reverse)
+    return this.#hasReached(this.#nextEmpty) ? this.#nextEmpty : undefined
+  }
+
+  #hasReached(range: EmptyRange | undefined): boolean {
+    if (range === undefined) return false
+    const { reverse } = this.#options
+    const bound = reverse ? range.upper : range.lower
+    return compareSlices(this.#key, 0, this.#keyLength, bound, 0, bound.length) < 0 === reverse
   }
 
   /** Reports the keys between the last visible one and the current one as empty. */
   #endSkipped(): void {
     const keys = this.#skipped
+    if (keys === 0) return
+    const jumps = this.#jumps
     this.#skipped = 0
+    this.#jumps = 0
     const { reverse, onEmpty, emptyKeysMin } = this.#options
-    if (keys < emptyKeysMin) return
+    // A put splits an empty range. Once its key is deleted again, this joins the parts.
+    if (keys < emptyKeysMin && jumps < 2) return
     const from = keptCopy(this.#skippedFrom, 0, this.#skippedFrom.length)
     const to = keptCopy(this.#key, 0, this.#keyLength)
     onEmpty(reverse ? { lower: successor(to), upper: successor(from), keys } : { lower: from, upper: to, keys })

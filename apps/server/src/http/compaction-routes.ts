@@ -1,0 +1,42 @@
+import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { CompactionAnswer } from '../admin/compaction/compaction-schema.js'
+import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
+import { Type } from '../schema-type.js'
+import { answers } from './kv-schema.js'
+
+const path = '/api/v1/cluster/compaction'
+
+const NodeQuery = Type.Object(
+  { node: Type.Integer({ minimum: 1, description: 'The number of the node. A standalone node has the number 1.' }) },
+  { additionalProperties: false },
+)
+
+/** What `caskade compact` uses. */
+export function compactionRoutes(compaction: Pick<ManualCompaction, 'ask'>): FastifyPluginAsyncTypebox {
+  return async (app) => {
+    app.post(
+      path,
+      {
+        schema: {
+          summary: 'Rewrite the files of one node without overwritten, deleted and expired records',
+          description: 'It answers at once, and the compaction goes on. If one is running, it reports that one.',
+          querystring: NodeQuery,
+          response: answers(CompactionAnswer, [400, 503]),
+        },
+      },
+      ({ query }) => compaction.ask(query.node, true),
+    )
+
+    app.get(
+      path,
+      {
+        schema: {
+          summary: 'The progress or the result of the last compaction that was requested for a node',
+          querystring: NodeQuery,
+          response: answers(CompactionAnswer, [400, 404, 503]),
+        },
+      },
+      ({ query }) => compaction.ask(query.node, false),
+    )
+  }
+}

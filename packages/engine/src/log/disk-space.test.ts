@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest'
+import { openInline } from '../testing/inline-store.js'
+import { PowerCutStorage } from '../testing/power-cut-storage.js'
+import { DiskSpace } from './disk-space.js'
+
+const mib = 1 << 20
+
+function volume() {
+  const state = { free: 1024 * mib, written: 0, isBusy: false }
+  const storage = Object.assign(new PowerCutStorage({ mapped: true }), {
+    space: () => ({ total: 1024 * mib, free: state.free }),
+  })
+  const user = { neededBytes: () => 128 * mib, writtenBytes: () => state.written, isFreeingSpace: () => state.isBusy }
+  return { state, space: new DiskSpace(storage, '/', () => {}, user) }
+}
+
+test.each([2, 20, 200])('a writer of 1 GiB/s settles at the %i MiB/s that the store frees', (freedPerSecond) => {
+  const { state, space } = volume()
+  for (let i = 0; i < 5000; i++) {
+    expect(space.check()).toBe(false)
+    state.free += ((1 + space.delayPerMiB) / 1000) * freedPerSecond * mib - mib
+  }
+  expect(1000 / (1 + space.delayPerMiB)).toBeCloseTo(freedPerSecond, 0)
+})
+
+test('a shortage is tolerated only if it begins during a job, and only for a limited amount of writes', () => {
+  const isRefused = (...steps: object[]) => {
+    const { state, space } = volume()
+    return steps.some((step) => Object.assign(state, step) && space.check())
+  }
+  const duringJob = { free: 100 * mib, isBusy: true }
+  expect(isRefused({ free: 100 * mib })).toBe(true)
+  expect(isRefused(duringJob, { isBusy: false, written: 15 * mib })).toBe(false)
+  expect(isRefused(duringJob, { written: 16 * mib })).toBe(true)
+  expect(isRefused(duringJob, { free: 200 * mib, written: 16 * mib }, duringJob)).toBe(false)
+  expect(isRefused(duringJob, { free: 63 * mib })).toBe(true)
+})
+
+test('a store slows its writers before it refuses them, and not while most of the disk is free', async () => {
+  const storage = new PowerCutStorage({ mapped: true })
+  storage.totalBytes = 4 * mib
+  await using store = await openInline(storage, {
+    tables: { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' },
+  })
+  const pausedMs = () => store.stats().details['lsm.pausedMs']
+  let next = 0
+  const put = () => store.putSync(Buffer.from(String(1e6 + next++)), Buffer.alloc(1000))
+  while (storage.usedBytes < 2 * mib) put()
+  expect(pausedMs()).toBe(0)
+  while (storage.usedBytes < 3.9 * mib) put()
+  expect(pausedMs()).toBeGreaterThan(0)
+})

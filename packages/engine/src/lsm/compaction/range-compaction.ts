@@ -1,0 +1,87 @@
+import { compareBytes } from '../../bytes/bytes.js'
+import { noBytes } from '../../bytes/copy-bytes.js'
+import { type KeyInterval, successor } from '../../scan-range.js'
+import { chooseBeforeRange, chooseRange, isSliced, type PolicyOptions, sliceBytesOf } from './compaction-policy.js'
+import { bytesOf, type CompactionChoice, type Levels, type PolicyTable } from './policy-tables.js'
+import { cutsOf, slicesOf } from './slice-policy.js'
+import { overlap, spanOf, type TableSpan, union } from './table-span.js'
+
+export const spanOfRange = ({ lower = noBytes, upper }: KeyInterval): TableSpan => ({ lower, upper, closed: false })
+
+/** Divides all keys into the ranges that can be compacted without each other. A small store is one range. */
+export function independentRanges(levels: Levels, options: PolicyOptions): KeyInterval[] {
+  const cuts = isSliced(levels, options) ? cutsOf(slicesOf(levels), sliceBytesOf(levels, options)) : []
+  return [undefined, ...cuts].map((lower, i) => ({ lower, upper: cuts[i] }))
+}
+
+/**
+ * Chooses the steps that rewrite key ranges into the last level. A large store goes slice by slice: only one slice is on
+ * disk twice, and regular compactions can run between the steps.
+ */
+export class RangeCompaction {
+  /** Total size of the inputs of all steps so far. */
+  chosenBytes = 0
+  /** The parts that no step has covered yet, in key order. */
+  #left: TableSpan[]
+  readonly #sequence: number
+
+  /** Tables with only records after `sequence` are not rewritten, so it ends under any load. */
+  constructor(ranges: readonly KeyInterval[], sequence: number) {
+    this.#left = ranges.map(spanOfRange)
+    this.#sequence = sequence
+  }
+
+  bytesLeft(levels: Levels): number {
+    return bytesOf(levels.flat().filter((table) => this.#isWanted(table, this.#left)))
+  }
+
+  /** Returns the next step, or `undefined` at the end. A step joins several slices only up to `bytesMax`. */
+  next(levels: Levels, options: PolicyOptions, bytesMax: number): CompactionChoice | undefined {
+    const choice =
+      this.#emptyLevel0(levels, options) ??
+      this.#nextSlices(levels.with(0, []), Math.min(bytesMax, sliceBytesOf(levels, options)))
+    if (choice === undefined) return undefined
+    const numbers = new Set(choice.inputs)
+    const inputs = levels.flat().filter(({ number }) => numbers.has(number))
+    this.chosenBytes += bytesOf(inputs)
+    if (choice.outputLevel === levels.length - 1) this.#passTo(inputs.map(spanOf).reduce(union))
+    return choice
+  }
+
+  #isWanted(table: PolicyTable, ranges: readonly TableSpan[]): boolean {
+    const span = spanOf(table)
+    return table.smallestSequence <= this.#sequence && ranges.some((range) => overlap(span, range))
+  }
+
+  #emptyLevel0(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
+    const isWanted = (table: PolicyTable): boolean => this.#isWanted(table, this.#left)
+    if (!levels[0]!.some(isWanted)) return undefined
+    return chooseBeforeRange(levels, options) ?? chooseRange(levels, isWanted)
+  }
+
+  #nextSlices(levels: Levels, bytesMax: number): CompactionChoice | undefined {
+    const slices = slicesOf(levels).map((slice) => slice.levels.flat())
+    for (; this.#left.length > 0; this.#left.shift()) {
+      const first = this.#left.slice(0, 1)
+      const chosen = new Set<PolicyTable>()
+      let bytes = 0
+      for (const tables of slices) {
+        const isWanted = tables.some((table) => this.#isWanted(table, first))
+        if (chosen.size > 0 && (!isWanted || bytes + bytesOf(tables) > bytesMax)) break
+        if (!isWanted) continue
+        bytes += bytesOf(tables)
+        for (const table of tables) chosen.add(table)
+      }
+      if (chosen.size > 0) return chooseRange(levels, (table) => chosen.has(table))
+    }
+    return undefined
+  }
+
+  /** Removes the keys up to the end of the span from what is left. */
+  #passTo({ upper, closed }: TableSpan): void {
+    const end = upper && closed ? successor(upper) : upper
+    this.#left = this.#left
+      .filter((range) => end !== undefined && (range.upper === undefined || compareBytes(end, range.upper) < 0))
+      .map((range) => (compareBytes(range.lower, end!) < 0 ? { ...range, lower: end! } : range))
+  }
+}

@@ -1,0 +1,87 @@
+import type { KeyInterval } from '../../scan-range.js'
+import type { StoreEvent } from '../../store.js'
+import type { LsmBackground } from '../lsm-background.js'
+import { chooseGarbageRanges, garbageBytesOf, secondsBetweenChecks } from './garbage-policy.js'
+import type { SkippedKeys } from './skipped-keys.js'
+import { TableGarbage, type TableGarbageParts } from './table-garbage.js'
+
+export interface ReclaimerParts extends TableGarbageParts {
+  readonly background: LsmBackground
+  readonly skipped: SkippedKeys
+  readonly garbageBytesMin: number
+  /** Flushes the memtables. */
+  readonly flush: (signal: AbortSignal) => Promise<void>
+  readonly onEvent: (event: StoreEvent) => void
+}
+
+const secondsAfterFailure = 30
+
+/** Flushes and compacts where `chooseGarbageRanges` says so. */
+export class Reclaimer {
+  /** Number of ranges that it has compacted. */
+  count = 0
+  /** The work that a `tick` has begun. It never rejects. */
+  running: Promise<void> | undefined
+  readonly #parts: ReclaimerParts
+  readonly #tables: TableGarbage
+  readonly #stopped = new AbortController()
+  #secondsToCheck = secondsBetweenChecks(0)
+  #hasFailed = false
+
+  constructor(parts: ReclaimerParts) {
+    this.#parts = parts
+    this.#tables = new TableGarbage(parts)
+  }
+
+  /** Call it each second. */
+  tick(): void {
+    this.running ??= this.#run().finally(() => {
+      this.running = undefined
+    })
+  }
+
+  stop(): void {
+    this.#stopped.abort()
+  }
+
+  async #run(): Promise<void> {
+    const { tree, skipped, garbageBytesMin, onEvent } = this.#parts
+    const { signal } = this.#stopped
+    const checksTables = --this.#secondsToCheck <= 0
+    if (signal.aborted || (!checksTables && (this.#hasFailed || !skipped.hasNewSamples))) return
+    this.#hasFailed = false
+    skipped.hasNewSamples = false
+    try {
+      if (checksTables) {
+        if (tree.bytes >= garbageBytesMin && this.#tables.isCheckDue) await this.#tables.check(signal)
+        this.#secondsToCheck = secondsBetweenChecks(this.#tables.liveSampleCount)
+      }
+      signal.throwIfAborted()
+      await this.#compact(this.#dueRanges(), signal)
+    } catch (error) {
+      this.#hasFailed = true
+      this.#secondsToCheck = secondsAfterFailure
+      if (!signal.aborted) onEvent({ level: 'warn', name: 'space-not-reclaimed', details: { message: String(error) } })
+    }
+  }
+
+  #dueRanges(): KeyInterval[] {
+    const { tree, background, skipped, snapshots, garbageBytesMin } = this.#parts
+    const samples = [...this.#tables.samples, ...skipped.droppable(snapshots.oldest)]
+    if (garbageBytesOf(samples) < garbageBytesMin) return []
+    const ranges = background.independentRanges.map((range) => ({
+      ...range,
+      bytes: tree.version.approximateSize(range),
+    }))
+    return chooseGarbageRanges(ranges, samples, garbageBytesMin).filter((range) => !background.hasDamageIn(range))
+  }
+
+  async #compact(ranges: readonly KeyInterval[], signal: AbortSignal): Promise<void> {
+    if (ranges.length === 0) return
+    const { background, skipped, flush } = this.#parts
+    await flush(signal)
+    await background.compactRanges(ranges, { signal })
+    this.count += ranges.length
+    for (const range of ranges) skipped.forget(range)
+  }
+}

@@ -1,0 +1,56 @@
+import type { Storage } from '../../io/storage.js'
+import { FoundRecord } from '../../log/record.js'
+import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
+import { openTable } from '../open-table.js'
+import { BlockCache } from '../table/block-cache.js'
+import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'
+import { type BlockPlace, newPlace } from '../table/block-memory.js'
+import { BlockScratch } from '../table/table-blocks.js'
+
+/**
+ * Samples the records at evenly spread file offsets. A record is chosen in proportion to its size, so a few large values
+ * among many small ones get their true weight.
+ */
+export function runSample(storage: Storage, { input, count }: SampleJob): SampledRecord[] {
+  const reader = openTable(storage, input.path, input.number, new BlockCache(0), input.sequenceShift, false)
+  try {
+    const { blocks, index } = reader.contents
+    const start = blocks.offsetOf(0)
+    const stride = (blocks.offsetOf(index.blocks) - start) / count
+    const [place, scratch] = [newPlace(), new BlockScratch('random')]
+    const samples = new Map<number, SampledRecord>()
+    for (let i = 0, block = -1; i < count; i++) {
+      // The jitter keeps the samples out of step with a pattern in the keys.
+      const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
+      const before = block
+      while (block + 1 < index.blocks && blocks.offsetOf(block + 1) <= position) block++
+      if (block !== before) blocks.readPastCache(block, place, scratch, false)
+      const blockStart = blocks.offsetOf(block)
+      const offset = recordOffsetAt(place, (position - blockStart) / (blocks.offsetOf(block + 1) - blockStart))
+      const sample = samples.get(blockStart + offset) ?? sampleAt(place, offset, input.sequenceShift)
+      samples.set(blockStart + offset, { ...sample, bytes: sample.bytes + reader.summary.fileBytes / count })
+    }
+    return [...samples.values()]
+  } finally {
+    reader.close()
+  }
+}
+
+/** Offset in the block of the record that lies at this fraction of all record bytes. */
+function recordOffsetAt({ bytes, view, start, length }: BlockPlace, fraction: number): number {
+  const count = view.getUint16(start, true)
+  const offsetOf = (entry: number): number =>
+    offsetAt(bytes, start + blockHeaderBytes + count, bytes[start + 2]!, entry)
+  const position = offsetOf(0) + fraction * (length - offsetOf(0))
+  let entry = 0
+  while (entry + 1 < count && offsetOf(entry + 1) <= position) entry++
+  return offsetOf(entry)
+}
+
+function sampleAt({ bytes, start }: BlockPlace, offset: number, sequenceShift: number): SampledRecord {
+  const record = new FoundRecord()
+  decodeRecord(bytes, start + offset, getUint48(bytes, start + 4) + sequenceShift, 0, record)
+  const { keyStart, keyEnd, valueEnd, sequence, kind, expiresAt } = record
+  const key = new Uint8Array(bytes.subarray(keyStart, keyEnd))
+  return { key, sequence, kind, expiresAt, recordBytes: valueEnd - start - offset, bytes: 0 }
+}

@@ -1,0 +1,161 @@
+import { hashKey } from '../../bytes/key-hash.js'
+import { CaskadeError, CorruptionError } from '../../errors.js'
+import { type JobRunner, resultOf } from '../../jobs/job-runner.js'
+import { FoundRecord, kindPut } from '../../log/record.js'
+import { tablePath } from '../../manifest/file-names.js'
+import type { TableMeta } from '../../manifest/manifest-state.js'
+import { withPlainReads } from '../../plain-reads.js'
+import { nextTurn } from '../../real-timers.js'
+import type { RecordLoader } from '../../store.js'
+import { expiresSoon } from '../compaction/compaction-policy.js'
+import { hasDeletions } from '../compaction/policy-tables.js'
+import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
+import type { MemtableLog } from '../memtable-log.js'
+import type { SnapshotSequences } from '../snapshot-sequences.js'
+import type { Tree } from '../tree.js'
+import type { LiveTable } from '../version/live-table.js'
+import { type GarbageSample, sampleCountFor } from './garbage-policy.js'
+
+export interface TableGarbageParts {
+  readonly directory: string
+  readonly log: MemtableLog
+  readonly tree: Tree
+  readonly snapshots: SnapshotSequences
+  readonly loader: Pick<RecordLoader, 'load'>
+  readonly sampler: JobRunner
+  readonly clock: () => number
+}
+
+/** A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either. */
+const shrinkFactor = 16
+
+interface TableSamples {
+  /** The samples that were not garbage at the last check. */
+  live: readonly SampledRecord[]
+  readonly garbage: SampledRecord[]
+}
+
+/**
+ * Estimates where the tables hold garbage: tombstones, and deleted or expired records that no snapshot needs. A worker
+ * samples each table once. Later checks only look for newer versions of the sampled keys.
+ */
+export class TableGarbage {
+  readonly #parts: TableGarbageParts
+  readonly #tables = new Map<number, TableSamples>()
+  readonly #found = new FoundRecord()
+  /** The `#state` at the start of the last complete check. */
+  #checkedState = ''
+  /** Earliest expiry of a live sample. */
+  #nextExpiry = Infinity
+
+  constructor(parts: TableGarbageParts) {
+    this.#parts = parts
+  }
+
+  get liveSampleCount(): number {
+    return [...this.#tables.values()].reduce((sum, { live }) => sum + live.length, 0)
+  }
+
+  /** The garbage that checks have found in the present tables. */
+  get samples(): GarbageSample[] {
+    for (const number of this.#tables.keys()) if (!this.#parts.tree.has(number)) this.#tables.delete(number)
+    return [...this.#tables.values()].flatMap(({ garbage }) => garbage)
+  }
+
+  /** Whether a check could find new garbage. Never true in a store without deletions and expired records. */
+  get isCheckDue(): boolean {
+    const { log, tree, clock } = this.#parts
+    const now = clock()
+    if (this.#state === this.#checkedState && now < this.#nextExpiry) return false
+    const hasGarbage = (table: TableMeta): boolean =>
+      hasDeletions(table) || (table.soonestExpiry !== 0 && table.soonestExpiry <= now)
+    const { largestSequence, metas } = tree.version
+    return log.lastDeletion > largestSequence || metas.some((tables) => tables.some(hasGarbage))
+  }
+
+  get #state(): string {
+    const { log, tree, snapshots } = this.#parts
+    return `${log.sequence} ${tree.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
+  }
+
+  /** Checks the samples of all tables, one table in each turn of the event loop. */
+  async check(signal: AbortSignal): Promise<void> {
+    const { tree } = this.#parts
+    const state = this.#state
+    let isComplete = true
+    this.#nextExpiry = Infinity
+    for (const { meta } of [...tree.version.tables()]) {
+      await nextTurn()
+      signal.throwIfAborted()
+      try {
+        if (tree.has(meta.number)) await this.#checkTable(meta, signal)
+      } catch (error) {
+        if (!(error instanceof CaskadeError)) throw error
+        // Reads, compactions and scrubs report damage. Other errors pass: a compaction may just have removed the file.
+        if (!(error instanceof CorruptionError)) isComplete = false
+      }
+    }
+    this.#checkedState = isComplete ? state : ''
+  }
+
+  async #checkTable(meta: TableMeta, signal: AbortSignal): Promise<void> {
+    const { tree, loader } = this.#parts
+    const samples = this.#tables.get(meta.number) ?? (await this.#sample(meta))
+    const garbage = new Set<SampledRecord>()
+    for (const sample of samples.live) {
+      const { key } = sample
+      signal.throwIfAborted()
+      const table = tree.table(meta.number)
+      if (table === undefined) return
+      const searchesTables = this.#mayHaveNewer(table, key)
+      if (searchesTables) await loader.load(key, 0, key.length)
+      signal.throwIfAborted()
+      if (withPlainReads(true, () => this.#isGarbage(sample, meta, searchesTables))) garbage.add(sample)
+      else if (sample.expiresAt !== 0) this.#nextExpiry = Math.min(this.#nextExpiry, sample.expiresAt)
+    }
+    samples.live = samples.live.filter((sample) => !garbage.has(sample))
+    samples.garbage.push(...garbage)
+  }
+
+  async #sample({ number, fileBytes, sequenceShift = 0 }: TableMeta): Promise<TableSamples> {
+    const { directory, tree, sampler } = this.#parts
+    const input = { number, path: tablePath(directory, number), sequenceShift }
+    const job: SampleJob = { type: 'sample', input, count: sampleCountFor(fileBytes, tree.bytes), bytes: fileBytes }
+    const samples: TableSamples = { live: await resultOf(sampler, job), garbage: [] }
+    this.#tables.set(number, samples)
+    return samples
+  }
+
+  /** Whether the filters admit a newer version of the table's key. If they do not, no block has to be read. */
+  #mayHaveNewer({ meta, reader }: LiveTable, key: Uint8Array): boolean {
+    if (meta.olderVersions !== undefined) return true
+    const hash = hashKey(key, 0, key.length)
+    const candidates = this.#parts.tree.version.search.candidates(key, 0, key.length)
+    return candidates.find((table) => table === reader || table.mayHave(hash)) !== reader
+  }
+
+  /** True only if a compaction into the last level drops the record. Otherwise an idle store would compact for ever. */
+  #isGarbage(sample: SampledRecord, table: TableMeta, searchesTables: boolean): boolean {
+    const { log, tree, snapshots, clock } = this.#parts
+    const { key, sequence } = sample
+    const now = clock()
+    const hasExpired = ({ expiresAt }: { expiresAt: number }): boolean => expiresAt !== 0 && expiresAt <= now
+    if (sample.kind !== kindPut) return sequence <= snapshots.oldest
+    if (hasExpired(sample)) return !expiresSoon(table, now)
+    // If the first snapshot after the record does not see it, no read does.
+    const sequenceMax = snapshots.distinct.find((snapshot) => snapshot >= sequence) ?? Infinity
+    const { version } = tree
+    if (
+      [log.ranges, version.ranges].some((ranges) => ranges.newestCovering(key, 0, key.length, sequenceMax) > sequence)
+    )
+      return true
+    const hash = hashKey(key, 0, key.length)
+    const newest = this.#found
+    const isFound =
+      log.find(hash, key, 0, key.length, sequenceMax, newest) ||
+      (searchesTables && version.find(hash, key, 0, key.length, sequenceMax, newest))
+    if (!isFound || newest.sequence <= sequence) return false
+    const newBytes = key.length + newest.valueEnd - newest.valueStart
+    return newest.kind !== kindPut || hasExpired(newest) || shrinkFactor * newBytes < sample.recordBytes
+  }
+}
