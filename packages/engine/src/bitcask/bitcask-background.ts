@@ -345,6 +345,8 @@ export class BitcaskBackground extends BackgroundWork {
     merging.isCopying = true
     this.#merger.run(job, (error, result) => {
       merging.isCopying = false
+      for (const details of result?.unusableHints ?? [])
+        this.#options.onEvent({ level: 'warn', name: 'hint-unusable', details })
       if (!merging.isWanted || result === undefined) {
         this.#discard(job.outputs)
         if (!merging.isWanted && error !== undefined) this.#failedUnwanted(error)

@@ -79,4 +79,6 @@ export interface MergeResult {
   written: MergedFile[]
   moved: MovedRecords
   tombstonesDropped: number
+  /** The merge has read the data files of these hints instead. */
+  unusableHints: { file: string; reason: string }[]
 }

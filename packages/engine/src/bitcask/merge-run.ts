@@ -37,7 +37,12 @@ export function runMerge(storage: Storage, job: MergeJob): MergeResult {
     const written = outputs.finish()
     // The manifest will list the outputs: if a power cut then removed their names, the next open would report damage.
     storage.syncDirectory(dirname(job.inputs[0]!.path))
-    return { written, moved: plan.moved(), tombstonesDropped: plan.tombstonesDropped }
+    return {
+      written,
+      moved: plan.moved(),
+      tombstonesDropped: plan.tombstonesDropped,
+      unusableHints: plan.unusableHints,
+    }
   } catch (error) {
     outputs.abandon()
     throw error
@@ -84,6 +89,7 @@ class MergePlan {
   readonly #moves: MovedRecords
   #count = 0
   tombstonesDropped = 0
+  readonly unusableHints: MergeResult['unusableHints'] = []
 
   constructor(job: MergeJob) {
     this.#job = job
@@ -151,7 +157,7 @@ class MergePlan {
     const newest = all.reduce((most, { sequence }) => Math.max(most, sequence), 0)
     for (const { data, hint: path, smallestSequence } of this.#job.others) {
       if (smallestSequence === 0 || smallestSequence > newest) continue
-      const hint = readHint(storage, path, data, this.#job.secret)
+      const hint = readHint(storage, path, data, this.#job.secret, this.unusableHints)
       for (let i = 0; i < hint.count; i++) {
         for (const tombstone of bySlot.get(hint.slot(i)) ?? []) {
           if (hint.hash(i) !== tombstone.hash || hint.identityLow(i) !== tombstone.identityLow) continue
@@ -244,10 +250,12 @@ function readHint(
   path: string,
   data: MergeInput | MergeJob['others'][number]['data'],
   secret: readonly [number, number],
+  unusable: MergeResult['unusableHints'],
 ): HintReader {
   try {
     return new HintReader(readWhole(storage, path), data, path)
-  } catch {
+  } catch (error) {
+    unusable.push({ file: path, reason: (error as Error).message })
     // It may be missing or damaged, and another job may write it at this moment.
     const bytes = readWhole(storage, data.path, data.end)
     return new HintReader(buildHint({ bytes, view: viewOf(bytes) }, data, secret, data.path), data, path)
