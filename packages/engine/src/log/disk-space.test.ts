@@ -6,11 +6,16 @@ import { DiskSpace } from './disk-space.js'
 const mib = 1 << 20
 
 function volume() {
-  const state = { free: 1024 * mib, written: 0, isBusy: false }
+  const state = { free: 1024 * mib, debt: 0, written: 0, isBusy: false }
   const storage = Object.assign(new PowerCutStorage({ mapped: true }), {
     space: () => ({ total: 1024 * mib, free: state.free }),
   })
-  const user = { neededBytes: () => 128 * mib, writtenBytes: () => state.written, isFreeingSpace: () => state.isBusy }
+  const user = {
+    neededBytes: () => 128 * mib,
+    debtBytes: () => state.debt,
+    writtenBytes: () => state.written,
+    isFreeingSpace: () => state.isBusy,
+  }
   return { state, space: new DiskSpace(storage, '/', () => {}, user) }
 }
 
@@ -21,6 +26,14 @@ test.each([2, 20, 200])('a writer of 1 GiB/s settles at the %i MiB/s that the st
     state.free += ((1 + space.delayPerMiB) / 1000) * freedPerSecond * mib - mib
   }
   expect(1000 / (1 + space.delayPerMiB)).toBeCloseTo(freedPerSecond, 0)
+})
+
+test('writers leave the space that a due compaction needs', () => {
+  const { state, space } = volume()
+  state.free = 500 * mib
+  expect([space.check(), space.delayPerMiB]).toEqual([false, 0])
+  state.debt = 400 * mib
+  expect([space.check(), space.delayPerMiB]).toEqual([false, 1000])
 })
 
 test('a shortage is tolerated only if it begins during a job, and only for a limited amount of writes', () => {

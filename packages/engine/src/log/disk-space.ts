@@ -16,12 +16,19 @@ const reservePart = 1 / 8
 export interface SpaceUser {
   /** What background work may come to need before it gives space back. */
   neededBytes(): number
+  /** Further space that the compactions which are due would like to use. It slows writers, but does not refuse them. */
+  debtBytes(): number
   writtenBytes(): number
   /** Whether a job is running that removes files at its end. */
   isFreeingSpace(): boolean
 }
 
-const withoutJobs: SpaceUser = { neededBytes: () => 0, writtenBytes: () => 0, isFreeingSpace: () => false }
+const withoutJobs: SpaceUser = {
+  neededBytes: () => 0,
+  debtBytes: () => 0,
+  writtenBytes: () => 0,
+  isFreeingSpace: () => false,
+}
 
 /**
  * Makes sure that a store on a full disk can free space again.
@@ -72,7 +79,7 @@ export class DiskSpace {
     if (free >= needed) this.#toleratedFrom = undefined
     const accepts = free >= needed || (!wasRefused && this.#toleratesShortage(disk, needed))
     this.refusal = accepts ? undefined : refusalOf(this.#directory, free, needed)
-    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed) : 0
+    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#user.debtBytes()) : 0
     if (wasRefused) this.reserve(true)
     return this.refusal !== undefined && !wasRefused
   }

@@ -150,6 +150,7 @@ export abstract class LogStore<S extends SegmentWriter> {
         new CaskadeError('CASKADE_READ_ONLY', `${directory} was opened with readOnly: to write, open it without`)
     const user: SpaceUser = {
       neededBytes: () => this.backgroundBytes(),
+      debtBytes: () => this.debtBytes(),
       writtenBytes: () => this.log.bytesWritten,
       isFreeingSpace: () => runners.flusher.busy || runners.compactor.busy || runners.remover.busy,
     }
@@ -237,6 +238,11 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   /** Bytes that background work may need before it gives space back. */
   protected abstract backgroundBytes(): number
+
+  /** See `SpaceUser`. */
+  protected debtBytes(): number {
+    return 0
+  }
 
   /** Throws if no value can be taken. Call before each put. */
   protected admitPut(): void {

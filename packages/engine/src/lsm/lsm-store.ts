@@ -572,6 +572,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return memtableBytes + 2 * this.#options.tableBytes
   }
 
+  /** The tables of level 0 stay on disk until the last piece of their compaction has ended. */
+  protected override debtBytes(): number {
+    const { tables, bytes } = this.#tree.version.parts[0]!
+    return tables.length >= this.#options.policy.level0Tables ? bytes : 0
+  }
+
   /** `sequenceMax` cannot drop writes of a checkpoint later. So `beforeFlush` must cover all of them. */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
     await this.background.cover(this.log.sequence)
