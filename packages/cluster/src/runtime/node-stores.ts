@@ -1,3 +1,4 @@
+import { statfsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
@@ -146,6 +147,16 @@ export class NodeStores {
     this.#node.formats.records = this.records
     this.backlog = this.add(await this.#openBacklog(hasRestarted))
     return disk
+  }
+
+  /** Size of the volume, or `Infinity` if its file system does not tell. */
+  get diskBytes(): number {
+    try {
+      const { blocks, bsize } = statfsSync(this.#options.directory)
+      return blocks * bsize || Infinity
+    } catch {
+      return Infinity
+    }
   }
 
   async #openBacklog(hasRestarted: boolean): Promise<LogBacklog> {

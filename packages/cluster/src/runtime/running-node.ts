@@ -18,7 +18,7 @@ import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
 import { waking } from '../strong/commands/large-run.js'
-import { defaultStrongConfig } from '../strong/journal/strong-parts.js'
+import { defaultStrongConfig, journalSizesFor } from '../strong/journal/strong-parts.js'
 import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { ClusterFinder } from './cluster-finder.js'
@@ -468,7 +468,12 @@ export class RunningNode extends NodeRequests {
         event: sink.event,
       },
       strong: {
-        config: { ...defaultStrongConfig, ...pace, durability: isDurable ? 'machine' : 'process' },
+        config: {
+          ...defaultStrongConfig,
+          ...journalSizesFor(this.#stores.diskBytes),
+          ...pace,
+          durability: isDurable ? 'machine' : 'process',
+        },
         storage,
         store,
         backlog: this.#stores.backlog,

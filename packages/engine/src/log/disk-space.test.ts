@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { DiskSpace } from './disk-space.js'
+import { WriteThrottle } from './write-throttle.js'
 
 const mib = 1 << 20
 
@@ -62,4 +63,18 @@ test('a store slows its writers before it refuses them, and not while most of th
   expect(pausedMs()).toBe(0)
   while (storage.usedBytes < 3.9 * mib) put()
   expect(pausedMs()).toBeGreaterThan(0)
+})
+
+test('the writers of a server await the whole pause for disk space, and its thread is never blocked', async () => {
+  const wait = () => expect.unreachable('the thread was blocked')
+  const throttle = new WriteThrottle({
+    everyBytes: 1,
+    owedPauseMsMax: 10,
+    sharesPauses: true,
+    delayPerMiB: () => 0,
+    wait,
+  })
+  for (const written of [1, 2]) throttle.throttle(written * mib, 30)
+  await throttle.pause()
+  expect([throttle.pauses.totalMs, throttle.pause()]).toEqual([60, undefined])
 })

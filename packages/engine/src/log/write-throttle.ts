@@ -9,6 +9,8 @@ const pauseMsMax = 25
  * little.
  */
 const pauseBytes = 64 << 10
+/** The longest shared pause for disk space. Many writers together would write too much between short pauses. */
+const spacePauseMsMax = 2000
 
 export interface ThrottleOptions {
   /** Writers are asked to pause once in so many bytes. */
@@ -29,6 +31,8 @@ export class WriteThrottle {
   #dueAt: number
   #countedTo = 0
   #owedMs = 0
+  /** With `sharesPauses`: the pause that is owed for disk space. It never blocks the thread, which also evicts and serves reads. */
+  #spaceOwedMs = 0
   #sharedPause: Promise<void> | undefined
   /** Pauses taken: how many, the longest, and all together. */
   readonly pauses = { count: 0, longestMs: 0, totalMs: 0 }
@@ -42,12 +46,14 @@ export class WriteThrottle {
     return bytesWritten >= this.#dueAt
   }
 
-  /** Call when it is due, before a write. `delayPerMiBMin` applies even while the background keeps up. */
-  throttle(bytesWritten: number, delayPerMiBMin = 0): void {
-    const { everyBytes, owedPauseMsMax, delayPerMiB, wait } = this.#options
+  /** Call when it is due, before a write. `spaceDelay`: see `spaceDelayPerMiB`. */
+  throttle(bytesWritten: number, spaceDelay = 0): void {
+    const { everyBytes, owedPauseMsMax, delayPerMiB, wait, sharesPauses } = this.#options
     const bytes = bytesWritten - this.#countedTo
     this.#countedTo = bytesWritten
-    const delay = Math.max(delayPerMiB(), delayPerMiBMin)
+    const delay = sharesPauses === true ? delayPerMiB() : Math.max(delayPerMiB(), spaceDelay)
+    const spaceOwedMs = this.#spaceOwedMs + spaceDelay * (bytes / (1 << 20))
+    this.#spaceOwedMs = sharesPauses === true && spaceDelay > 0 ? Math.min(spaceOwedMs, spacePauseMsMax) : 0
     this.#owedMs = delay === 0 ? 0 : this.#owedMs + delay * (bytes / (1 << 20))
     const late = bytesWritten - this.#dueAt
     if (this.#owedMs >= owedPauseMsMax) wait(this.#take(Math.max(1, late / pauseBytes)))
@@ -56,19 +62,19 @@ export class WriteThrottle {
 
   /** The pause that is owed, to be awaited; `undefined`: none. */
   pause(): Promise<void> | undefined {
-    if (this.#sharedPause !== undefined || this.#owedMs < owedPauseMsMin) return this.#sharedPause
-    if (this.#options.sharesPauses !== true) return sleep(this.#take(1))
-    // Many writers together can write too much between two short pauses. A longer pause keeps the thread from being blocked.
-    const pause = sleep(this.#take(Math.max(1, (this.#owedMs - this.#options.owedPauseMsMax / 4) / pauseMsMax)))
+    if (this.#sharedPause !== undefined || this.#owedMs + this.#spaceOwedMs < owedPauseMsMin) return this.#sharedPause
+    const pause = sleep(this.#take(1, this.#spaceOwedMs))
+    this.#spaceOwedMs = 0
+    if (this.#options.sharesPauses !== true) return pause
     this.#sharedPause = pause.then(() => {
       this.#sharedPause = undefined
     })
     return this.#sharedPause
   }
 
-  #take(pauses: number): number {
-    const pauseMs = Math.min(this.#owedMs, pauseMsMax * pauses)
-    this.#owedMs -= pauseMs
+  #take(pauses: number, pauseMsMin = 0): number {
+    const pauseMs = Math.max(Math.min(this.#owedMs, pauseMsMax * pauses), pauseMsMin)
+    this.#owedMs = Math.max(this.#owedMs - pauseMs, 0)
     this.pauses.count++
     this.pauses.longestMs = Math.max(this.pauses.longestMs, pauseMs)
     this.pauses.totalMs += pauseMs

@@ -136,9 +136,9 @@ export class LsmBackground extends BackgroundWork {
     this.wakeAt(nextExpiry(this.#levels, now), now)
   }
 
-  /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is about to slow the writers. */
+  /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is far behind. */
   get #yieldsToStep(): boolean {
-    return this.#stepsWaiting > 0 && this.#levels[0]!.length < 2 * this.#policy.level0Tables
+    return this.#stepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
   }
 
   /** Whether the writes up to `sequence` may leave the log. */
@@ -188,9 +188,8 @@ export class LsmBackground extends BackgroundWork {
    * turns, since neither succeeds always. And runs are merged sooner, which frees overwritten records.
    */
   get #policy(): PolicyOptions {
-    const policy = this.#options.policy()
-    if (!this.#options.isSpaceShort())
-      return { ...policy, isTableByTable: this.#refusedBytes > 0, level0BytesMax: this.#outputBytesMax }
+    const policy = { ...this.#options.policy(), jobBytesMax: this.#outputBytesMax }
+    if (!this.#options.isSpaceShort()) return { ...policy, isTableByTable: this.#refusedBytes > 0 }
     return {
       ...policy,
       isTableByTable: true,
@@ -283,7 +282,7 @@ export class LsmBackground extends BackgroundWork {
   async compactRanges(ranges: readonly KeyInterval[], options: RangeOptions): Promise<void> {
     await this.flushed()
     const steps = new RangeCompaction(ranges, this.#tree.version.largestSequence)
-    const choose = () => steps.next(this.#levels, this.#policy, this.#outputBytesMax)
+    const choose = () => steps.next(this.#levels, this.#policy)
     do {
       const doneBytes = steps.chosenBytes
       options.onProgress?.({ doneBytes, totalBytes: doneBytes + steps.bytesLeft(this.#levels) })

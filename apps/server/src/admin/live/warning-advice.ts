@@ -46,9 +46,14 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the disk, then restart the node. Until then it may only answer reads.',
   ],
   [
-    /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared|space-not-reclaimed)$/,
+    /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared)$/,
     'The node could not write one of its files.',
     'Check the free space and the permissions of the data directory.',
+  ],
+  [
+    /^space-not-reclaimed$/,
+    'A compaction of deleted records has failed.',
+    'It is tried again. Check the free space, and run "caskade check --cluster".',
   ],
   [
     /^out-of-descriptors$/,

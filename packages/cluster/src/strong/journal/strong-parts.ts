@@ -84,6 +84,15 @@ export const defaultStrongConfig: StrongConfig = {
   passBytesPerSecond: 16 << 20,
 }
 
+/** On a disk of less than 4 GiB the journal is kept shorter, which leaves the space to the records. */
+export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptBytes' | 'checkpointBytes'> {
+  const fitted = (bytes: number): number => Math.min(bytes, Math.max(Math.floor(diskBytes / 64), bytes / 4))
+  return {
+    keptBytes: fitted(defaultStrongConfig.keptBytes),
+    checkpointBytes: fitted(defaultStrongConfig.checkpointBytes),
+  }
+}
+
 /** What the parts of a `StrongNode` share. */
 export interface StrongParts {
   readonly self: MemberNumber

@@ -19,8 +19,8 @@ export interface PolicyOptions {
   growth: number
   /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
   level0InputsMax?: number
-  /** Maximum size of a new run, from the free disk space. A merge into the last level is split into pieces instead. */
-  level0BytesMax?: number
+  /** The free disk space that a job may take. It limits the size of a new run. A merge into the last level is split into pieces instead. */
+  jobBytesMax?: number
   /** The disk may have no room for the merge of a slice. */
   isTableByTable?: boolean
 }
@@ -138,7 +138,7 @@ function chooseLevel0(
   const isSmall = runShareMax(levels, options) === 0 && runBytesOf(levels) === 0
   const direct = isSmall ? choose(levels, 0, oldest, levels.length - 1, busy) : undefined
   if (direct !== undefined) return direct
-  const inputs = oldestUpTo(oldest, options.level0BytesMax)
+  const inputs = options.level0InputsMax === undefined ? oldestUpTo(oldest, options.jobBytesMax) : oldest
   const choice = choose(levels, 0, inputs, 1, busy)
   return (
     choice && {
@@ -318,7 +318,7 @@ export function nextExpiry(levels: Levels, now: number): number {
 export function chooseBeforeRange(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (levels[0]!.length === 0 || !isSliced(levels, options)) return undefined
   const cuts = cutsOf(slicesOf(levels), sliceBytesOf(levels, options))
-  return { ...choose(levels, 0, oldestUpTo(levels[0]!, options.level0BytesMax), 1, new Set())!, cuts, move: false }
+  return { ...choose(levels, 0, oldestUpTo(levels[0]!, options.jobBytesMax), 1, new Set())!, cuts, move: false }
 }
 
 /** Chooses everything that overlaps a range, to be rewritten into the last level. */

@@ -25,7 +25,7 @@ export class RangeCompaction {
   #left: TableSpan[]
   readonly #sequence: number
 
-  /** Tables with only records after `sequence` are not rewritten, so it ends under any load. */
+  /** Tables with only records after `sequence` are not rewritten, so new writes do not prolong it. */
   constructor(ranges: readonly KeyInterval[], sequence: number) {
     this.#left = ranges.map(spanOfRange)
     this.#sequence = sequence
@@ -35,11 +35,11 @@ export class RangeCompaction {
     return bytesOf(levels.flat().filter((table) => this.#isWanted(table, this.#left)))
   }
 
-  /** Returns the next step, or `undefined` at the end. A step joins several slices only up to `bytesMax`. */
-  next(levels: Levels, options: PolicyOptions, bytesMax: number): CompactionChoice | undefined {
+  /** Returns the next step, or `undefined` at the end. */
+  next(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
     const choice =
       this.#emptyLevel0(levels, options) ??
-      this.#nextSlices(levels.with(0, []), Math.min(bytesMax, sliceBytesOf(levels, options)))
+      this.#nextSlices(levels, Math.min(options.jobBytesMax ?? Infinity, sliceBytesOf(levels, options)))
     if (choice === undefined) return undefined
     const numbers = new Set(choice.inputs)
     const inputs = levels.flat().filter(({ number }) => numbers.has(number))
@@ -59,20 +59,21 @@ export class RangeCompaction {
     return chooseBeforeRange(levels, options) ?? chooseRange(levels, isWanted)
   }
 
+  /** Joins adjacent slices up to `bytesMax`. Level 0 has only newer records of the range, and stays. */
   #nextSlices(levels: Levels, bytesMax: number): CompactionChoice | undefined {
     const slices = slicesOf(levels).map((slice) => slice.levels.flat())
     for (; this.#left.length > 0; this.#left.shift()) {
       const first = this.#left.slice(0, 1)
-      const chosen = new Set<PolicyTable>()
+      const inputs: number[] = []
       let bytes = 0
       for (const tables of slices) {
         const isWanted = tables.some((table) => this.#isWanted(table, first))
-        if (chosen.size > 0 && (!isWanted || bytes + bytesOf(tables) > bytesMax)) break
+        if (inputs.length > 0 && (!isWanted || bytes + bytesOf(tables) > bytesMax)) break
         if (!isWanted) continue
         bytes += bytesOf(tables)
-        for (const table of tables) chosen.add(table)
+        for (const { number } of tables) inputs.push(number)
       }
-      if (chosen.size > 0) return chooseRange(levels, (table) => chosen.has(table))
+      if (inputs.length > 0) return { inputs, outputLevel: levels.length - 1, bottom: true, move: false }
     }
     return undefined
   }
