@@ -429,7 +429,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
       ['[directory]', 'a data directory that no process has open; default: the running node or cluster at --url'],
     ],
     help: 'Free the disk space of overwritten, deleted and expired records now',
-    examples: ['caskade compact', 'caskade compact --node 1', 'caskade compact ./data'],
+    examples: ['caskade compact', 'caskade compact --only-node 1', 'caskade compact ./data'],
     load: async () => (await import('./compact.js')).compact,
   },
   {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openStore, storeKind } from '@caskade/engine'
+import { openStore, storeExists, storeKind } from '@caskade/engine'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import { compactStores } from '../admin/compaction/compact-stores.js'
 import type { CompactionReport } from '../admin/compaction/compaction-schema.js'
@@ -26,8 +26,8 @@ export const compact: Command = async (context) => {
 
 async function compactDirectory(context: Context, directory: string): Promise<void> {
   const { config, out } = context
-  if (config.has('node')) throw new CliError(exitCode.usage, 'give either a directory or --node')
-  const kind = storeKind(directory)
+  if (config.has('only-node')) throw new CliError(exitCode.usage, 'give either a directory or --only-node')
+  const kind = storeExists(directory) ? storeKind(directory) : undefined
   if (kind === undefined) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
   await using store = await openStore(directory, {
     store: kind,
@@ -46,7 +46,7 @@ async function compactNodes(context: Context): Promise<void> {
   const isTable = config.text('output') === 'table'
   const results: (Result & { node: number })[] = []
   try {
-    const only = config.optionalNumber('node')
+    const only = config.optionalNumber('only-node')
     const nodes = only !== undefined ? [{ node: only }] : (await client.json<ClusterReport>('/api/v1/cluster')).nodes
     for (const { node } of nodes) {
       const result = await compactNode(client, node, progressOf(context, `node ${node}`))

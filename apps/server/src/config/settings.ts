@@ -1077,7 +1077,7 @@ export const settings = [
     commands: ['check'],
   },
   {
-    name: 'node',
+    name: 'only-node',
     type: 'integer',
     min: 1,
     max: 65_535,

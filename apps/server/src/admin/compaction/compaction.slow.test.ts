@@ -36,12 +36,15 @@ test('the members of a cluster free deleted keys and collections by themselves, 
   await write(times(50, (i) => `SET key${i} ${text(45_000)}`))
   await write(times(50, (i) => `SET key${i} small`))
   const compact = (...more: string[]) => caskade(['compact', '--url', cluster.node(1).url, ...more])
-  const one = await compact('--node', '2', '-o', 'json')
+  const one = await compact('--only-node', '2', '-o', 'json')
   expect(one.err).toContain('compacting node 2: 0 %')
   const [report, ...others] = JSON.parse(one.out).nodes
   expect([one.code, report.node, report.state, others]).toEqual([0, 2, 'done', []])
   expect(report.diskBytesBefore - report.diskBytesAfter).toBeGreaterThan(2e6)
-  expect(await compact('--node', '9')).toMatchObject({ code: 1, out: expect.stringContaining('there is no node 9') })
+  expect(await compact('--only-node', '9')).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('there is no node 9'),
+  })
 
   await cluster.stop(2)
   const { code, out, err } = await compact()
