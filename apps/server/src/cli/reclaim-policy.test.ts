@@ -26,9 +26,9 @@ test('a busy process with room is left alone', () => {
   expect(run((second) => 60 + second, busy)).toEqual({ collect: [], trim: [] })
 })
 
-test('above half of the limit it collects for each 16th that it grows from its low point', () => {
-  expect(run((second) => 100 + second, busy).collect).toEqual([29, 46])
-  expect(run((second) => 140 + (second % 18), busy).collect).toEqual([17, 35, 53])
+test('above half of the limit it collects after growth, and sooner where less room is left', () => {
+  expect(run((second) => 100 + second, busy).collect).toEqual([40])
+  expect(run((second) => 220 + (second % 18), busy).collect).toEqual([17, 35, 53])
 })
 
 test('live data above the limit does not cause one collection after another', () => {

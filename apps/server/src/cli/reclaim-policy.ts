@@ -13,8 +13,8 @@ export type Reclaim = 'collect' | 'trim' | undefined
 
 /** Above this share of its limit, the process is under memory pressure. */
 const pressureShare = 1 / 2
-/** Under pressure, it collects whenever it has grown by this share of the limit. */
-const growthShare = 1 / 16
+/** Under pressure, it collects whenever it has grown by this share of the room that was left, and by this share of the limit. */
+const [roomShare, growthShare] = [1 / 4, 1 / 16]
 /** Collections are a second apart for each 32 MiB of heap, which bounds their share of the CPU time. */
 const pauseMsPerHeapByte = 1000 / (32 << 20)
 /** The process is idle if its event loop was busy for less than this share of a period. */
@@ -47,9 +47,10 @@ export class ReclaimPolicy {
 
     const grownBytes = anonymousBytes - this.#lowBytes
     const hasPressure = anonymousBytes > pressureShare * this.#limitBytes
+    const growthBytesMax = Math.max(roomShare * (this.#limitBytes - this.#lowBytes), growthShare * this.#limitBytes)
     const hasGarbage = isIdle
       ? grownBytes > idleAfterBytes || activeMs - this.#collected.activeMs > idleAfterActiveMs
-      : hasPressure && grownBytes > growthShare * this.#limitBytes
+      : hasPressure && grownBytes > growthBytesMax
     if (hasGarbage && nowMs - this.#collected.nowMs >= pauseMsPerHeapByte * heapBytes) {
       this.#collected = sample
       this.#lowBytes = anonymousBytes

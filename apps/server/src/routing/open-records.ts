@@ -117,6 +117,12 @@ export async function openRecords(
 const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
   name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
 
+/** The store of the node's state and the multi-master buckets has the default sizes for the node's memory limit. */
+function stateSizes({ memoryLimitBytes, encryption }: NodeConfig): OpenOptions {
+  const { memtableBytes, memtableBytesMax, cacheBytes } = resolveNodeConfig({ memoryLimitBytes, encryption })
+  return { memtableBytes, memtableBytesMax, cacheBytes }
+}
+
 /** Otherwise it is a second node on its machine that has the default port by chance, and the port belongs to the first. */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   const usual = resolveNodeConfig({})
@@ -225,6 +231,7 @@ async function openPartitions(
     compilePattern: partitions.compilePattern,
     tell: partitions.answer,
     stateOptions: {
+      ...stateSizes(config),
       durability: config.durability,
       syncIntervalMs: config.syncIntervalMs,
       mmap: config.mmap,
