@@ -7,6 +7,8 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 
 const flag = (name: string): string => process.argv[process.argv.indexOf(name) + 1]!
+const usedUs = ({ user, system } = process.cpuUsage()): number => user + system
+const sliceUs = 2000
 const kept: Buffer[] = []
 let connections = 0
 
@@ -17,10 +19,13 @@ const leaks: Record<string, (amount: number) => void> = {
     for (let i = 0; i < count; i++) openSync(process.execPath, 'r')
   },
   /** Each connection takes so many microseconds more than the one before. */
-  cpu(us) {
-    const start = process.cpuUsage()
-    for (let used = process.cpuUsage(start); used.user + used.system < us * connections; )
-      used = process.cpuUsage(start)
+  async cpu(us) {
+    // In slices, or clients would give up on the node.
+    for (let leftUs = us * connections; leftUs > 0; leftUs -= sliceUs) {
+      const endUs = usedUs() + sliceUs
+      while (usedUs() < endUs);
+      await new Promise(setImmediate)
+    }
   },
 }
 
