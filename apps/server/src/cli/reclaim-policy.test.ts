@@ -36,7 +36,12 @@ test('live data above the limit does not cause one collection after another', ()
 })
 
 test('a large heap is collected less often', () => {
-  expect(run((second) => 1000 + 100 * second, busy, 640).collect).toEqual([20, 40, 60])
+  expect(run((second) => 130 + 50 * (second % 2), busy, 640).collect).toEqual([21, 41])
+})
+
+test('near the limit it collects four times as often, and trims in between', () => {
+  const { collect, trim } = run((second) => 200 + 50 * second, busy, 640)
+  expect([collect.length, trim.length]).toEqual([12, 48])
 })
 
 test('an idle process collects once after work or growth, and otherwise only trims', () => {

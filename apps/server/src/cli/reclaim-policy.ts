@@ -17,6 +17,8 @@ const pressureShare = 1 / 2
 const [roomShare, growthShare] = [1 / 4, 1 / 16]
 /** Collections are a second apart for each 32 MiB of heap, which bounds their share of the CPU time. */
 const pauseMsPerHeapByte = 1000 / (32 << 20)
+/** Above this share of the limit, collections may be so many times as frequent, and the process trims between them. */
+const [urgentShare, urgentFactor] = [3 / 4, 4]
 /** The process is idle if its event loop was busy for less than this share of a period. */
 const [idleShare, periodMs] = [0.05, 10_000]
 /** An idle process collects if it has worked for so long, or grown by so much, since it last did. */
@@ -51,12 +53,14 @@ export class ReclaimPolicy {
     const hasGarbage = isIdle
       ? grownBytes > idleAfterBytes || activeMs - this.#collected.activeMs > idleAfterActiveMs
       : hasPressure && grownBytes > growthBytesMax
-    if (hasGarbage && nowMs - this.#collected.nowMs >= pauseMsPerHeapByte * heapBytes) {
+    const isUrgent = anonymousBytes > urgentShare * this.#limitBytes
+    const pauseMs = (pauseMsPerHeapByte * heapBytes) / (isUrgent ? urgentFactor : 1)
+    if (hasGarbage && nowMs - this.#collected.nowMs >= pauseMs) {
       this.#collected = sample
       this.#lowBytes = anonymousBytes
       return 'collect'
     }
-    // Background threads free memory at their own times.
-    return isIdle ? 'trim' : undefined
+    // Young collections and background threads free memory at their own times.
+    return isIdle || isUrgent ? 'trim' : undefined
   }
 }
