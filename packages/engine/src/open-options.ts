@@ -56,6 +56,7 @@ const rules: Record<keyof OpenOptions, Rule> = {
   },
   signal: { expected: 'an AbortSignal', error: TypeError, allows: (value) => value instanceof AbortSignal },
   isMember: ofType('boolean'),
+  softDeletes: ofType('boolean'),
   sequenceMax: wholeNumber('writes', 0, Number.MAX_SAFE_INTEGER),
   beforeFlush: ofType('function'),
   uniqueVersions: ofType('boolean'),

@@ -521,6 +521,8 @@ export interface OpenOptions extends LockWaitOptions {
   readOnly?: boolean
   /** Only for the node that owns the directory. Without it, that of a member of a cluster opens as with `readOnly`. */
   isMember?: boolean
+  /** LSM: the program deletes a record by putting a much smaller one, such as a tombstone of its own. The store then reclaims the space. */
+  softDeletes?: boolean
   /**
    * LSM: drops every write after this sequence, for good, as if the log ended there. A batch that goes beyond it is
    * dropped whole. Throws `CASKADE_TOO_OLD` if tables have later writes: `beforeFlush` prevents that.

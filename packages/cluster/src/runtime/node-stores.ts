@@ -75,6 +75,7 @@ export class NodeStores {
         ...this.#options.stateOptions,
         ...replicaEngineOptions,
         isMember: true,
+        softDeletes: true,
         onEvent: (event) => {
           this.#options.stateOptions?.onEvent?.(event)
           if (this.#files === undefined) this.#stateEvents.push(event)

@@ -107,6 +107,7 @@ export interface LsmOptions extends LogStoreOptions {
   garbageBytesMin: number
   sequenceMax?: number
   repairs?: boolean
+  softDeletes?: boolean
   blocksWriters?: boolean
   beforeFlush?: () => Promise<void>
 }

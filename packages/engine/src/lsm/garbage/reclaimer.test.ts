@@ -20,7 +20,11 @@ describe.each([
   ['a small store', 8 << 20],
   ['a store with slices', 128 << 10],
 ])('%s', (_, baseBytes) => {
-  async function filled({ bytesOf = (_: number): number => 1000, expiryOf = (_: number): number => 0 } = {}) {
+  async function filled({
+    softDeletes = false,
+    bytesOf = (_: number): number => 1000,
+    expiryOf = (_: number): number => 0,
+  } = {}) {
     const storage = new PowerCutStorage({ mapped: true })
     const time = { nowMs: 0 }
     const options: Partial<LsmOptions> = {
@@ -30,6 +34,7 @@ describe.each([
       policy: { level0Tables: 4, baseBytes, growth: 4 },
       tables: { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' },
       emptyKeysMin: Infinity,
+      softDeletes,
       clock: () => time.nowMs,
     }
     const open = () => openInline(storage, options)
@@ -86,6 +91,14 @@ describe.each([
     time.nowMs = 5000
     await passMinute()
     expect(tableBytes(store)).toBeLessThan(60_000)
+  })
+
+  test('with softDeletes, frees records that small ones have replaced', async () => {
+    const { store, passMinute, expectIdle } = await filled({ softDeletes: true })
+    for (const i of all) store.putSync(key(i), value(i, 70))
+    await passMinute()
+    expect(tableBytes(store)).toBeLessThan(150_000)
+    await expectIdle()
   })
 
   test('frees what was deleted before the store was opened', async () => {

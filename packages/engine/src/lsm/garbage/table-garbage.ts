@@ -24,10 +24,12 @@ export interface TableGarbageParts {
   readonly loader: Pick<RecordLoader, 'load'>
   readonly sampler: JobRunner
   readonly clock: () => number
+  /** See `OpenOptions`. */
+  readonly softDeletes?: boolean
 }
 
 /** A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either. */
-const shrinkFactor = 16
+const shrinkFactorFor = ({ softDeletes }: TableGarbageParts): number => (softDeletes === true ? 4 : 16)
 
 interface TableSamples {
   /** The samples that were not garbage at the last check. */
@@ -67,6 +69,7 @@ export class TableGarbage {
     const { log, tree, clock } = this.#parts
     const now = clock()
     if (this.#state === this.#checkedState && now < this.#nextExpiry) return false
+    if (this.#parts.softDeletes === true) return true
     const hasGarbage = (table: TableMeta): boolean =>
       hasDeletions(table) || (table.soonestExpiry !== 0 && table.soonestExpiry <= now)
     const { largestSequence, metas } = tree.version
@@ -156,6 +159,6 @@ export class TableGarbage {
       (searchesTables && version.find(hash, key, 0, key.length, sequenceMax, newest))
     if (!isFound || newest.sequence <= sequence) return false
     const newBytes = key.length + newest.valueEnd - newest.valueStart
-    return newest.kind !== kindPut || hasExpired(newest) || shrinkFactor * newBytes < sample.recordBytes
+    return newest.kind !== kindPut || hasExpired(newest) || shrinkFactorFor(this.#parts) * newBytes < sample.recordBytes
   }
 }
