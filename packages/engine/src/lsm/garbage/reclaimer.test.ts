@@ -136,6 +136,14 @@ describe.each([
     },
   )
 
+  test('tables of tombstones that are newer than a snapshot are not rewritten again and again', async () => {
+    const { store, expectIdle } = await filled({ bytesOf: () => 1 })
+    using _snapshot = store.snapshot()
+    for (const i of all) await store.delete(Buffer.from(`${key(i)}`.padEnd(200, '.')))
+    await store.compactRange()
+    await expectIdle()
+  })
+
   test('tombstones that scans skip are dropped once the scans have cost as much as that, but not under a snapshot', async () => {
     const { store, passMinute, expectIdle } = await filled()
     await store.compactRange()
@@ -208,6 +216,25 @@ test.each<[string, (n: number, random: SeededRandom) => [queue: number, id: numb
     store.deleteSync(job)
   }
   expect(figure(store, 'skippedKeys') / jobs).toBeLessThan(20)
+})
+
+test('a scan joins the parts of an empty range that deleted keys had split', async () => {
+  await using store = await openInline(new PowerCutStorage({ mapped: true }), {
+    memtableBytes: 1 << 20,
+    emptyKeysMin: 32,
+  })
+  const skippedByScan = () => {
+    const before = figure(store, 'skippedKeys')
+    expect([...store.scan()]).toEqual([])
+    return figure(store, 'skippedKeys') - before
+  }
+  for (const i of all) store.deleteSync(key(i))
+  expect([skippedByScan(), skippedByScan()]).toEqual([count, 1])
+  for (const i of [500, 250, 750]) {
+    store.putSync(key(i), value(i))
+    store.deleteSync(key(i))
+  }
+  expect([skippedByScan(), skippedByScan()]).toEqual([4, 1])
 })
 
 test('a Bitcask store merges without further writes', async () => {
