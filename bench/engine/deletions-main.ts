@@ -3,7 +3,7 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openStore } from '@caskade/engine'
-import { option, rounded, startBench, temporaryDirectory } from '../runner/index.js'
+import { median, option, rounded, startBench, temporaryDirectory } from '../runner/index.js'
 import { endTurn, key, setKey } from './store-load.js'
 
 const { options, report, progress, save } = startBench('deletions', {
@@ -15,6 +15,7 @@ const { options, report, progress, save } = startBench('deletions', {
 
 const valueBytes = 1000
 const earlyJobs = 1000
+const earlyRounds = 5
 
 function megabytesOf(directory: string, suffix: string): number {
   const names = readdirSync(directory).filter((name) => name.endsWith(suffix))
@@ -71,9 +72,11 @@ async function usPerJob(keyOf: JobKey, from: number, to: number): Promise<number
 if (options.rows.includes('disk')) await measureDisk()
 for (const [subject, keyOf] of options.rows.includes('queue') ? Object.entries(shapes) : []) {
   progress(subject)
-  // The long run comes first, so that the short one runs compiled code too.
+  // The long run comes first, so that the short ones run compiled code too.
   const lateUs = await usPerJob(keyOf, options.jobs, Math.round(1.25 * options.jobs))
-  const earlyUs = await usPerJob(keyOf, earlyJobs, 2 * earlyJobs)
+  const early: number[] = []
+  while (early.length < earlyRounds) early.push(await usPerJob(keyOf, earlyJobs, 2 * earlyJobs))
+  const earlyUs = median(early)
   report({ bench: 'deletions-queue', subject, jobs: options.jobs, earlyUs, lateUs, times: rounded(lateUs / earlyUs) })
 }
 save({ valueBytes })
