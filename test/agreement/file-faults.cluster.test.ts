@@ -12,6 +12,8 @@ import { faults } from './leader-faults.js'
 import { indexedPrefix } from './operations.js'
 
 const call = { timeoutMs: 60_000 }
+/** First byte of the fences that nodes submit in the background after a catalog change, such as a new index. */
+const fenceKind = 16
 const keys = Array.from({ length: 2400 }, (_, i) => `${i % 6 === 0 ? indexedPrefix : 'plain:'}${i}`)
 const put = (key: string, n: number) => `{"key": "${key}", "value": {"group":${n % 3},"tags":["x"]}}\n`
 const members = Array.from({ length: 400 }, (_, i) => `"${`${i}`.padStart(60, '0')}"`).join(', ')
@@ -48,6 +50,7 @@ test.for(Object.keys(faults))(
       let requests = 0
       let repair: Promise<() => Promise<unknown>> | undefined
       vi.spyOn(server.partitions!, method).mockImplementation(async (...args: unknown[]) => {
+        if (method === 'submit' && (args[3] as Uint8Array)[0] === fenceKind) return original(...args)
         if (++requests === 2) repair = faults[fault]!(cluster)
         else await repair
         if (method === 'page') await repair
