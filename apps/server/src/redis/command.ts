@@ -41,6 +41,8 @@ export interface CommandDescription {
   isSecret?: (index: number, args: CommandArguments) => boolean
   /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
   confirms?: boolean
+  /** The command waits for changes at the client's request, so the slow log ignores the wait. Implied by `waits`. */
+  pollsChanges?: boolean
   /** PUBLISH and SPUBLISH. */
   publishes?: boolean
   /** In place of `keyFlags`: the `keyRight` that the key in argument `index` needs. */

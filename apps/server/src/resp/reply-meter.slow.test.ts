@@ -1,6 +1,7 @@
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { Node } from '../node.js'
+import { postponed } from '../redis/command.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
 import { OpenScripts } from '../redis/execution/open-scripts.js'
 import { PipelineGroup } from '../redis/execution/pipeline-group.js'
@@ -359,6 +360,40 @@ test('a poll of the change stream is not slow, and one pipeline fills at most ha
   delay(node.store, 'durable')
   await client.all(...Array(200).fill('INCR a'))
   expect(await slowLog()).toHaveLength(64)
+})
+
+test('the polls of our own client are not slow either', async () => {
+  const node = await standalone()
+  const { client, admin, clock, figures, slowLog } = await observe(node)
+  await admin.last('CASKADE.HISTORY ON', 'SET b 0')
+  const { newest } = (await (await fetch(`http://127.0.0.1:${node.http.port}/api/v1/history`)).json()) as {
+    newest: string
+  }
+  expect(await client.last('CASKADE.WATCH c 0')).toBe('+OK')
+  for (const [poll, name, key] of [
+    [`CASKADE.HISTORY READ ${newest} d 0 1 30000`, 'caskade.history|read', 'd'],
+    ['CASKADE.CHANGES', 'caskade.changes', 'c'],
+  ] as const) {
+    const replies = client.all(poll, 'GET a')
+    await vi.waitFor(async () => expect(await admin.last('CLIENT LIST')).toContain(`cmd=${name} `), 30_000)
+    clock.work(delayMs)
+    await admin.last(`SET ${key} 1`)
+    await replies
+    expect((await figures(name.replace('|', '[|]'))).ms).toBe(delayMs)
+    expect([(await figures('get')).ms, await slowLog()]).toEqual([0, []])
+  }
+})
+
+test('a postponed command counts once, with the time of all its attempts', async () => {
+  const { client, clock, figures, slowLog } = await observe(await standalone())
+  const postpone = () => {
+    clock.work(delayMs)
+    throw postponed
+  }
+  vi.spyOn(ReplyWriter.prototype, 'none').mockImplementationOnce(postpone).mockImplementationOnce(postpone)
+  await client.all('GET missing', 'TTL a')
+  expect(await figures('get')).toMatchObject({ replies: 1, ms: 2 * delayMs, errors: [0, 0, 0] })
+  expect(await slowLog()).toEqual([`${2 * delayMs} GET missing`])
 })
 
 test('among equal reads, each is counted, and errors and slow ones are noticed', async () => {

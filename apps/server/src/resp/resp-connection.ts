@@ -33,8 +33,7 @@ const shared = Buffer.allocUnsafeSlow(receiveBytes)
 const batch = new CommandBatch()
 
 /** Whether a wait of this command is one that the client has asked for. */
-const isLongPoll = ({ waits, fullName }: Command): boolean => waits !== undefined || changePolls.has(fullName)
-const changePolls = new Set(['xread', 'caskade.changes', 'caskade.history|read'])
+const isLongPoll = ({ waits, pollsChanges }: Command): boolean => waits !== undefined || pollsChanges === true
 
 const formatAddress = (host: string | undefined, port: number | undefined) =>
   host?.includes(':') ? `[${host}]:${port}` : `${host}:${port}`

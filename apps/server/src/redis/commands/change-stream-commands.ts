@@ -189,6 +189,9 @@ const isChanges = (args: CommandArguments, at: number) =>
 
 /** What XREAD and XRANGE do for the names of change streams, which are no keys. */
 export const changeStreamVariants: Readonly<Record<string, Variant>> = {
-  xread: variant(xread, (args) => indexesFrom(1, args.count - 1).some((at) => isChanges(args, at))),
+  xread: {
+    ...variant(xread, (args) => indexesFrom(1, args.count - 1).some((at) => isChanges(args, at))),
+    pollsChanges: true,
+  },
   xrange: variant(xrange, (args) => isChanges(args, 1)),
 }

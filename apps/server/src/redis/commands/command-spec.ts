@@ -14,7 +14,7 @@ export interface SessionCommandSpec
 }
 
 /** What a command over keys does instead, with arguments that name no keys. */
-export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'uses' | 'runSliced'> {
+export interface Variant extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'uses' | 'runSliced' | 'pollsChanges'> {
   applies(args: CommandArguments): boolean
 }
 

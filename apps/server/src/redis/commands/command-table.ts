@@ -84,6 +84,7 @@ class AllFields {
   differs: unknown
   isSecret: unknown
   confirms: unknown
+  pollsChanges: unknown
   publishes: unknown
   keyRightOf: unknown
   actsAs: unknown

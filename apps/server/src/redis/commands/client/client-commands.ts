@@ -110,6 +110,7 @@ export const clientCommands: readonly CommandSpec[] = [
     actsAs: ['get'],
     sessionUses: watchedKeys,
     runSliced: changes,
+    pollsChanges: true,
   },
   family('history', 'Read the history of all writes, or switch it on or off', history, [
     subcommand('status', 2, 'readonly', 'Tell what the history keeps'),
@@ -123,6 +124,7 @@ export const clientCommands: readonly CommandSpec[] = [
       ...subcommand('read', 7, 'readonly', 'Get the changes after a cursor'),
       actsAs: ['get'],
       uses: (args) => [keysUnder(args.view(3))],
+      pollsChanges: true,
     },
   ]),
   {
