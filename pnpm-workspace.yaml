@@ -98,9 +98,11 @@ ignoredBuiltDependencies:
   - lmdb
   - msgpackr-extract
 
-# The newest majors of these refuse Node 20; the ranges that ask for them take the older ones too.
 overrides:
+  # Later versions of these, or of their dependencies, refuse Node 20.
   light-my-request>cookie: ^1.0.2
+  knip>strip-json-comments: ~5.0.3
+  cache-manager>@cacheable/utils: 2.5.0
   # Of no use to the tests that we run.
   "@keyv/test-suite>@vitest/coverage-v8": "-"
   "@keyv/test-suite>sqlite3": "-"
