@@ -1,7 +1,7 @@
 import { openSync, readSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import { sizeForMemory } from '@caskade/engine'
-import { installedMmap, startGarbageCollection } from '@caskade/engine/internal'
+import { installedAllocator, startGarbageCollection } from '@caskade/engine/internal'
 import { isNode } from '../node-flags.js'
 import { type MemorySample, ReclaimPolicy } from './reclaim-policy.js'
 
@@ -13,7 +13,7 @@ const [mmapBytes, trimBytes] = [8 << 20, 16 << 20]
 export function reclaimMemory(limitBytes: number): void {
   const sample = isNode ? openSampler() : undefined
   if (sample === undefined) return
-  const allocator = installedMmap()?.allocator()
+  const allocator = installedAllocator()
   if (!hasMallocThresholds(process.env))
     allocator?.setThresholds(sizeForMemory(mmapBytes, limitBytes), sizeForMemory(trimBytes, limitBytes))
   const policy = new ReclaimPolicy(limitBytes, sample())
