@@ -14,6 +14,7 @@ export const releases = [
   { version: '0.0.2', commit: '8381557', protocol: 5 },
   { version: '0.1.0', commit: '62fa0fa2', protocol: 6 },
   { version: '0.2.0', commit: 'e2f16eff', protocol: 7 },
+  { version: '0.3.0', commit: '5cd73eea', protocol: 8 },
 ] as const
 
 export type Release = (typeof releases)[number]['commit']

@@ -69,6 +69,12 @@ export async function writeContent(fixture: Fixture, ports: Ports): Promise<void
   redis.close()
 }
 
+/** The records that the stopped node of a fixture with a backlog has missed. */
+export const missedRecords: readonly [key: string, value: string][] = Array.from({ length: 200 }, (_, i) => [
+  `missed:${i}`,
+  `missed ${i} `.repeat(500),
+])
+
 /** Moves money between accounts in different partitions, until the connection ends. Calls `onMoved` after each transfer. */
 export async function transfer({ resp }: Ports, first: number, onMoved: () => void): Promise<void> {
   const redis = await RespClient.connect(resp)

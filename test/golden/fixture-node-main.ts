@@ -6,6 +6,12 @@ import { configsOf, fixtures } from './fixture-nodes.js'
 const [server, name, directory] = process.argv.slice(2) as [string, string, string]
 const { startNode }: typeof import('@caskade/server') = await import(pathToFileURL(join(server, 'dist/index.js')).href)
 const fixture = fixtures.find((each) => each.name === name)!
+if (fixture.hasBacklog) {
+  // With the default sizes, a backlog begins only after 128 MiB of writes.
+  const parts = join(server, '../../packages/cluster/dist/strong/journal/strong-parts.js')
+  const { defaultStrongConfig } = await import(pathToFileURL(parts).href)
+  Object.assign(defaultStrongConfig, { keptBytes: 64 << 10, checkpointBytes: 64 << 10 })
+}
 const configs = await configsOf(fixture, directory)
 const recopy = fixture.hasOutages && { recopyAfterSeconds: 1 }
 const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy })))

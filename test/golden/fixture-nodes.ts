@@ -18,6 +18,8 @@ export interface Fixture {
   readonly isEncrypted?: boolean
   /** The last node is marked out, and the first is in maintenance. */
   readonly hasOutages?: boolean
+  /** The last node is stopped, and the writes that it has missed are in the backlogs of the others. */
+  readonly hasBacklog?: boolean
   readonly end: 'stopped' | 'killed'
 }
 
@@ -36,6 +38,12 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: 'e2f16eff', store: 'bitcask', nodes: 1 },
   { release: 'e2f16eff', store: 'lsm', nodes: 3 },
   { release: 'e2f16eff', store: 'lsm', nodes: 4, hasOutages: true },
+  { release: '5cd73eea', store: 'lsm', nodes: 1 },
+  { release: '5cd73eea', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: '5cd73eea', store: 'bitcask', nodes: 1 },
+  { release: '5cd73eea', store: 'lsm', nodes: 3 },
+  { release: '5cd73eea', store: 'lsm', nodes: 4, hasOutages: true },
+  { release: '5cd73eea', store: 'lsm', nodes: 3, hasBacklog: true },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */
@@ -46,13 +54,13 @@ export const hasFeatures = (fixture: Fixture): boolean => releasedProtocolOf(fix
 /** HyperLogLogs, eviction settings and active times of consumers; with history, also timelines. */
 export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 7
 export const hasHistory = (fixture: Fixture): boolean =>
-  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages
+  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages && !fixture.hasBacklog
 
 export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
     ...kind,
     end,
-    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}${kind.hasOutages ? '-outages' : ''}-${end}`,
+    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}${kind.hasOutages ? '-outages' : ''}${kind.hasBacklog ? '-backlog' : ''}-${end}`,
   })),
 )
 

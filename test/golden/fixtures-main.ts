@@ -9,11 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { newKeys } from '@caskade/backup'
 import { connect } from '@caskade/client'
+import { RespClient } from '@caskade/loadgen/testing'
 import { changesUpTo, newestCursor } from '../change-stream.js'
 import { builtRelease } from '../released-program.js'
 import { recordsOfServer } from '../stored-records.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { type Ports, readContent, transfer, writeContent } from './fixture-content.js'
+import { missedRecords, type Ports, readContent, transfer, writeContent } from './fixture-content.js'
 import { type FixturePast, lastKey, switchOnHistoryAndIndexes, writeFeatures } from './fixture-features.js'
 import { archiveOf, type Fixture, fixtures, hasFeatures, hasHistory } from './fixture-nodes.js'
 
@@ -53,7 +54,14 @@ async function write(fixture: Fixture, directory: string): Promise<void> {
     if (hasFeatures(fixture)) await writeFeatures(fixture, ports.resp)
   }
   if (fixture.hasOutages) await causeOutages(child, ports)
+  // The answers list these keys, and reading them needs all nodes.
+  if (fixture.hasBacklog)
+    await setAll(
+      ports,
+      missedRecords.map(([key]) => [key, 'old']),
+    )
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
+  if (fixture.hasBacklog) await fillBacklogs(child, ports)
   // The end comes while transactions are under way.
   let moved = 0
   for (const first of [0, 1, 2, 5]) transfer(ports, first, () => moved++).catch(() => {})
@@ -92,6 +100,21 @@ async function causeOutages(child: ChildProcess, ports: Ports): Promise<void> {
     body: JSON.stringify({ nodes: [1], forMs: 7 * 86_400_000 }),
   })
   assert(response.ok, await response.text())
+}
+
+async function setAll({ resp }: Ports, records: readonly [key: string, value: string][]): Promise<void> {
+  const redis = await RespClient.connect(resp)
+  for (const [key, value] of records) assert.equal(await redis.call('SET', key, value), '+OK\r\n')
+  redis.close()
+}
+
+/** Stops the last node, and writes until the journals of the others no longer have all that it misses. */
+async function fillBacklogs(child: ChildProcess, ports: Ports): Promise<void> {
+  child.send('stop the last node')
+  while ((await clusterOf(ports)).spareNodes > 0) await sleep(100)
+  await setAll(ports, missedRecords)
+  const metrics = async () => (await fetch(`http://127.0.0.1:${ports.http}/metrics`)).text()
+  while (Number(/^caskade_cluster_backlog_bytes (\d+)/m.exec(await metrics())![1]) < 512 << 10) await sleep(100)
 }
 
 interface ClusterReport {

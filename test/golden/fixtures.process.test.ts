@@ -2,12 +2,13 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { PeerTransport } from '@caskade/cluster/testing'
 import { type EncryptionOptions, newEncryptionKey } from '@caskade/engine'
 import { startNode } from '@caskade/server'
 import { caskadePath } from '@caskade/server/processes'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../temporary-directory.js'
-import { balance, type Ports, readBalance, readContent } from './fixture-content.js'
+import { balance, missedRecords, type Ports, readBalance, readContent } from './fixture-content.js'
 import { configsOf, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
 
 const patience = { timeout: 60_000, interval: 100 }
@@ -58,7 +59,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 8 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 9 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, patience)
     await findsEverything(others.at(-1) ?? first!)
@@ -72,7 +73,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
     expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
     await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 8, done: true })
+    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 9, done: true })
   })
 })
 
@@ -94,3 +95,20 @@ test.each(fixtures.filter(({ hasOutages }) => hasOutages))(
     }
   },
 )
+
+test.each(fixtures.filter(({ hasBacklog }) => hasBacklog))('$name catches its last node up', async (fixture) => {
+  using directory = new TemporaryDirectory()
+  unpack(fixture, directory.path)
+  const snapshots = vi.spyOn(PeerTransport.prototype, 'sendBulk')
+  onTestFinished(() => snapshots.mockRestore())
+  const nodes = await Promise.all((await configsOf(fixture, directory.path)).map((config) => startNode(config)))
+  try {
+    const isMissing = ([key, value]: [string, string]) =>
+      Buffer.from(nodes[2]!.store.getEntry(Buffer.from(key))?.value ?? []).toString() !== value
+    await expect.poll(() => missedRecords.filter(isMissing).length, patience).toBe(0)
+    // On another machine, killed nodes assume a power loss, after which they may need snapshots.
+    if (fixture.end === 'stopped') expect(snapshots.mock.calls.length).toBe(0)
+  } finally {
+    await Promise.all(nodes.map((node) => node.close()))
+  }
+})

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { waitingMends } from '@caskade/cluster'
+import { highestProtocol, waitingMends } from '@caskade/cluster'
 import { cells } from '@caskade/engine/testing'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath } from '@caskade/server/processes'
@@ -18,7 +18,10 @@ import { UsedFeatures } from './used-features.js'
 import { Writer } from './writer.js'
 
 const present = join(dirname(caskadePath), '../..')
-const withClusters = releases.filter((release) => release.protocol !== undefined)
+const withClusters = releases
+  .filter((release) => release.protocol !== undefined)
+  // After a release with the same protocol, there is nothing to finish.
+  .filter(({ protocol }) => protocol < highestProtocol)
 let oldProtocol: number
 /** Absent: the old release has none of them. */
 let features: UsedFeatures | undefined
@@ -231,7 +234,7 @@ for (const { commit: release, protocol } of cells(withClusters, -1)) {
         await expect.poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), patience).toEqual(['*1\r\n+OK\r\n'])
         await expect.poll(toldTlsPorts, patience).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
-          'The cluster uses protocol 8. There is nothing to do.',
+          'The cluster uses protocol 9. There is nothing to do.',
         )
       }))
 
@@ -243,7 +246,7 @@ for (const { commit: release, protocol } of cells(withClusters, -1)) {
       const stores = [data, join(data, 'cluster/node')]
       for (const args of [['server', '--data-dir', data, ...flags], ...stores.map((store) => ['repair', store])]) {
         const { status, stdout, stderr } = runOld(...args)
-        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 4')])
+        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 5')])
       }
       expect(filesOf(data)).toEqual(before)
       await at(3).start()

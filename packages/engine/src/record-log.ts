@@ -92,7 +92,7 @@ export interface RecordLog extends AsyncDisposable {
   /** Commits, and begins a new segment. Then `dropBefore(end)` removes all records so far. */
   rotate(): void
   /** As `Store.raiseFormat`. */
-  raiseFormat(version?: 2 | 3 | 4): Promise<void>
+  raiseFormat(version?: 2 | 3 | 4 | 5): Promise<void>
   /** Bytes on disk. */
   readonly bytes: number
   /**

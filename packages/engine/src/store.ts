@@ -414,7 +414,7 @@ export interface Store extends AsyncDisposable {
    * Raises the directory's format to a version, by default 2, for good: releases that know only lower ones refuse it from
    * then on, and so its checkpoints. Await it before you store what they would misread. A second call does nothing.
    */
-  raiseFormat(version?: 2 | 3 | 4): Promise<void>
+  raiseFormat(version?: 2 | 3 | 4 | 5): Promise<void>
   /** The same for version 2. It blocks, and may be called inside `atomic`. Absent, as the next one: the store has no files. */
   raiseFormatSync?(): void
   readonly isFormatRaised?: boolean

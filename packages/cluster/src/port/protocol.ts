@@ -8,7 +8,7 @@ import type { Topology } from './topology.js'
 
 /** The protocols that this program speaks. They include those of the release before. */
 export const lowestProtocol = 5
-export const highestProtocol = 8
+export const highestProtocol = 9
 
 /** The protocol of a topology that names none. */
 export const unnamedProtocol = 5
@@ -102,6 +102,8 @@ export const gates = {
   },
   /** Leaders answer the forwarded command for a page of members. */
   memberPages: { protocol: 8, text: 'The admin page shows the members of collections.' },
+  /** Member stores have manifest version 5, which programs without this protocol refuse. */
+  manifestV5: { protocol: 9 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -2,10 +2,11 @@ import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal
 import { gates, highestProtocol, protocolOf, unnamedProtocol } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
-type FormatVersion = 2 | 3 | 4
+type FormatVersion = 2 | 3 | 4 | 5
 
 /** The lowest version of the manifest that all programs without this protocol refuse. */
 function formatFor(protocol: number): FormatVersion {
+  if (protocol >= gates.manifestV5.protocol) return 5
   if (protocol >= gates.manifestV4.protocol) return 4
   return protocol >= gates.manifestV3.protocol ? 3 : 2
 }

@@ -518,7 +518,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.flush(options)
   }
 
-  async raiseFormat(version?: 2 | 3 | 4): Promise<void> {
+  async raiseFormat(version?: 2 | 3 | 4 | 5): Promise<void> {
     this.admitMaintenance('raiseFormat')
     this.live.raiseFormat(version)
   }

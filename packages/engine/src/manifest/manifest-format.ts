@@ -18,7 +18,7 @@ const manifestMagic = 0x0a4e414d444b5343n
  * The highest version. All have the same bytes, and each keeps out the releases that know only lower ones: they
  * would ignore a new field, and write on.
  */
-export const manifestVersion = 4
+export const manifestVersion = 5
 /** Not a version of this format: an encrypted file follows the header. */
 export const encryptedManifestVersion = 256
 export const manifestHeaderBytes = 16
