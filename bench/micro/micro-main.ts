@@ -7,9 +7,14 @@ import { mean, option, rounded, startBench, sum } from '../runner/index.js'
 
 const { options, report, save } = startBench('micro', { only: option.text('', 'cases whose name contains it') })
 
-/** What a bench file exports. Each case prepares its data and returns the function that is measured. */
+/** By name. Each case prepares its data and returns the function that is measured. */
+type Cases = Record<string, () => (() => unknown) | Promise<() => unknown>>
+
+/** What a bench file exports. */
 interface BenchFile {
-  cases?: Record<string, () => (() => unknown) | Promise<() => unknown>>
+  cases?: Cases
+  /** By library: its versions of the cases with the same names. */
+  peers?: Record<string, Cases>
   /** Operations that a case cannot time alone. Each returns several results, in microseconds for an operation. */
   costs?: Record<string, () => Promise<number[]>>
 }
@@ -36,14 +41,24 @@ console.log = console.error
 
 const lines: object[] = []
 for (const path of benchFiles()) {
-  const { cases = {}, costs = {} } = (await import(pathToFileURL(path).href)) as BenchFile
+  const { cases = {}, peers = {}, costs = {} } = (await import(pathToFileURL(path).href)) as BenchFile
   for (const [name, measure] of Object.entries(costs))
     if (name.includes(options.only)) lines.push(lineOf(name, await measure()))
-  const chosen = Object.entries(cases).filter(([name]) => name.includes(options.only))
+  const chosen = Object.entries({ caskade: cases, ...peers })
+    .flatMap(([subject, own]) => Object.entries(own).map(([bench, prepare]) => ({ bench, subject, prepare })))
+    .filter(({ bench }) => bench.includes(options.only))
   if (chosen.length === 0) continue
-  const { results } = await benny.suite(basename(path), ...chosen.map(([name, prepare]) => benny.add(name, prepare)))
-  for (const { name, ops, margin } of results)
-    lines.push({ bench: name, subject: 'caskade', opsPerSec: ops, margin: Number(margin.toFixed(1)) })
+  const added = chosen.map(({ bench, subject, prepare }) => benny.add(`${bench}, ${subject}`, prepare))
+  const { results } = await benny.suite(basename(path), ...added)
+  const rows = chosen.map(({ bench, subject }) => {
+    const { ops, margin } = results.find(({ name }) => name === `${bench}, ${subject}`)!
+    return { bench, subject, opsPerSec: ops, margin: rounded(margin, 1) }
+  })
+  lines.push(...rows)
+  for (const peer of rows.filter(({ subject }) => subject !== 'caskade')) {
+    const { bench, subject, opsPerSec } = rows.find(({ bench }) => bench === peer.bench)!
+    lines.push({ bench, subject, bestPeer: peer.subject, ratio: rounded(opsPerSec / peer.opsPerSec, 2) })
+  }
 }
 
 console.log = print

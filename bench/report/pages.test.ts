@@ -6,13 +6,19 @@ import { type Row, readResults, root } from './results.js'
 import { tables } from './tables.js'
 
 const results = readResults()
-const [manual, readme, diagnostics] = pagePaths.map((path) => readFileSync(path, 'utf8')) as [string, string, string]
+const [manual, readme, diagnostics, design] = pagePaths.map((path) => readFileSync(path, 'utf8')) as [
+  string,
+  string,
+  string,
+  string,
+]
 const page = manual + diagnostics
 
 test('the docs have the figures of the results: `npm run -s bench -- docs` writes them', () => {
-  for (const text of [page, readme]) expect(text).toBe(withFigures(text, results))
+  for (const text of [page, readme, design]) expect(text).toBe(withFigures(text, results))
   expect(readme.match(/^\| \*\*\d/gm)).toHaveLength(5)
   expect(readme.match(/\*\*0\.\d+ ×.*slower/g)).toHaveLength(2)
+  expect(design.match(/\*\*[\d.]+ ×/g)).toHaveLength(5)
 })
 
 test('the manual has no section without a result, and no comparison with another checkout', () => {

@@ -5,9 +5,12 @@ import { describeRun, type Results, type Row, readResults, root } from './result
 import { sizeFiguresPath, withSizeFigures } from './size-figures.js'
 import { rates, type Table, tables } from './tables.js'
 
-export const pagePaths: string[] = ['docs/operations/benchmarks.md', 'README.md', 'bench/README.md'].map((path) =>
-  join(root, path),
-)
+export const pagePaths: string[] = [
+  'docs/operations/benchmarks.md',
+  'README.md',
+  'bench/README.md',
+  'docs/design.md',
+].map((path) => join(root, path))
 
 const digits = (figure: number): string => figure.toLocaleString('en-US', { maximumSignificantDigits: 3 })
 const ratioText = (ratio: number): string => (ratio < 10 ? ratio.toPrecision(2) : ratio.toFixed(0))
@@ -95,9 +98,33 @@ function headlinesOf(results: Results): string {
   return markdownOf([['figure', '[benchmark](docs/operations/benchmarks.md)'], ...rows])
 }
 
+/** Libraries that the hot path does not use. In each text, `{BENCH}` stands for the library's time divided by Caskade's. */
+const libraries: Record<string, string> = {
+  'crc-32': '{crc 140 bytes} for a log frame of 140 bytes. It needs a new buffer view for each call',
+  'bloom-filters':
+    '{bloom absent, with hashing} for an absent key. It hashes each key itself, whereas a read hashes once for all tables',
+  'lz4-napi':
+    '{decompress a value of 100 bytes} to decompress 100 bytes, where the native call and its new buffer dominate, but ' +
+    '{decompress a value of 1000 bytes} for 1 KB and {decompress a value of 16000 bytes} for 16 KB',
+}
+
+function librariesOf({ micro }: Results): string {
+  const lines = Object.entries(libraries).map(([library, text]) => {
+    const filled = text.replace(/\{(.+?)\}/g, (_, name) => {
+      const row = micro?.lines.find(({ bench, bestPeer }) => bench === name && bestPeer === library)
+      return row === undefined ? 'not measured' : `**${speedText(row)}**`
+    })
+    return `- \`${library}\`: ${filled}.`
+  })
+  return lines.join('\n')
+}
+
+/** Blocks that select figures from results instead of showing a whole one. */
+const selections: Record<string, (results: Results) => string> = { headlines: headlinesOf, libraries: librariesOf }
+
 export const withFigures = (page: string, results: Results): string =>
   page.replace(/(<!-- result (\S+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
-    [start, name === 'headlines' ? headlinesOf(results) : figuresOf(name, results), end].join('\n\n'),
+    [start, selections[name]?.(results) ?? figuresOf(name, results), end].join('\n\n'),
   )
 
 export function writePages(): void {

@@ -191,7 +191,7 @@ export const tables: Record<string, Table[]> = {
     },
   ],
   'test-cluster': [{ nodes: 'nodes', importMs: 'import', firstMs: 'first call', laterMs: 'later', closeMs: 'close' }],
-  micro: [rate],
+  micro: [{ bench: '', subject: '', opsPerSec: 'per second' }],
   recopy: [
     {
       n: 'records copied',

@@ -6,7 +6,7 @@ import { crc32 as nativeCrc32 } from 'node:zlib'
  * The algorithm is slicing-by-16 (Kounavis and Berry, 2005); words are read through a DataView. It takes 38 ns for 40
  * bytes and 96 ns for 140. The `crc-32` package takes 114 and 147 ns, `zlib.crc32` 163 and 207 ns, because both need a
  * new view for each call. For long slices `zlib.crc32` is faster, and takes over. See
- * docs/design.md#the-log-has-its-own-crc-32.
+ * docs/design.md#the-hot-path-does-not-use-the-usual-libraries.
  */
 const tables = makeTables()
 const nativeBytesMin = 768

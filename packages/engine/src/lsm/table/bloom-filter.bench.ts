@@ -1,3 +1,5 @@
+import { BloomFilter } from 'bloom-filters'
+import { hashOf } from '../../testing/memory-table.js'
 import { buildFilter, filterMayContain, filterProbes } from './bloom-filter.js'
 
 const count = 100_000
@@ -12,8 +14,30 @@ function probeEachOf(asked: Uint32Array): () => boolean {
   return () => filterMayContain(filter, probes, asked[i++ % count]!)
 }
 
+const keysOf = (prefix: string): string[] => Array.from({ length: count }, (_, i) => `${prefix}:${i}`)
+
+/** Both filters have the same number of bits and probes, and each gets its keys in the form that it prefers. */
+function lookUpAbsentKeys(): () => boolean {
+  const keyHashes = Uint32Array.from(keysOf('present'), (key) => hashOf(Buffer.from(key)))
+  const keyFilter = buildFilter(keyHashes, count, bitsPerKey)
+  const keys = keysOf('absent').map((key) => Buffer.from(key))
+  let i = 0
+  return () => filterMayContain(keyFilter, probes, hashOf(keys[i++ % count]!))
+}
+
+function lookUpAbsentKeysInLibrary(): () => boolean {
+  const library = new BloomFilter(count * bitsPerKey, probes)
+  for (const key of keysOf('present')) library.add(key)
+  const keys = keysOf('absent')
+  let i = 0
+  return () => library.has(keys[i++ % count]!)
+}
+
+export const peers = { 'bloom-filters': { 'bloom absent, with hashing': lookUpAbsentKeysInLibrary } }
+
 export const cases = {
   'bloom present': () => probeEachOf(hashes),
   'bloom absent': () => probeEachOf(absent),
+  'bloom absent, with hashing': lookUpAbsentKeys,
   'bloom build 1000 keys': () => () => buildFilter(hashes, 1000, bitsPerKey),
 }

@@ -1,22 +1,40 @@
+import { compressSync, uncompressSync } from 'lz4-napi'
 import { viewOf } from '../../bytes/bytes.js'
 import { ValueCompressor } from './value-compressor.js'
 import { ValueDecoder } from './value-decoder.js'
 import { makeDictionary } from './value-dictionary.js'
 
-const value = (i: number) => {
-  const bytes = Buffer.alloc(100, '{"name":"a field of a record","state":"active"}   ')
-  for (let at = 0; at < 50; at++) bytes[at] = Math.imul(at + 50 * i + 1, 0x9e3779b1) >>> 24
-  return bytes
+type Cases = Record<string, () => () => unknown>
+
+/** The first `length` bytes of a JSON array of records with pseudo-random fields. */
+function jsonValue(seed: number, length: number): Buffer {
+  const records = Array.from({ length: Math.ceil(length / 64) }, (_, i) => {
+    const id = Math.imul(1000 * seed + i + 1, 0x9e3779b1) >>> 0
+    const name = `user-${id.toString(36)}`
+    return { id, name, email: `${name}@example.org`, state: id % 3 ? 'active' : 'blocked', visits: id % 1000 }
+  })
+  return Buffer.from(JSON.stringify(records).slice(0, length))
 }
 
-const dictionary = makeDictionary(Array.from({ length: 1000 }, (_, i) => value(i)))
-const compressor = new ValueCompressor(dictionary)
-const one = value(1234)
-const stored = Buffer.from(compressor.output.subarray(0, compressor.compress(one, 0, one.length)))
-const view = viewOf(stored)
-const decoder = new ValueDecoder(dictionary)
+export const cases: Cases = {}
+/** The library gets no dictionary, which makes it fastest. */
+const library: Cases = {}
+export const peers = { 'lz4-napi': library }
 
-export const cases = {
-  'compress a value of 100 bytes': () => () => compressor.compress(one, 0, one.length),
-  'decompress a value of 100 bytes': () => () => decoder.decode(stored, view, 0, stored.length, one.length),
+for (const length of [100, 1000, 16_000]) {
+  const [compress, decompress] = [`compress a value of ${length} bytes`, `decompress a value of ${length} bytes`]
+  const value = jsonValue(0, length)
+  const samples = Array.from({ length: Math.ceil(100_000 / length) }, (_, i) => jsonValue(i + 1, length))
+  const dictionary = makeDictionary(samples)
+  const [compressor, decoder] = [new ValueCompressor(dictionary), new ValueDecoder(dictionary)]
+  const stored = Buffer.from(compressor.output.subarray(0, compressor.compress(value, 0, length)))
+  const [view, valueView] = [viewOf(stored), viewOf(value)]
+  const decode = (): unknown => decoder.decode(stored, view, 0, stored.length, length)
+  if (!decode()) throw new Error(`the value of ${length} bytes was not compressed`)
+  cases[compress] = () => () => compressor.compress(value, 0, length, valueView)
+  cases[decompress] = () => decode
+
+  const block = compressSync(value)
+  library[compress] = () => () => compressSync(value)
+  library[decompress] = () => () => uncompressSync(block)
 }
