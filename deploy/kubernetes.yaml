@@ -80,6 +80,10 @@ spec:
           image: caskade
           imagePullPolicy: IfNotPresent
           args: [server]
+          resources:
+            # The default sizes assume 2 GiB; "caskade size" estimates what your data needs. The node detects a limit set
+            # here, but not one on the pod: see docs/operations/configuration.md#memory.
+            requests: { memory: 2Gi }
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
