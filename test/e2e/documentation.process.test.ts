@@ -7,5 +7,5 @@ test.for(pagesWithoutCluster)('%s', runPage)
 const hasValkey = spawnSync('valkey-server', ['--version']).status === 0
 
 test.skipIf(!hasValkey)('docs/guides/move-from-redis.md with Valkey', (context) =>
-  runPage('docs/guides/move-from-redis.md', context, 'valkey-server'),
+  runPage('docs/guides/move-from-redis.md', context, { redisProgram: 'valkey-server' }),
 )

@@ -27,9 +27,10 @@ const pagesOf = (directory: string) =>
   readdirSync(join(root, directory))
     .filter((name) => name.endsWith('.md'))
     .map((name) => join(directory, name))
-const packages = ['caskade', 'client', 'engine', 'level', 'mmap'].map((name) => `packages/${name}/README.md`)
+const packages = ['caskade', 'client', 'cluster', 'engine', 'level', 'mmap'].map((name) => `packages/${name}/README.md`)
 const pages = [
   'README.md',
+  'apps/loadgen/README.md',
   'apps/server/README.md',
   ...['docs', 'docs/guides', 'docs/operations', 'docs/server'].flatMap(pagesOf),
   ...packages,
@@ -40,6 +41,7 @@ const commandsOf = (page: string) =>
   blocksOf(page).flatMap(({ language, text }) => (language === 'console' ? stepsOf(text) : []))
 
 const startsCluster = (page: string): boolean =>
+  page === 'packages/cluster/README.md' ||
   commandsOf(page).some(({ command }) => /caskade demo|--nodes|--join|node add|etcd/.test(command))
 
 export const pagesWithCluster = pages.filter(startsCluster)
@@ -47,8 +49,10 @@ export const pagesWithoutCluster = pages.filter((page) => !startsCluster(page))
 
 const fileNameOf = (text: string) => /^(?:\/\/|#) ([\w-]+\.\w+|\/etc\/\S+)\n/.exec(text)?.[1]
 
-async function runProgram(text: string, cwd: string): Promise<void> {
+async function runProgram(example: string, cwd: string): Promise<void> {
   mkdirSync(cwd)
+  const peerPorts = await freePorts(3)
+  const text = example.replace(/\b740([1-3])\b/g, (_, node) => String(peerPorts[node - 1]))
   const { stdout } = await run(process.execPath, ['--input-type=module', '-e', text], { cwd })
   const expected = Array.from(text.matchAll(/console\.log\(.*\) \/\/ (.*)$/gm), ([, printed]) => `${printed}\n`)
   expect(stdout).toBe(expected.join(''))
@@ -57,8 +61,12 @@ async function runProgram(text: string, cwd: string): Promise<void> {
 /** The commands that `npm install --global` puts on the path. */
 function installCommands(prefix: string): void {
   mkdirSync(join(prefix, 'bin'), { recursive: true })
-  const level = join(root, 'packages/level/dist/bin/caskade-level.js')
-  for (const [name, path] of Object.entries({ caskade: caskadePath, 'caskade-level': level })) {
+  const commands = {
+    caskade: caskadePath,
+    'caskade-level': join(root, 'packages/level/dist/bin/caskade-level.js'),
+    'caskade-loadgen': join(root, 'apps/loadgen/dist/bin/loadgen.js'),
+  }
+  for (const [name, path] of Object.entries(commands)) {
     const script = `#!/bin/sh\nexec '${process.execPath}' '${path}' "$@"\n`
     writeFileSync(join(prefix, 'bin', name), script, { mode: 0o755 })
   }
@@ -104,9 +112,17 @@ async function makeOldDatabases(directory: string): Promise<void> {
 
 const hasRedis = spawnSync('redis-server', ['--version']).status === 0
 
-/** `redisProgram`: the server at port 6379. */
-export async function runPage(page: string, { skip }: TestContext, redisProgram = 'redis-server'): Promise<void> {
-  const blocks = blocksOf(page)
+interface PageOptions {
+  /** The server at port 6379. */
+  readonly redisProgram?: string
+  /** A directory in which npm has installed the page's packages. Only the first example runs, with those packages. */
+  readonly project?: string
+}
+
+export async function runPage(page: string, { skip }: TestContext, options: PageOptions = {}): Promise<void> {
+  const { redisProgram = 'redis-server', project } = options
+  const all = blocksOf(page)
+  const blocks = project === undefined ? all : [all.find(({ language }) => language !== 'sh')!]
   const commands = commandsOf(page)
   const isTyped = (pattern: RegExp) => commands.some(({ command }) => pattern.test(command))
   if (!hasRedis && isTyped(/redis-|6379/)) skip('it needs redis-server and redis-cli')
@@ -114,9 +130,9 @@ export async function runPage(page: string, { skip }: TestContext, redisProgram 
 
   // In the directory of a package, Node finds the package itself and its dependencies.
   const isPackage = packages.includes(page)
-  using directory = new TemporaryDirectory(isPackage ? join(root, dirname(page), 'dist') : undefined)
+  using directory = new TemporaryDirectory(project ?? (isPackage ? join(root, dirname(page), 'dist') : undefined))
   const inside = (name: string) => join(directory.path, name)
-  if (!isPackage) linkPackages(inside('node_modules'))
+  if (!isPackage && project === undefined) linkPackages(inside('node_modules'))
   for (const name of ['srv/caskade', 'var/lib/caskade', 'var/log/caskade']) mkdirSync(inside(name), { recursive: true })
   if (isTyped(/lmdb/)) await makeOldDatabases(directory.path)
 
@@ -135,11 +151,12 @@ export async function runPage(page: string, { skip }: TestContext, redisProgram 
 
   const prefix = inside('installed')
   installCommands(prefix)
+  const installedCommands = project === undefined ? [] : [join(project, 'node_modules/.bin')]
   // pnpm's settings, which npm would warn of.
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_config_'))
   const env = {
     ...Object.fromEntries(inherited),
-    PATH: [join(prefix, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
+    PATH: [...installedCommands, join(prefix, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
     npm_config_prefix: prefix,
     CASKADE_RESP_PORT: String(ports[0]),
     CASKADE_HTTP_PORT: String(ports[1]),
