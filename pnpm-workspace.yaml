@@ -13,6 +13,9 @@ catalog:
   "@aws-sdk/credential-provider-node": ~3.973.2
   "@smithy/core": ^3.43.2
   "@biomejs/biome": 2.6.8
+  # Version 3 needs Node 22, and changesets/action@v2.
+  "@changesets/cli": ^2.31.1
+  "@changesets/read": ^0.6.7
   "@fastify/rate-limit": ^11.3.0
   "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
@@ -79,6 +82,8 @@ catalog:
   typescript: 7.0.2
   unstorage: ^1.17.6
   uplot: ^1.6.32
+  # Later versions need Node 22.
+  verdaccio: ~6.8.0
   vite: ^8.3.8
   vitest: ^4.1.12
   # Exactly: the server uses its WebAssembly file without its JavaScript.
@@ -112,6 +117,7 @@ overrides:
 publicHoistPattern:
   - "@arethetypeswrong/cli"
   - "@biomejs/biome"
+  - "@changesets/cli"
   - knip
   - publint
   - rolldown

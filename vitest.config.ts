@@ -12,7 +12,11 @@ import beyondCi from './test/beyond-ci.json' with { type: 'json' }
 //   x.cluster.test.ts   starts a cluster of processes
 //   x.chaos.test.ts     starts up to 16 nodes and their clients
 
-const directories = ['{packages,apps}/*/dist', 'bench/{dist,peers/dist}', 'test/dist']
+/** The directory of the only package to test. scripts/test-package.mjs sets it. */
+const onlyPackage = process.env.CASKADE_TEST_PACKAGE
+const directories = onlyPackage
+  ? [`${onlyPackage}/dist`]
+  : ['{packages,apps}/*/dist', 'bench/{dist,peers/dist}', 'test/dist']
 const filesWith = (suffix: string) => directories.map((directory) => `${directory}/**/*${suffix}.test.js`)
 
 const compiled = (end: string) => `**/${end.replace(/ts$/, 'js')}`

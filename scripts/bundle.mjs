@@ -4,7 +4,7 @@
 import './node-version.mjs'
 import './pnpm-only.mjs'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { rolldown } from 'rolldown'
 import { asciiOnly, jobWorkerAsText, licenceNotices } from './bundle-plugins.mjs'
 
@@ -44,7 +44,8 @@ function copyTypes(path, to, copied = new Set()) {
 }
 
 rmSync('bundle', { recursive: true, force: true })
-await write([...modules, ...Object.values(manifest.bin ?? {})], 'es', '.js')
+const commands = Object.values(manifest.publishConfig.bin ?? {}).map((path) => `./dist/bin/${basename(path)}`)
+await write([...modules, ...commands], 'es', '.js')
 await write(modules, 'cjs', '.cjs')
 for (const to of ['bundle/types', 'bundle/types-cjs'])
   for (const path of modules) copyTypes(path.replace(/\.js$/, '.d.ts'), to)

@@ -32,7 +32,6 @@ export function install(filter, { force = false } = {}) {
   const wanted = [filter].flat()
   if (!force && (stamp.filters.includes('*') || wanted.every((each) => stamp.filters.includes(each)))) return
   const selection = filter === '*' ? [] : wanted.flatMap((each) => ['--filter', each])
-  addMissingCommands()
   // --prod=false: the compiler is a development dependency, also where NODE_ENV is production.
   // confirmModulesPurge: never ask; there may be no terminal.
   pnpm(
@@ -51,20 +50,6 @@ export function install(filter, { force = false } = {}) {
   const filters = filter === '*' ? ['*'] : [...stamp.filters, ...wanted]
   mkdirSync(join(root, '.tools'), { recursive: true })
   writeFileSync(stampPath, `${JSON.stringify({ fingerprint: stamp.fingerprint, filters })}\n`)
-}
-
-/** pnpm links the commands of our packages before they are compiled, and would warn that they are missing. */
-function addMissingCommands() {
-  for (const directory of packageDirectories()) {
-    const { bin = {} } = JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
-    for (const path of Object.values(bin).map((file) => join(root, directory, file))) {
-      if (existsSync(path)) continue
-      mkdirSync(dirname(path), { recursive: true })
-      writeFileSync(path, "#!/usr/bin/env node\nthrow new Error('not compiled yet: run npm run build')\n", {
-        mode: 0o755,
-      })
-    }
-  }
 }
 
 /** Compiles a project and what it refers to, if anything changed; ends the process when it does not compile. */

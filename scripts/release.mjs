@@ -1,15 +1,15 @@
 // `npm run release`: everything a release does short of publishing. It ends with a table of what would be published, and says
-// how to publish it. `--publish` publishes after the checks. `--version` only marks the newest changelog entry as released,
-// and `--version X.Y.Z` only gives the packages and an unreleased entry that version.
+// how to publish it. `--publish` publishes after the checks. `--version` only applies the pending changesets.
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from './build.mjs'
 import { env, pnpm, root } from './pnpm.mjs'
 import { install, packageDirectories } from './prepare.mjs'
 import repository from './repository.cjs'
+import { applyChangesets, pendingChangesets } from './version.mjs'
 
 /** Runs quietly: what a command prints is shown only if it fails. */
 function run(...args) {
@@ -29,40 +29,22 @@ function fail(message) {
 }
 
 const read = (path) => readFileSync(join(root, path), 'utf8')
-const replaceIn = (path, pattern, text) => writeFileSync(join(root, path), read(path).replace(pattern, text))
 
 const published = packageDirectories()
   .map((path) => ({ path, manifest: JSON.parse(read(`${path}/package.json`)) }))
   .filter(({ manifest }) => !manifest.private)
 const { version } = JSON.parse(read('package.json'))
-const heading = /^## .*/m.exec(read('CHANGELOG.md'))?.[0]
-const isReleased = heading === `## ${version}`
-if (!isReleased && heading !== `## ${version} (unreleased)`)
-  fail(`The first entry of CHANGELOG.md must be "## ${version}" or "## ${version} (unreleased)", not "${heading}"`)
-
-/** Starts a changelog entry for the next version, or renumbers the unreleased one. */
-function startVersion(next) {
-  if (!/^\d+\.\d+\.\d+$/.test(next) || next.localeCompare(version, 'en', { numeric: true }) <= 0)
-    fail(`--version takes a version X.Y.Z above ${version}, not "${next}"`)
-  // The root's package is what npm installs from a git URL.
-  for (const { path } of [{ path: '.' }, ...published])
-    replaceIn(`${path}/package.json`, /(?<="version": ")[^"]+/, next)
-  replaceIn('CHANGELOG.md', heading, `## ${next} (unreleased)${isReleased ? `\n\n${heading}` : ''}`)
-  console.log(`The version is ${next}. Update docs/runbooks/rolling-upgrade.md: see "Releasing" in CONTRIBUTING.md.`)
-}
 
 if (process.argv.includes('--version')) {
-  const next = process.argv[process.argv.indexOf('--version') + 1]
-  if (next !== undefined) startVersion(next)
-  else {
-    replaceIn('CHANGELOG.md', heading, `## ${version}`)
-    console.log(`CHANGELOG.md marks ${version} as released. Commit it, and tag that commit v${version}.`)
-  }
+  if (process.argv.length > 3) fail('--version takes no argument: the changesets determine the next version')
+  const next = await applyChangesets()
+  if (next === undefined) fail('There is no changeset to release. "npm run changeset" adds one.')
+  console.log(`The version is ${next}. Commit the changes, and tag that commit v${next}.`)
   process.exit()
 }
 const publishes = process.argv.includes('--publish')
-if (publishes && !isReleased)
-  fail(`CHANGELOG.md marks ${version} as unreleased. First run: npm run release -- --version`)
+if (publishes && (await pendingChangesets()).length > 0)
+  fail(`.changeset has changes that are not in version ${version}. First run: npm run release -- --version`)
 
 install('*')
 if (build() !== 0) process.exit(1)
@@ -92,5 +74,5 @@ else
   console.log(`
 To publish them:
 
-  npm run release -- --version    marks ${version} as released in CHANGELOG.md: commit that
-  npm run release -- --publish    the release workflow runs this when you push the tag v${version}`)
+  npm run release -- --version    makes the next version from the changesets, as the version pull request does
+  npm run release -- --publish    the release workflow runs this when you push the tag of that version`)

@@ -18,6 +18,7 @@ const commands = {
   agreement: { filter: '@caskade/test...', project: 'test', entry: 'agreement/agreement-main.js' },
   failover: { filter: '@caskade/test...', project: 'test', entry: 'sentinel/failover-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
+  'windows-smoke-test': { filter: '@caskade/test...', project: 'test', entry: 'places/windows-main.js', hasPage: true },
 }
 
 /** The benchmark NAME is the file NAME-main.ts in a folder of bench/. Without such a file, this lists the names and ends. */

@@ -1,5 +1,5 @@
 // Holds the pages against each other, and against the code. e2e/page-run.ts runs their examples.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '@caskade/server'
@@ -15,7 +15,12 @@ const topPages = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.
   path,
   text: read(path),
 }))
-const pages = [...topPages, ...tree.filter(({ path }) => path.endsWith('.md'))]
+/** They become part of the root's changelog, so their links are relative to the root. */
+const changesets = readdirSync(join(root, '.changeset'))
+  .filter((name) => name.endsWith('.md'))
+  .map((name) => ({ path: `.changeset/${name}`, text: read(`.changeset/${name}`) }))
+// Changesets generates the changelogs of the packages from the same texts.
+const pages = [...topPages, ...changesets, ...tree.filter(({ path }) => /(?<!\/CHANGELOG)\.md$/.test(path))]
 const product = tree.filter(({ path }) => /^(packages|apps)\/[^/]+\/src\//.test(path) && !isTest(path))
 
 /** The first group of all matches, each once, sorted. */
@@ -30,7 +35,7 @@ function exists(target: string) {
 const links = pages.flatMap(({ path, text }) =>
   relativeLinksOf(text).map((link) => ({
     path,
-    target: link.startsWith('#') ? path + link : posix.join(posix.dirname(path), link),
+    target: link.startsWith('#') ? path + link : posix.join(posix.dirname(path).replace('.changeset', ''), link),
   })),
 )
 

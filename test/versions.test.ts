@@ -1,7 +1,9 @@
 // Keeps the version table of the upgrade runbook in step with the packages, the changelog, the protocol and the fixtures.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { highestProtocol, lowestProtocol } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
+import readChangesets from '@changesets/read'
 import { expect, test } from 'vitest'
 import { fixtures } from './golden/fixture-nodes.js'
 import { releases } from './released-program.js'
@@ -10,28 +12,36 @@ const root = new URL('../../', import.meta.url)
 const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
 const versionOf = (path: string): string => JSON.parse(read(path)).version
 const version = versionOf('package.json')
-const newestFirst = [{ version, commit: 'main', protocol: highestProtocol }, ...releases.toReversed()]
+/** True from the commit of a version until `releases` lists it: see "After a release" in CONTRIBUTING.md. */
+const isNewVersion = releases.at(-1)!.version !== version
+const packagePaths = ['packages', 'apps']
+  .flatMap((parent) => readdirSync(new URL(parent, root)).map((name) => `${parent}/${name}/package.json`))
+  .filter((path) => existsSync(new URL(path, root)))
 
 test('the runbook has the version, commit and protocol of main and of every release', () => {
-  const rows = read('docs/runbooks/rolling-upgrade.md').matchAll(/^\| (\d+\.\d+\.\d+) \| `(\w+)` \| (\w+) \|/gm)
+  const rows = read('docs/runbooks/rolling-upgrade.md').matchAll(/^\| (\S+) \| `(\w+)` \| (\w+) \|/gm)
+  const main = { version: isNewVersion ? version : 'unreleased', commit: 'main', protocol: highestProtocol }
   expect(Array.from(rows, (row) => row.slice(1))).toEqual(
-    newestFirst.map(({ version, commit, protocol }) => [version, commit, `${protocol ?? 'none'}`]),
+    [main, ...releases.toReversed()].map(({ version, commit, protocol }) => [version, commit, `${protocol ?? 'none'}`]),
   )
 })
 
-test('the changelog has one entry for each version, newest first, and only the first may be unreleased', () => {
-  const [first, ...older] = read('CHANGELOG.md').match(/(?<=^## ).*/gm)!
-  const listed = [first.replace(' (unreleased)', ''), ...older]
-  expect(listed).toEqual(newestFirst.map(({ version }) => version))
+test('the changelog has one entry for each version, newest first', () => {
+  const listed = read('CHANGELOG.md').match(/(?<=^## ).*/gm)!
+  expect(listed).toEqual([...(isNewVersion ? [version] : []), ...releases.map(({ version }) => version).reverse()])
   expect(listed).toEqual([...new Set(listed)].sort((a, b) => b.localeCompare(a, 'en', { numeric: true })))
 })
 
+test('pending changesets name published packages, and follow a release that has fixtures', async () => {
+  const names = packagePaths.map((path) => JSON.parse(read(path)).name)
+  const changesets = await readChangesets(fileURLToPath(root))
+  expect(changesets.flatMap(({ releases }) => releases).filter(({ name }) => !names.includes(name))).toEqual([])
+  expect(isNewVersion ? changesets : [], 'see "After a release" in CONTRIBUTING.md').toEqual([])
+})
+
 test('all published packages have the version of the root', () => {
-  const paths = ['packages', 'apps']
-    .flatMap((parent) => readdirSync(new URL(parent, root)).map((name) => `${parent}/${name}/package.json`))
-    .filter((path) => existsSync(new URL(path, root)))
-  expect(paths).toContain('apps/server/package.json')
-  expect(paths.filter((path) => versionOf(path) !== version)).toEqual([])
+  expect(packagePaths).toContain('apps/server/package.json')
+  expect(packagePaths.filter((path) => versionOf(path) !== version)).toEqual([])
 })
 
 test('this program speaks the protocol of every release and of every gate', () => {

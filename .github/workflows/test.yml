@@ -18,7 +18,8 @@ jobs:
     runs-on: ubuntu-latest
     # Debian 12 has the Redis that the tests compare with. Some tests mount file systems and make namespaces.
     container:
-      image: node:20-bookworm
+      # Shard 4 runs on the Node of deploy/Dockerfile, and the others on the oldest supported one.
+      image: node:${{ matrix.tests == '--shard 4' && 24 || 20 }}-bookworm
       options: --init --privileged --shm-size 4g
     steps:
       - uses: actions/checkout@v5
@@ -45,8 +46,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04-arm, macos-latest, windows-latest]
+        # When a system has passed once, set `hasPassed`. From then on its failure blocks a release.
+        include:
+          - { os: ubuntu-24.04-arm, hasPassed: false, command: npm test }
+          - { os: macos-latest, hasPassed: false, command: npm test }
+          # The other tests need memory-mapped files and POSIX programs.
+          - { os: windows-latest, hasPassed: false, command: node scripts/run.mjs windows-smoke-test }
     runs-on: ${{ matrix.os }}
+    continue-on-error: ${{ !matrix.hasPassed }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -55,5 +62,7 @@ jobs:
         with:
           node-version: 22
           package-manager-cache: false
-      - run: npm test
+      - run: ${{ matrix.command }}
         shell: bash
+        # A release waits for this job even if it may fail.
+        timeout-minutes: 40

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -59,30 +59,4 @@ test('without a public address nothing is published', () => {
   // Nothing answers at this address.
   const output = pnpm('publish', '--no-git-checks', '--registry=http://127.0.0.1:9')
   expect(output).toContain('Set `repository` in the package.json of the root directory')
-})
-
-test('the release script starts and releases a version, and refuses to publish an unreleased one', () => {
-  const inside = (path: string): string => join(temporary.path, path)
-  const read = (path: string): string => readFileSync(inside(path), 'utf8')
-  const release = (...args: string[]) =>
-    spawnSync(process.execPath, [inside('scripts/release.mjs'), ...args], { encoding: 'utf8' })
-  const refusal = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
-  cpSync(join(root, 'scripts'), inside('scripts'), {
-    recursive: true,
-    filter: (path) => !path.endsWith('node_modules'),
-  })
-  mkdirSync(inside('apps'))
-  writeFileSync(inside('package.json'), '{ "version": "1.0.0", "engines": { "node": ">=20.19" } }')
-  writeFileSync(inside('CHANGELOG.md'), '## 1.0.0\n')
-
-  for (const wrong of ['1.0.0', 'next']) expect(release('--version', wrong)).toMatchObject(refusal('above 1.0.0'))
-  for (const version of ['1.9.0', '1.10.0']) {
-    expect(release('--version', version).status).toBe(0)
-    expect(read('CHANGELOG.md')).toBe(`## ${version} (unreleased)\n\n## 1.0.0\n`)
-    for (const path of ['package.json', 'packages/a/package.json'])
-      expect(JSON.parse(read(path))).toMatchObject({ version })
-  }
-  expect(release('--publish')).toMatchObject(refusal('1.10.0 as unreleased'))
-  expect(release('--version').status).toBe(0)
-  expect(read('CHANGELOG.md')).toBe('## 1.10.0\n\n## 1.0.0\n')
 })

@@ -1,0 +1,31 @@
+name: Version
+
+# Keeps a pull request that turns the pending changesets into the next version. It publishes nothing: release.yml does.
+on:
+  push:
+    branches: [main]
+
+concurrency: version
+
+permissions: {}
+
+jobs:
+  pull-request:
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+      pull-requests: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The changelogs of the packages name the commit of each changeset.
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - uses: changesets/action@v1
+        with:
+          version: npm run release -- --version
+          commit: Version the packages
+          title: Version the packages
