@@ -1,4 +1,4 @@
-import { BloomFilter } from 'bloom-filters'
+import bloomFilters from 'bloom-filters'
 import { hashOf } from '../../testing/memory-table.js'
 import { buildFilter, filterMayContain, filterProbes } from './bloom-filter.js'
 
@@ -26,7 +26,7 @@ function lookUpAbsentKeys(): () => boolean {
 }
 
 function lookUpAbsentKeysInLibrary(): () => boolean {
-  const library = new BloomFilter(count * bitsPerKey, probes)
+  const library = new bloomFilters.BloomFilter(count * bitsPerKey, probes)
   for (const key of keysOf('present')) library.add(key)
   const keys = keysOf('absent')
   let i = 0

@@ -27,7 +27,8 @@ for (const length of [100, 1000, 16_000]) {
   const samples = Array.from({ length: Math.ceil(100_000 / length) }, (_, i) => jsonValue(i + 1, length))
   const dictionary = makeDictionary(samples)
   const [compressor, decoder] = [new ValueCompressor(dictionary), new ValueDecoder(dictionary)]
-  const stored = Buffer.from(compressor.output.subarray(0, compressor.compress(value, 0, length)))
+  const storedBytes = compressor.compress(value, 0, length)
+  const stored = Buffer.from(compressor.output.subarray(0, storedBytes))
   const [view, valueView] = [viewOf(stored), viewOf(value)]
   const decode = (): unknown => decoder.decode(stored, view, 0, stored.length, length)
   if (!decode()) throw new Error(`the value of ${length} bytes was not compressed`)
