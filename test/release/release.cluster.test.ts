@@ -109,7 +109,7 @@ test('the changesets become one version of all packages, and one entry of the ch
 })
 
 test('the version passes the checks that the release workflow waits for', async () => {
-  await run(clone, ['npm', 'run', 'lint'])
+  await pnpm('exec', 'biome', 'ci', 'package.json', ...packages.map(({ path }) => `${path}/package.json`))
   // Directly after a version, the versions test rejects a second one until the first has fixtures.
   const names = ['/docs.test', ...(before === releases.at(-1)!.version ? ['/versions.test'] : [])]
   expect(await run(clone, ['npm', 'test', '--', ...names])).toMatch(/^[1-9]\d* passed, 0 failed/m)
