@@ -43,5 +43,6 @@ writeFileSync(
   JSON.stringify({ lockfileVersion: 3, packages: { '': { dependencies }, ...packages } }),
 )
 console.error(`Auditing ${bundled.size} bundled packages.`)
-process.exitCode = status('npm', ['audit', ...process.argv.slice(2)], { cwd })
+// After `npm run -s`, npm would not print its report.
+process.exitCode = status('npm', ['audit', '--loglevel=warn', ...process.argv.slice(2)], { cwd })
 rmSync(cwd, { recursive: true })
