@@ -158,6 +158,8 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
     ...Object.fromEntries(inherited),
     PATH: [...installedCommands, join(prefix, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
     npm_config_prefix: prefix,
+    // Some versions of npx warn about settings in the user's .npmrc.
+    npm_config_loglevel: 'error',
     CASKADE_RESP_PORT: String(ports[0]),
     CASKADE_HTTP_PORT: String(ports[1]),
     CASKADE_PEER_PORT: String(ports[2]),
