@@ -15,7 +15,7 @@ const topPages = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.
   path,
   text: read(path),
 }))
-/** They become part of the root's changelog, so their links are relative to the root. */
+/** Pending changesets become part of the root's changelog, so their links are relative to the root. */
 const changesets = readdirSync(join(root, '.changeset'))
   .filter((name) => name.endsWith('.md'))
   .map((name) => ({ path: `.changeset/${name}`, text: read(`.changeset/${name}`) }))

@@ -1,22 +1,23 @@
 // Keeps the version table of the upgrade runbook in step with the packages, the changelog, the protocol and the fixtures.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { highestProtocol, lowestProtocol } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import readChangesets from '@changesets/read'
 import { expect, test } from 'vitest'
 import { fixtures } from './golden/fixture-nodes.js'
+import { packagesOf } from './interface/program-interface.js'
 import { releases } from './released-program.js'
 
 const root = new URL('../../', import.meta.url)
+const rootPath = fileURLToPath(root)
 const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
 const versionOf = (path: string): string => JSON.parse(read(path)).version
 const version = versionOf('package.json')
 /** True from the commit of a version until `releases` lists it: see "After a release" in CONTRIBUTING.md. */
 const isNewVersion = releases.at(-1)!.version !== version
-const packagePaths = ['packages', 'apps']
-  .flatMap((parent) => readdirSync(new URL(parent, root)).map((name) => `${parent}/${name}/package.json`))
-  .filter((path) => existsSync(new URL(path, root)))
+const packagePaths = packagesOf(rootPath).map((directory) => relative(rootPath, join(directory, 'package.json')))
 
 test('the runbook has the version, commit and protocol of main and of every release', () => {
   const rows = read('docs/runbooks/rolling-upgrade.md').matchAll(/^\| (\S+) \| `(\w+)` \| (\w+) \|/gm)
@@ -34,7 +35,7 @@ test('the changelog has one entry for each version, newest first', () => {
 
 test('pending changesets name published packages, and follow a release that has fixtures', async () => {
   const names = packagePaths.map((path) => JSON.parse(read(path)).name)
-  const changesets = await readChangesets(fileURLToPath(root))
+  const changesets = await readChangesets(rootPath)
   expect(changesets.flatMap(({ releases }) => releases).filter(({ name }) => !names.includes(name))).toEqual([])
   expect(isNewVersion ? changesets : [], 'see "After a release" in CONTRIBUTING.md').toEqual([])
 })

@@ -7,7 +7,7 @@ import { mean, option, rounded, startBench, sum } from '../runner/index.js'
 
 const { options, report, save } = startBench('micro', { only: option.text('', 'cases whose name contains it') })
 
-/** By name. Each case prepares its data and returns the function that is measured. */
+/** Benchmark cases by name. Each case prepares its data and returns the function that is measured. */
 type Cases = Record<string, () => (() => unknown) | Promise<() => unknown>>
 
 /** What a bench file exports. */

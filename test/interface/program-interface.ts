@@ -9,7 +9,8 @@ export const listPath: string = join(root, 'test/interface/interface.txt')
 
 export const listedInterface = (): string[] => readFileSync(listPath, 'utf8').trimEnd().split('\n')
 
-const packagesOf = (checkout: string): string[] =>
+/** The absolute directories of the published packages. */
+export const packagesOf = (checkout: string): string[] =>
   ['packages', 'apps']
     .flatMap((parent) => readdirSync(join(checkout, parent)).map((name) => join(checkout, parent, name)))
     .filter((directory) => existsSync(join(directory, 'package.json')))

@@ -1,12 +1,13 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { runPage } from '../e2e/page-run.js'
+import { packagesOf } from '../interface/program-interface.js'
 import { blocksOf } from '../page-blocks.js'
 import { releases } from '../released-program.js'
 import { TemporaryDirectory } from '../temporary-directory.js'
@@ -43,10 +44,10 @@ const release = (...flags: string[]) =>
 
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8')
 const manifestOf = (...path: string[]) => JSON.parse(read(...path, 'package.json'))
-const packages = ['packages', 'apps']
-  .flatMap((parent) => readdirSync(join(root, parent)).map((name) => `${parent}/${name}`))
-  .filter((path) => existsSync(join(root, path, 'package.json')))
-  .map((path) => ({ path, name: manifestOf(root, path).name as string }))
+const packages = packagesOf(root).map((directory) => ({
+  path: relative(root, directory),
+  name: manifestOf(directory).name as string,
+}))
 
 async function publishedVersions(name: string) {
   const response = await fetch(registry.url + name)
