@@ -152,12 +152,14 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   const prefix = inside('installed')
   installCommands(prefix)
   const installedCommands = project === undefined ? [] : [join(project, 'node_modules/.bin')]
-  // pnpm's settings, which npm would warn of.
-  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_config_'))
+  // Without pnpm's settings, which npm would warn of, and without the user's choice of colors.
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_config_|(FORCE|NO)_COLOR$)/.test(name))
   const env = {
     ...Object.fromEntries(inherited),
     PATH: [...installedCommands, join(prefix, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter),
     npm_config_prefix: prefix,
+    // Some libraries change their output when this is set. The examples must not depend on it.
+    CI: 'true',
     // Some versions of npx warn about settings in the user's .npmrc.
     npm_config_loglevel: 'error',
     CASKADE_RESP_PORT: String(ports[0]),

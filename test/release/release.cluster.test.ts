@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { createServer } from 'node:http'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
+import { promisify, stripVTControlCharacters } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { runPage } from '../e2e/page-run.js'
 import { packagesOf } from '../interface/program-interface.js'
@@ -33,9 +33,10 @@ const usualEnv = Object.fromEntries(inherited)
 async function run(cwd: string, [command, ...args]: string[], env: NodeJS.ProcessEnv = usualEnv) {
   try {
     const { stdout, stderr } = await promisify(execFile)(command!, args, { cwd, env, maxBuffer: 1 << 26 })
-    return stdout + stderr
+    // vitest uses colors in a pipe too.
+    return stripVTControlCharacters(stdout + stderr)
   } catch (error) {
-    throw new Error(`${(error as Error).message}\n${(error as { stdout?: string }).stdout}`)
+    throw new Error(stripVTControlCharacters(`${(error as Error).message}\n${(error as { stdout?: string }).stdout}`))
   }
 }
 const pnpm = (...args: string[]) => run(clone, [process.execPath, 'scripts/pnpm.mjs', ...args])

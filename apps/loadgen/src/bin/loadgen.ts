@@ -10,8 +10,12 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     interrupt.abort()
   })
 }
+// picocolors by itself also colors files and pipes on Windows, and wherever `CI` is set.
+const paint = pc.createColors(
+  pc.isColorSupported && (process.stdout.isTTY === true || Boolean(process.env.FORCE_COLOR)),
+)
 process.exitCode = await loadgenMain(
   process.argv.slice(2),
-  { out: (text) => console.log(text), note: (text) => console.error(text), paint: pc },
+  { out: (text) => console.log(text), note: (text) => console.error(text), paint },
   interrupt.signal,
 )
