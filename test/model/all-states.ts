@@ -19,6 +19,7 @@ const bounded = [
   'loseDisk',
   'delay',
   'damage',
+  'damageJournal',
   'damageRange',
   'range',
 ]
@@ -44,6 +45,7 @@ export const smallSettings: readonly Bounds[] = [
   { nodes: 2, owners: 2, changes: true, row: 1, write: 1, powerCut: 2 },
   { nodes: 3, owners: 3, row: 1, write: 1, powerCut: 1 },
   { nodes: 3, owners: 3, row: 1, write: 1, damage: 1 },
+  { nodes: 3, owners: 3, row: 1, write: 1, damageJournal: 2 },
   { nodes: 2, owners: 2, row: 1, write: 1, damageRange: 2, range: 2, restart: 1 },
 ]
 
@@ -104,7 +106,16 @@ function movesOf({ world, left }: State, changes: boolean): Step[][] {
     for (const leader of owners) local.push(['row', leader, ...owners])
   }
   for (const { id, journal, leaderState } of world.nodes) {
-    for (const name of ['write', 'read', 'endTurn', 'restart', 'loseDisk', 'damage', 'damageRange'] as const)
+    for (const name of [
+      'write',
+      'read',
+      'endTurn',
+      'restart',
+      'loseDisk',
+      'damage',
+      'damageJournal',
+      'damageRange',
+    ] as const)
       local.push([name, id])
     for (const [i, { leader }] of world.rows.entries()) local.push([leader === id ? 'takeUp' : 'drop', id, i + 1])
     for (let kept = 1; kept <= Math.max(journal.length, 1); kept++) local.push(['powerCut', id, kept])

@@ -70,6 +70,7 @@ const exactHistories: Partial<Record<Rule, readonly [number, string]>> = {
     `write 0, ${copy(0, 1)}, powerCut 0 1, powerCut 1 1, ${wait}, row 0 0 1 2, ${elect(0, 2, 1, 2)},
     hello 1 0, pass, append 0 1, pass 1, row 1 0 1 2, ${elect(1, 3, 2)}`,
   ],
+  'damaged-journal-keeps-records': [3, `write 0, ${copy(0, 1)}, damageJournal 0, damageJournal 1, heal -1`],
   'block-entry-follows-own-term': [
     3,
     `write 0, row 1 0 1 2, ${elect(1, 2, 2, 0)}, ${copy(1, 2)}, write 1, block 1 0, pass, notice 1 0, pass`,

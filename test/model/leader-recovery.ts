@@ -1,3 +1,4 @@
+import { awaitsKeep, noteLastCopies } from './best-copy.js'
 import { serves, stepDown } from './commands.js'
 import { isAsked, promise } from './promises.js'
 import { advance } from './replicating.js'
@@ -12,7 +13,7 @@ import {
   type Node,
   newLeaderState,
   ownersIn,
-  type Promised,
+  promiseOf,
   replyTo,
   rowsSinceSettled,
   termOf,
@@ -22,12 +23,6 @@ import {
 
 /* Rules 9 to 15. */
 
-const promiseOf = ({ journal, whole, damaged }: Node): Promised => ({
-  last: journal.length,
-  lastTerm: termOf(journal.at(-1)),
-  whole,
-  damaged,
-})
 const ownersSinceSettled = (world: World, term: number) => rowsSinceSettled(world, term).flatMap(({ owners }) => owners)
 
 /** The node reads the row of this term, perhaps late. */
@@ -89,6 +84,7 @@ function choose(world: World, node: Node, leaderState: LeaderState): void {
     if (rows.some(({ owners }) => owners.some(isAwaited) || !isMajority(owners, hasPromised))) return
     if (!keeps(world, 'recover-if-too-few-are-whole')) return
   }
+  if (mayHaveLost && awaitsKeep(world, node, leaderState)) return
   leaderState.mayHaveLost = mayHaveLost || keepsDamage
   leaderState.source = node.id
   for (const [id, { last, lastTerm, damaged }] of Object.entries(promises)) {
@@ -101,8 +97,9 @@ function choose(world: World, node: Node, leaderState: LeaderState): void {
   else world.sent = { kind: 'fetch', from: node.id, to: leaderState.source, term }
 }
 
-export function onFetch(world: World, { promised, journal }: Node, message: Message): void {
-  if (promised === message.term) world.sent = { kind: 'fetched', ...replyTo(message), journal }
+export function onFetch(world: World, { promised, journal, orphaned }: Node, message: Message): void {
+  if (promised === message.term && orphaned === undefined)
+    world.sent = { kind: 'fetched', ...replyTo(message), journal }
 }
 
 export function onFetched(world: World, node: Node, { term, from, journal }: MessageOf<'fetched'>): void {
@@ -117,6 +114,9 @@ function lead(world: World, node: Node, leaderState: LeaderState, journal: Journ
   if (node.damaged && !leaderState.mayHaveLost)
     throw new Violation(`the leader of term ${leaderState.term} has damaged records, and does not report it`)
   node.damaged = false
+  // It goes on with its records, so nothing is erased.
+  node.orphaned = undefined
+  node.lastCopies = []
   node.journal = [...journal, entryOf(leaderState.term)]
   leaderState.first = node.journal.length
   leaderState.promises = {}
@@ -125,14 +125,15 @@ function lead(world: World, node: Node, leaderState: LeaderState, journal: Journ
 }
 
 function checkJournal(world: World, { term, mayHaveLost }: LeaderState, journal: Journal): void {
-  const missing = world.committed.find((entry, i) => journal[i] !== entry && world.committedIn[i]! < term)
-  if (missing === undefined) return
+  const missing = world.committed.filter((entry, i) => journal[i] !== entry && world.committedIn[i]! < term)
+  if (missing.length === 0) return
   if (!mayHaveLost) throw new Violation(`the leader of term ${term} lacks a committed entry, and does not report it`)
+  noteLastCopies(world, term, missing)
   // Owners that were added later do not count: they may have it as learners.
   const owners = rowsSinceSettled(world, term)[0]!.owners.map((id) => world.nodes[id]!)
   if (
     world.nodes.every((node) => !node.isGone) &&
-    owners.some((node) => node.promised <= term && node.journal.includes(missing))
+    owners.some((node) => node.promised <= term && node.journal.includes(missing[0]!))
   )
     throw new Violation(`the leader of term ${term} gives up a committed entry that an owner has`)
 }

@@ -2,6 +2,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import type { Rule } from './rules.js'
 import { run, type Step } from './steps.js'
 import { newWorld, type Setting, Violation, type World } from './world.js'
+import { nodesInZone, zonedSetting, zoneMoves } from './zones.js'
 
 export interface Finding {
   readonly violation: string
@@ -28,13 +29,12 @@ export function randomHistories(
 ): (Finding & { seed: number }) | undefined {
   for (let seed = first; seed < first + count; seed++) {
     const random = new SeededRandom(seed)
-    const rates = Array.from({ length: random.pick([2, 3, 3, 4, 5]) }, () => random.pick([2, 3]))
-    const setting = { rates, owners: random.pick([rates.length, 1 + random.below(rates.length)]) }
+    const setting = seed % 5 === 4 ? zonedSetting(random) : smallSetting(random)
     const world = newWorld(setting, without)
-    const moves = randomMoves(world, random, seed % 3 === 0, seed % 4 === 1)
+    const moves = randomMoves(world, random, seed, setting)
     const history: Step[] = []
     for (let left = 200; left >= 0; left--) {
-      const steps: Step[] = left > 0 ? random.pick(moves)() : [['heal', random.pick([-1, random.below(rates.length)])]]
+      const steps: Step[] = left > 0 ? random.pick(moves)() : [['heal', ...absentNodes(setting, random)]]
       history.push(...steps)
       const violation = violationOf(world, steps)
       if (violation !== undefined) return { seed, ...shorten({ violation, setting, history }, without) }
@@ -43,8 +43,19 @@ export function randomHistories(
   return undefined
 }
 
+function smallSetting(random: SeededRandom): Setting {
+  const rates = Array.from({ length: random.pick([2, 3, 3, 4, 5]) }, () => random.pick([2, 3]))
+  return { rates, owners: random.pick([rates.length, 1 + random.below(rates.length)]) }
+}
+
+/** The nodes that stay away when the faults end: none, one, or a zone. */
+function absentNodes({ rates, zones }: Setting, random: SeededRandom): number[] {
+  const id = random.pick([-1, random.below(rates.length)])
+  return id < 0 || zones === undefined ? [id] : nodesInZone(zones, zones[id]!)
+}
+
 /** Each move is listed several times, and differently often in each history. */
-function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean, hasRanges: boolean): (() => Step[])[] {
+function randomMoves(world: World, random: SeededRandom, seed: number, setting: Setting): (() => Step[])[] {
   const ids = world.nodes.map(({ id }) => id)
   const any = () => random.pick(ids)
   const leader = () => random.pick(world.nodes.filter(({ leaderState }) => leaderState))?.id ?? any()
@@ -96,8 +107,10 @@ function randomMoves(world: World, random: SeededRandom, hasBlocks: boolean, has
     [4, (to = any()) => send(['block', leader(), to, next(to)])],
     [4, (id = leader()) => send(['notice', id, any(), random.below(world.nodes[id]!.sentBlocks.length + 1)])],
   ]
-  const chosen = [...work, ...optional.filter(() => random.chance(0.5)), ...(hasBlocks ? blocks : [])]
-  if (hasRanges) chosen.push([1, () => [['damageRange', any()]]], [4, () => toSome('range', any())])
+  const chosen = [...work, ...optional.filter(() => random.chance(0.5)), ...(seed % 3 === 0 ? blocks : [])]
+  if (seed % 7 === 6) chosen.push([1, () => [['damageJournal', any()]]])
+  if (setting.zones !== undefined) chosen.push(...zoneMoves(world, random, setting.zones))
+  if (seed % 4 === 1) chosen.push([1, () => [['damageRange', any()]]], [4, () => toSome('range', any())])
   return chosen.flatMap(([weight, move]) => Array(weight * random.pick([1, 2, 4])).fill(move))
 }
 

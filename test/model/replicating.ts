@@ -1,3 +1,4 @@
+import { checkKept, keepRecords } from './best-copy.js'
 import { apply, serves, waitFor } from './commands.js'
 import { promise } from './promises.js'
 import {
@@ -92,6 +93,8 @@ function follow(world: World, node: Node, message: MessageOf<'append' | 'snapsho
   }
   const end = Math.min(node.commit, journal.length)
   if (end >= start && differs(node, journal, end) && keeps(world, 'learner-begins-anew')) {
+    if (keeps(world, 'overwritten-records-are-kept')) keepRecords(node)
+    checkKept(node, node.journal.slice(end - 1, node.commit))
     node.whole = false
     giveUp(node)
   }
@@ -99,6 +102,9 @@ function follow(world: World, node: Node, message: MessageOf<'append' | 'snapsho
 }
 
 export function giveUp(node: Node): void {
+  checkKept(node, node.lastCopies)
+  node.orphaned = undefined
+  node.lastCopies = []
   node.journal = node.synced = node.waits = []
   node.commit = 0
   node.damaged = node.needsRepair = node.hasWrongRange = false

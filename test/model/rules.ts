@@ -61,6 +61,8 @@ export const rules = {
   'repair-only-from-intact-range': 40,
   'repair-needs-entry-of-source': 40,
   'repair-replays-later-entries': 40,
+  'damaged-journal-keeps-records': 43,
+  'overwritten-records-are-kept': 43,
 } as const
 
 export type Rule = keyof typeof rules

@@ -1,3 +1,4 @@
+import { onKeep } from './best-copy.js'
 import { block, notice, onBlock, onNotice, onTook } from './blocks.js'
 import { checkReads, endTurn, read, stepDown } from './commands.js'
 import { ask, onAsk, onFetch, onFetched, onPromised, takeUp } from './leader-recovery.js'
@@ -12,6 +13,7 @@ export type Step = readonly [keyof typeof worldSteps | keyof typeof nodeSteps, .
 const receivers = {
   ask: onAsk,
   promised: onPromised,
+  keep: onKeep,
   fetch: onFetch,
   fetched: onFetched,
   append: onAppend,
@@ -36,7 +38,8 @@ const worldSteps = {
       const { sent } = world
       const node = world.nodes[sent.to]!
       world.sent = undefined
-      if (!node.isGone && sent.to !== sent.from) receivers[sent.kind](world, node, sent as never)
+      const isCut = world.cutLinks.some((link) => link.includes(sent.from) && link.includes(sent.to))
+      if (!node.isGone && sent.to !== sent.from && !isCut) receivers[sent.kind](world, node, sent as never)
     }
   },
   /** Keeps a copy of the newest message. */
@@ -45,6 +48,13 @@ const worldSteps = {
   },
   resend(world: World, place: number) {
     world.sent = world.delayed[place]
+  },
+  /** From now on, all messages between node `id` and these others are lost. */
+  cut(world: World, id: number, ...others: number[]) {
+    world.cutLinks = [...world.cutLinks, ...others.map((other) => [id, other] as const)]
+  },
+  reconnect(world: World) {
+    world.cutLinks = []
   },
   /** Rules 1 and 6. */
   row(world: World, leader: number, ...owners: number[]) {
@@ -107,6 +117,16 @@ const nodeSteps = {
     node.damaged = true
     if (node.leaderState?.first === 0) stepDown(world, node)
   },
+  /** The node starts with a corrupt journal. In the worst case no entry is readable, and only the records remain. */
+  damageJournal(world: World, node: Node) {
+    node.orphaned ??= node.journal
+    node.journal = node.synced = []
+    node.commit = 0
+    node.damaged = true
+    node.whole = false
+    restart(world, node)
+    node.promised = world.rows.length
+  },
   loseDisk(world: World, node: Node) {
     restart(world, node)
     node.isGone = true
@@ -134,17 +154,19 @@ export function run(world: World, ...steps: readonly Step[]): void {
 }
 
 /**
- * The faults end, and the partition must take a write again. The node `deaf`, if there is one, hears nothing, but goes on
- * sending heartbeats. Then a write is expected only if a majority of the last settled row works and is whole.
+ * The faults end, and the partition must take a write again. The nodes `absent`, such as those of a zone, hear nothing, but go on
+ * sending heartbeats (-1: none). Then a write is expected only if a majority of the last settled row works and is whole.
  */
-function heal(world: World, deaf: number): void {
-  const working = world.nodes.filter(({ id, isGone }) => id !== deaf && !isGone)
+function heal(world: World, ...absent: number[]): void {
+  run(world, ['reconnect'])
+  const deaf = absent.filter((id) => id >= 0)
+  const working = world.nodes.filter(({ id, isGone }) => !deaf.includes(id) && !isGone)
   const works = (id: number) => working.includes(world.nodes[id]!)
   const term = world.rows.length + 1
   const rows = rowsSinceSettled(world, term)
   const { owners } = rows[0]!
   const isCertain = isMajority(owners, (id) => works(id) && world.nodes[id]!.whole)
-  const canRecover = deaf < 0 && rows.every((row) => isMajority(row.owners, works))
+  const canRecover = deaf.length === 0 && rows.every((row) => isMajority(row.owners, works))
   if (!isCertain && !canRecover) return
   // Not a former learner that has applied what the owners have lost: it would ask for another leader.
   const lastTermOf = (id: number) => termOf(world.nodes[id]!.journal.at(-1))
@@ -156,9 +178,9 @@ function heal(world: World, deaf: number): void {
   if (sound.length === 0 && rows.some((row) => row.owners.some((id) => works(id) && !world.nodes[id]!.damaged))) return
   run(world, ['row', leader, ...owners])
   for (let round = 0; round < 4; round++) {
-    if (deaf >= 0) for (const { id } of working) run(world, ['beat', deaf, id], ['pass'])
+    for (const from of deaf) for (const { id } of working) run(world, ['beat', from, id], ['pass'])
     run(world, ['tick'], ['takeUp', leader, term])
-    for (const { id } of working) run(world, ['ask', leader, id], ['pass'])
+    for (const { id } of working) run(world, ['ask', leader, id], ['pass', 4 + 2 * world.nodes.length])
   }
   if (world.nodes[leader]!.needsRepair) {
     if (working.every(({ needsRepair, damaged }) => needsRepair || damaged)) return

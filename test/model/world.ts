@@ -22,11 +22,14 @@ export interface Promised {
   readonly lastTerm: number
   readonly whole: boolean
   readonly damaged: boolean
+  /** Its journal is damaged, and it has not saved its records yet. */
+  readonly mustKeep: boolean
 }
 
 export type Message = { readonly from: number; readonly to: number; readonly term: number } & (
   | { kind: 'ask' }
   | { kind: 'promised'; promise: Promised }
+  | { kind: 'keep' }
   | { kind: 'fetch' }
   | { kind: 'fetched'; journal: Journal }
   // The receiver sees only the entries after `before`, and the term of that one.
@@ -101,6 +104,12 @@ export type Node = typeof emptyMemory & {
   needsRepair: boolean
   /** For the checks: the records in that range differ from what its entries have written. */
   hasWrongRange: boolean
+  /** Set while its journal is damaged: the entries that its records reflect, but that the journal no longer proves. */
+  orphaned: Journal | undefined
+  /** The entries in its checkpoints under `lost/`. */
+  kept: Journal
+  /** For the checks: committed entries among `orphaned` that a leader has given up. */
+  lastCopies: Journal
   boot: number
   /** It has lost its disk, and does nothing any more. */
   isGone: boolean
@@ -115,6 +124,8 @@ export interface World {
   /** The newest message. It is lost unless it is passed or delayed before the next one is sent. */
   sent: Message | undefined
   delayed: Readonly<Record<number, Message>>
+  /** Pairs of nodes between which all messages are lost. */
+  cutLinks: readonly (readonly [number, number])[]
   writes: number
   /** The rest is for the checks. */
   committed: Journal
@@ -131,6 +142,8 @@ export interface Setting {
   readonly rates: readonly number[]
   /** So many nodes own the partition at first. Node 0 leads. */
   readonly owners: number
+  /** The zone of each node. Only random histories use it, to choose owners and faults. */
+  readonly zones?: readonly number[]
 }
 
 export function newWorld({ rates, owners }: Setting, without: Rule | undefined): World {
@@ -145,6 +158,9 @@ export function newWorld({ rates, owners }: Setting, without: Rule | undefined):
       damaged: false,
       needsRepair: false,
       hasWrongRange: false,
+      orphaned: undefined,
+      kept: [],
+      lastCopies: [],
       ...stored,
       ...emptyMemory,
       leader: id < owners ? 0 : -1,
@@ -154,7 +170,7 @@ export function newWorld({ rates, owners }: Setting, without: Rule | undefined):
   nodes[0]!.leaderState = { ...newLeaderState(1), first: 1 }
   const rows = [{ leader: 0, owners: [...Array(owners).keys()], settled: true }]
   const checked = { committed: first, committedIn: [1], lost: [], refused: [] }
-  return { without, nodes, rows, sent: undefined, delayed: {}, writes: 0, ...checked }
+  return { without, nodes, rows, sent: undefined, delayed: {}, cutLinks: [], writes: 0, ...checked }
 }
 
 export const newLeaderState = (term: number): LeaderState => ({
@@ -167,6 +183,14 @@ export const newLeaderState = (term: number): LeaderState => ({
   has: {},
   read: undefined,
   sawLease: false,
+})
+
+export const promiseOf = ({ journal, whole, damaged, orphaned, kept }: Node): Promised => ({
+  last: journal.length,
+  lastTerm: termOf(journal.at(-1)),
+  whole,
+  damaged,
+  mustKeep: orphaned?.some((entry) => !kept.includes(entry)) === true,
 })
 
 export const keeps = (world: World, rule: Rule): boolean => world.without !== rule
