@@ -288,7 +288,7 @@ export async function startNode(given: Partial<NodeConfig> = {}): Promise<Node> 
       cluster,
       scrub,
       compaction: new ManualCompaction(store, partitions, ground.tasks),
-      members: new Members(partitions, { host: config.machine, zone: config.zone }),
+      members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
       givingUp: partitions && new GivingUp(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
     })

@@ -103,6 +103,7 @@ test.each(['SIGINT', 'SIGKILL'] as const)('after %s the demo leaves no process a
 test('a node of the demo that was killed starts again, with its records', async () => {
   const said: string[] = []
   const cluster = await DemoCluster.start({
+    replicas: 3,
     nodes: 1,
     ports: { resp: 0, http: 0, peer: 0 },
     restartMs: 10,

@@ -300,6 +300,13 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./node-commands.js')).replace,
   },
   {
+    name: 'replicas',
+    arguments: [['[factor]', 'the new replication factor: 1, 3 or 5']],
+    help: 'Show the replication factor of the cluster, or change it',
+    examples: ['caskade replicas', 'caskade replicas 5 --dry-run', 'caskade replicas 3 --confirm --wait'],
+    load: async () => (await import('./replicas.js')).replicas,
+  },
+  {
     name: 'backup',
     arguments: [['[name]', 'name of the backup, not a path; default: the date']],
     help: 'Back up a running node, or with the flag --data-dir a directory that no node has open',

@@ -16,6 +16,8 @@ export interface DemoPorts {
 
 export interface DemoOptions {
   nodes: number
+  /** The replication factor. */
+  replicas: number
   /** Those of the first node. The others have the next ones. Free ones are used instead of those that are taken. */
   ports: DemoPorts
   /** A node that has ended starts again after this time. */
@@ -69,7 +71,7 @@ export class DemoCluster {
       machine: `demo-${number}`,
       'log-level': 'error',
       'memory-limit-bytes': Math.max(2 ** 20, Math.floor(memoryLimitBytes() / this.#options.nodes)),
-      ...(first !== undefined && { join: `127.0.0.1:${first.ports.peer}` }),
+      ...(first === undefined ? { replicas: this.#options.replicas } : { join: `127.0.0.1:${first.ports.peer}` }),
     }
     const start = () =>
       new ChildNode(settings, (named) => this.nodes.find((each) => each.number === named)?.child.kill())
@@ -96,6 +98,11 @@ export class DemoCluster {
     }
   }
 
+  /** How many nodes may end once all copies are complete. */
+  get spareNodes(): number {
+    return (Math.min(this.#options.nodes, this.#options.replicas) - 1) >> 1
+  }
+
   /** Resolves when all nodes have joined, or the cluster stops. */
   async joined(): Promise<void> {
     const reports = await this.#reportsWith(({ nodes }) => nodes.length === this.#options.nodes)
@@ -107,13 +114,12 @@ export class DemoCluster {
   async complete(): Promise<void> {
     if (this.#isLooking) return
     this.#isLooking = true
-    const spare = this.#options.nodes > 2 ? 1 : 0
     const [report] = await this.#reportsWith(
       ({ nodes, withoutLeader, withFewerCopies, spareNodes }) =>
         nodes.every(({ state }) => state === 'alive') &&
         withoutLeader === 0 &&
         withFewerCopies === 0 &&
-        spareNodes >= spare,
+        spareNodes >= this.spareNodes,
     )
     this.#isLooking = false
     if (report !== undefined) this.#options.say(report.summary.join(' '))

@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { replicationFactorOf } from '../config/replication-factor.js'
 import { childrenTable } from './child-node.js'
 import type { Command, Output } from './command-context.js'
 import { DemoCluster } from './demo-cluster.js'
@@ -13,10 +14,12 @@ export const demo: Command = async ({ config, out }) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve())
   })
   const nodes = wantedNodes(config) ?? 3
+  const replicas = replicationFactorOf(config.optionalNumber('replicas'))
   out.write(`Starting ${nodes} ${nodes === 1 ? 'node' : 'nodes'} on this machine.\n`)
   if (process.env.CASKADE_PASSWORD) out.write('The demo ignores CASKADE_PASSWORD: its nodes have no password.\n')
   const cluster = await DemoCluster.start({
     nodes,
+    replicas,
     ports: { resp: config.number('resp-port'), http: config.number('http-port'), peer: config.number('peer-port') },
     restartMs,
     say: (line) => out.write(`${line}\n`),
@@ -53,6 +56,6 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
   ]
   out.write(`${lines.join('\n')}\n`)
   await cluster.complete()
-  if (cluster.isStopping || nodes.length < 3) return
+  if (cluster.isStopping || cluster.spareNodes === 0) return
   out.write(`Kill one, and go on:\n\n  kill -9 ${last.child.process.pid}\n\n`)
 }

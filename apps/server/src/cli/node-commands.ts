@@ -4,7 +4,6 @@ import type { MaintenanceReport, MemberChange, Plan } from '../admin/members/mem
 import { readPasswordFile } from '../config/load-config.js'
 import type { Pems } from '../config/pem-files.js'
 import { settingNamed } from '../config/settings.js'
-import { countText } from '../number-text.js'
 import { portsFor } from '../routing/client-ports.js'
 import type { Command, CommandContext } from './command-context.js'
 import { durationOf } from './duration.js'
@@ -12,7 +11,7 @@ import { CliError, exitCode } from './exit-code.js'
 import { warnBeforeFirstJoin } from './first-join.js'
 import { httpPortSetting, nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
-import { Table } from './table.js'
+import { dryRunText, notWaitingText, planText } from './plan-text.js'
 import { waitForMoves } from './wait-for-moves.js'
 
 type Connect = (address: string) => NodeClient
@@ -75,7 +74,7 @@ async function run(context: CommandContext, wish: Wish) {
     const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
     if (Object.keys(wish).length > 0) say(planText(plan))
     if (nodes.length === 1 && change.join?.length) await warnBeforeFirstJoin(cluster, context)
-    if (dryRun) say('Nothing was changed, because of --dry-run.\n')
+    if (dryRun) say(dryRunText)
     else {
       const { join: _, replaces, ...ofMembers } = change
       const living = nodes.filter(({ state }) => state === 'alive')
@@ -88,11 +87,7 @@ async function run(context: CommandContext, wish: Wish) {
       const informed = newcomers.at(-1) ?? cluster
       await informed.json('/api/v1/cluster/changes', ofMembers)
       const others = living.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
-      say(
-        wait
-          ? await waitForMoves([informed, ...others], context)
-          : 'The cluster goes on by itself. The same command with --wait shows how far it is.\n',
-      )
+      say(wait ? await waitForMoves([informed, ...others], context) : notWaitingText)
     }
     if (config.text('output') !== 'table') out.write(`${JSON.stringify({ ...plan, dryRun })}\n`)
     return exitCode.ok
@@ -131,15 +126,4 @@ function urlOf(text: string, tls: Pems | undefined): URL {
     exitCode.usage,
     `a new node is named by HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, not by ${text}`,
   )
-}
-
-function planText({ nodes, summary }: Plan): string {
-  const counts = ['PARTITIONS', 'GETS', 'GIVES', 'AFTERWARDS'].map((title) => ({ title, right: true }))
-  const table = new Table([{ title: 'NODE' }, ...counts], Number.POSITIVE_INFINITY)
-  const rows = nodes.map(({ node, before, gets, after }) => [
-    String(node),
-    ...[before, gets, before + gets - after, after].map(countText),
-  ])
-  table.fit(rows)
-  return `${table.header()}${table.rows(rows)}\n${summary.join('\n')}\n`
 }

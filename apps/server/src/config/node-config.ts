@@ -20,6 +20,7 @@ import type { HttpLimits } from './http-limits.js'
 import { givenPassword } from './load-config.js'
 import { isLoopback } from './loopback.js'
 import { mappedBytesFor, memoryFrom, sizeFrom, warmupBytesFor } from './memory-sizes.js'
+import { replicationFactorOf } from './replication-factor.js'
 import type { Config } from './resolve-config.js'
 import type { SentinelPortConfig } from './sentinel-ports.js'
 import { type SettingName, settingNamed } from './settings.js'
@@ -114,6 +115,8 @@ export interface NodeConfig extends SentinelPortConfig {
   }
   /** Of the cluster: a power of two. All its nodes need the same number, for good. */
   partitions: number
+  /** The replication factor of a cluster that this node founds: 1, 3 or 5. Absent: 3, and no warning if the cluster has another. */
+  replicas?: number | undefined
   /** Keeps nodes with protocol 5 out: they take 1024 partitions for granted. */
   needsHighestProtocol?: boolean
   /** Milliseconds since the epoch. */
@@ -177,6 +180,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     clock: () => (given.runtime ?? realRuntime).wallMs(),
     runtime: realRuntime,
     ...given,
+    ...(given.replicas !== undefined && { replicas: replicationFactorOf(given.replicas) }),
   }
 }
 
@@ -239,6 +243,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     logLevel: config.optionalText('log-level') ?? logLevel,
     logFile: config.optionalText('log-file'),
     ...partitionsFrom(config),
+    replicas: config.optionalNumber('replicas'),
   })
 }
 

@@ -576,6 +576,7 @@ describe('operations', () => {
       '/api/v1/cluster/join',
       '/api/v1/cluster/maintenance',
       '/api/v1/cluster/moves',
+      '/api/v1/cluster/replicas',
       '/api/v1/cluster/slots',
       '/api/v1/cluster/upgrade',
       '/api/v1/cluster/upgrade/finish',

@@ -7,12 +7,15 @@ import {
   MaintenanceBody,
   MovesAnswer,
   PlanAnswer,
+  ReplicasAnswer,
+  ReplicasBody,
+  ReplicasPlanAnswer,
 } from '../admin/members/member-schema.js'
 import type { Members } from '../admin/members/members.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { answers, NoQuery } from './kv-schema.js'
 
-/** What `caskade node` uses. */
+/** What `caskade node` and `caskade replicas` use. */
 export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
@@ -40,6 +43,26 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
         },
       },
       (request) => members.maintenance(readJsonBody(request, MaintenanceBody)),
+    )
+
+    app.get(
+      '/api/v1/cluster/replicas',
+      { schema: { summary: 'The replication factor', response: answers(ReplicasAnswer, [503]) } },
+      () => members.replicas(),
+    )
+
+    app.post(
+      '/api/v1/cluster/replicas',
+      {
+        schema: {
+          summary: 'Change the replication factor, or ask what that would move',
+          description: 'Answers when the cluster has agreed. The partitions move afterwards. It may be repeated.',
+          querystring: NoQuery,
+          body: jsonBody(ReplicasBody),
+          response: answers(ReplicasPlanAnswer, [400, 409, 415, 503]),
+        },
+      },
+      (request) => members.changeReplicas(readJsonBody(request, ReplicasBody)),
     )
 
     app.get(

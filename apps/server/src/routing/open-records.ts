@@ -192,6 +192,7 @@ async function openPartitions(
 ): Promise<Partitions> {
   const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock, config.runtime)
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
+  let hasTopology = false
   partitions.node = await RunningNode.open({
     directory,
     openRecords: open,
@@ -210,6 +211,7 @@ async function openPartitions(
     advertise: advertisedToPeers(config),
     join: config.join.map((text) => peerAddress(text, 'join')),
     partitions: config.partitions,
+    replicas: config.replicas,
     needsHighestProtocol: config.needsHighestProtocol,
     host: config.machine,
     zone: config.zone,
@@ -241,6 +243,8 @@ async function openPartitions(
     sink: {
       waits,
       adopted(topology) {
+        if (!hasTopology) warnOfIgnoredReplicas(config, topology, log)
+        hasTopology = true
         partitions.adopt(topology)
         // The first topology comes before the node is open.
         if (isAboutToLeave(topology, partitions.node?.member)) partitions.departure.emit('soon')
@@ -251,6 +255,18 @@ async function openPartitions(
     },
   })
   return partitions
+}
+
+function warnOfIgnoredReplicas(
+  { replicas: given }: NodeConfig,
+  { settings: { replicas } }: Topology,
+  log: Logger,
+): void {
+  if (given === undefined || given === replicas) return
+  log.warn(
+    { event: 'replicas-ignored', given, replicas },
+    `--replicas ${given} is ignored: the cluster has the replication factor ${replicas}, which only "caskade replicas" changes`,
+  )
 }
 
 function endMember(log: Logger, error: unknown): never {

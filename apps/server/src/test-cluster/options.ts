@@ -1,3 +1,4 @@
+import { replicationFactorRefusal } from '@caskade/cluster/internal'
 import { slotCount } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
 
@@ -14,6 +15,7 @@ const ownSettings = [
   'advertise',
   'join',
   'partitions',
+  'replicas',
   'testCluster',
 ] as const satisfies (keyof NodeConfig)[]
 
@@ -24,6 +26,8 @@ export interface TestClusterOptions {
   nodes?: number
   /** A power of two. Default 16; a server has 1024, which takes longer to start. */
   partitions?: number
+  /** The replication factor: 1, 3 or 5. Default 3. */
+  replicas?: number
   /** Settings of the nodes, such as `password` or `requestTimeoutMs`. A function gets the number of each node. */
   config?: TestNodeConfig | ((node: number) => TestNodeConfig)
 }
@@ -34,14 +38,16 @@ const nodesMax = 32
 export function resolveOptions(options: TestClusterOptions) {
   if (typeof options !== 'object' || options === null)
     throw new TypeError(`the options of createTestCluster are an object such as { nodes: 3 }, not ${options}`)
-  const { nodes = 1, partitions = 16, config = {}, ...others } = options
+  const { nodes = 1, partitions = 16, replicas, config = {}, ...others } = options
   const [other] = Object.keys(others)
   if (other !== undefined)
-    throw new TypeError(`createTestCluster has no option "${other}"; it has nodes, partitions and config`)
+    throw new TypeError(`createTestCluster has no option "${other}"; it has nodes, partitions, replicas and config`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
     throw new RangeError(`nodes is a whole number from 1 to ${nodesMax}, not ${nodes}`)
   if (!Number.isInteger(partitions) || partitions < 1 || slotCount % partitions !== 0)
     throw new RangeError(`partitions is a power of two from 1 to ${slotCount}, not ${partitions}`)
+  const refusal = replicas === undefined ? undefined : replicationFactorRefusal(replicas)
+  if (refusal !== undefined) throw new RangeError(refusal)
   const configOf = (node: number): TestNodeConfig => {
     const given = typeof config === 'function' ? config(node) : config
     const own = ownSettings.find((name) => name in given)
@@ -49,5 +55,5 @@ export function resolveOptions(options: TestClusterOptions) {
     if (given.store === 'bitcask' && nodes > 1) throw new RangeError('several nodes need the store lsm, not bitcask')
     return given
   }
-  return { nodes, partitions, configOf }
+  return { nodes, partitions, replicas, configOf }
 }

@@ -33,12 +33,12 @@ export class TestCluster implements AsyncDisposable {
   #closed: Promise<void> | undefined
 
   static async start(options: TestClusterOptions): Promise<TestCluster> {
-    const { nodes, partitions, configOf } = resolveOptions(options)
+    const { nodes, partitions, replicas, configOf } = resolveOptions(options)
     const cluster = new TestCluster(partitions, configOf)
     try {
       // One node is alone, as a server is until another one joins it.
       const isFounder = nodes > 1
-      const runners = Array.from({ length: nodes }, () => cluster.#newNode({ testCluster: { isFounder } }))
+      const runners = Array.from({ length: nodes }, () => cluster.#newNode({ replicas, testCluster: { isFounder } }))
       await Promise.all(runners.map((node) => node.start()))
       const founders = isFounder ? runners.map(({ server }) => server.partitions!.node.founder) : []
       if (isFounder) await foundTogether(founders, partitions)

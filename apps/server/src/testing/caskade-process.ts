@@ -19,6 +19,8 @@ interface RunOptions {
   input?: string | Buffer
   /** Only for commands that run in this process. */
   isTerminal?: boolean
+  /** What the user types at a prompt. It makes the input a terminal. */
+  answer?: string
 }
 
 /** Runs `caskade` with these arguments until it ends: a node in its own process, other commands in this one. */
@@ -28,7 +30,8 @@ export async function caskade(args: readonly string[], options: RunOptions = {})
   const [out, err] = [new PassThrough(), new PassThrough()]
   if (options.isTerminal) for (const stream of [out, err]) Object.assign(stream, { isTTY: true, columns: 200 })
   const written = Promise.all([buffer(out), buffer(err)])
-  const input = Readable.from([Buffer.from(options.input ?? '')])
+  const input = Readable.from([Buffer.from(options.input ?? options.answer ?? '')])
+  if (options.answer !== undefined) Object.assign(input, { isTTY: true })
   const code = await main(words, { out, err, input }, { ...environment, ...options.env })
   out.end()
   err.end()

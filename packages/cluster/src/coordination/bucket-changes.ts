@@ -71,7 +71,7 @@ const withNewOwners = (topology: Topology): Topology => ({
   changedAt: topology.claim.map(() => topology.epoch + 1),
 })
 
-function checkOptions({ settings }: Topology, { n, r, w, resolution }: BucketOptions): void {
+export function checkOptions({ settings }: Topology, { n, r, w, resolution }: BucketOptions): void {
   const whole = [n, r, w].every((each) => Number.isInteger(each) && each >= 1)
   if (!whole || n > settings.replicas || r > n || w > n || r + w <= n)
     throw new ChangeRefusal(

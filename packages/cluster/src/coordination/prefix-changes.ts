@@ -1,5 +1,5 @@
 import type { Bucket, BucketPrefix, Topology } from '../port/topology.js'
-import { type BucketOptions, createBucket } from './bucket-changes.js'
+import { type BucketOptions, checkOptions, createBucket } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -54,6 +54,7 @@ export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolea
 
 /** A `Bucket` outlives its prefix, so that its tombstones are repaired and collected. Another prefix can use it again. */
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
+  checkOptions(topology, options)
   const settings = ({ n, r, w, resolution }: BucketOptions) => JSON.stringify([n, r, w, resolution])
   const used = new Set(topology.prefixes?.map(({ multiMaster }) => multiMaster))
   const free = topology.buckets.find(

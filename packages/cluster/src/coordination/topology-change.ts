@@ -18,7 +18,7 @@ import {
   retarget,
 } from './member-changes.js'
 import { type MoveStep, stepMoves } from './move-changes.js'
-import { type PrefixStep, stepPrefix } from './prefix-changes.js'
+import { isDeleted, type PrefixStep, stepPrefix } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
 import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
 import { type RowStep, stepRows } from './row-changes.js'
@@ -154,12 +154,12 @@ function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topolog
 function setSettings(topology: Topology, change: Partial<Settings>): Topology {
   const settings = { ...topology.settings, ...change }
   const { replicas, movesMax } = settings
-  const need = topology.buckets.reduce((most, { n }) => Math.max(most, n), 1)
-  if (!(Number.isInteger(replicas) && replicas >= need && replicas <= topologyLimits.replicas))
+  if (!(Number.isInteger(replicas) && replicas >= 1 && replicas <= topologyLimits.replicas))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `replicas must be from ${need} (the largest n of a bucket) to ${topologyLimits.replicas}, not ${replicas}`,
+      `replicas must be from 1 to ${topologyLimits.replicas}, not ${replicas}`,
     )
+  checkBucketsFit(topology, replicas)
   if (!(Number.isInteger(movesMax) && movesMax >= 1 && movesMax <= topologyLimits.moves))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
@@ -167,6 +167,19 @@ function setSettings(topology: Topology, change: Partial<Settings>): Topology {
     )
   const changed = { ...topology, settings }
   return replicas === topology.settings.replicas ? changed : retarget(changed)
+}
+
+/** A deleted bucket may have a larger `n`: it has only tombstones, on as many owners as there are. */
+function checkBucketsFit(topology: Topology, replicas: number): void {
+  const bucket = topology.buckets.find((each) => each.n > replicas && !isDeleted(topology, each))
+  if (bucket === undefined) return
+  const name = topology.prefixes?.find(({ multiMaster }) => multiMaster === bucket.name)?.prefix ?? bucket.name
+  const isBeingLowered = bucket.change !== undefined && bucket.change.n <= replicas
+  const advice = isBeingLowered ? 'wait until its change has ended' : 'lower its n, r and w first, or delete it'
+  throw new ChangeRefusal(
+    'CASKADE_BAD_REQUEST',
+    `the bucket ${JSON.stringify(name)} has n=${bucket.n}, so the replication factor cannot be ${replicas}: ${advice}`,
+  )
 }
 
 function checkNode({ id, host, zone, address }: NewNode, life: string): void {

@@ -23,6 +23,8 @@ export interface FoundingTerms {
   readonly protocol: number
   /** See `Topology.etcd`. */
   readonly etcd?: string | undefined
+  /** The replication factor. Absent if it is the default, because older programs compare the terms as JSON. */
+  readonly replicas?: number | undefined
 }
 
 /** All that the first topology of a cluster is made from. */

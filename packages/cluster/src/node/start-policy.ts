@@ -142,7 +142,7 @@ function found({ card: own, hasListened }: Starter, fresh: readonly Holder<NewCa
   const other = fresh.find(({ card }) => !same(card.terms, terms))
   if (other !== undefined)
     return wait(
-      `it waits for the same --join, --etcd, --partitions and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
+      `it waits for the same --join, --etcd, --partitions, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.card.terms)}`,
     )
   const cards = [...new Map(fresh.map(({ id, card }) => [id, card])).values()]
   const ways = new Set(fresh.map(({ entry, id }) => `${entry} ${id}`))

@@ -104,6 +104,8 @@ export const gates = {
   memberPages: { protocol: 8, text: 'The admin page shows the members of collections.' },
   /** Member stores have manifest version 5, which programs without this protocol refuse. */
   manifestV5: { protocol: 9 },
+  /** Older programs assume three replicas in their status, and when they repair damage. */
+  replicationFactor: { protocol: 9, text: 'The replication factor can be changed, with "caskade replicas".' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -157,7 +157,7 @@ export interface Bucket {
   readonly name: string
   /** 0 to 65535, never reused. Each stored key begins with it (2 bytes). */
   readonly number: number
-  /** Number of replicas. At most `Settings.replicas`. */
+  /** Number of replicas. At most `Settings.replicas`, unless the bucket is deleted. */
   readonly n: number
   /** How many owners must answer a read (`r`) and a write (`w`) at the level `quorum`: r + w > n. */
   readonly r: number
@@ -196,6 +196,9 @@ export interface Settings {
 }
 
 export const defaultSettings: Settings = { replicas: 3, movesMax: 256 }
+
+/** The settings of a new cluster with this replication factor. */
+export const firstSettings = (replicas = defaultSettings.replicas): Settings => ({ ...defaultSettings, replicas })
 
 /**
  * The member that each node is now. A node that has lost its data is in the list more than once. Its earlier members never

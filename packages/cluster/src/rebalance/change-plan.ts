@@ -5,7 +5,7 @@ import { type Pair, pairOf } from '../coordination/two-nodes.js'
 import { loadsOf, ownerChanges } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf } from '../port/row.js'
-import type { Topology } from '../port/topology.js'
+import type { Settings, Topology } from '../port/topology.js'
 
 /** What changes of the members would move. */
 export interface ChangePlan {
@@ -67,5 +67,10 @@ export const joinsOf = (places: readonly Place[], replaces?: MemberNumber): Topo
   })
 
 /** For plans: the topology that a node alone gets when another one joins it. */
-export const loneTopology = (place: Place, partitions: number): Topology =>
-  createTopology({ nodes: [{ ...place, id: hex(0), address: '' }], partitions, strong: true })
+export const loneTopology = (place: Place, partitions: number, settings?: Settings): Topology =>
+  createTopology({
+    nodes: [{ ...place, id: hex(0), address: '' }],
+    partitions,
+    strong: true,
+    ...(settings && { settings }),
+  })

@@ -3,7 +3,7 @@ import { type Founding, type MemberCard, membersInCard, type NodeCard } from '..
 import type { StartStep } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { highestProtocol } from '../port/protocol.js'
-import type { Topology } from '../port/topology.js'
+import { defaultSettings, type Topology } from '../port/topology.js'
 import { type Address, addressText } from './address.js'
 import { ClusterEntry } from './cluster-entry.js'
 import { MemberSearch } from './member-search.js'
@@ -13,6 +13,7 @@ import { StrangerWatch, type StrangerWatchOptions } from './stranger-watch.js'
 export interface ClusterFinderOptions extends StrangerWatchOptions {
   readonly join: readonly Address[]
   readonly partitions: number
+  readonly replicas?: number | undefined
   readonly signal?: AbortSignal | undefined
   readonly sink: StrangerWatchOptions['sink'] & { waits?(reason: string): void }
 }
@@ -94,7 +95,8 @@ export class ClusterFinder {
   ): Promise<StartStep & { do: 'found' | 'join' }> {
     const { join, partitions, sink, signal = new AbortController().signal } = this.#options
     const names = [...new Set(join.map((address) => addressText(address).toLowerCase()))].sort()
-    const terms = { join: names, partitions, protocol: highestProtocol, etcd }
+    const replicas = this.#options.replicas === defaultSettings.replicas ? undefined : this.#options.replicas
+    const terms = { join: names, partitions, protocol: highestProtocol, etcd, replicas }
     this.#entry = new ClusterEntry({
       transport: this.#node.transport(),
       join,

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { createTopology, type NewCluster, type NewNode } from '../coordination/create-topology.js'
 import type { Founding } from '../node/node-card.js'
-import type { ClientAddresses, Topology } from '../port/topology.js'
+import { type ClientAddresses, firstSettings, type Topology } from '../port/topology.js'
 
 /** A node without data that waits for its first topology. */
 export interface Founder {
@@ -9,6 +9,8 @@ export interface Founder {
   readonly clientAddresses: ClientAddresses | undefined
   /** See `Topology.etcd`. */
   readonly etcd: string | undefined
+  /** The replication factor. Absent: the default. */
+  readonly replicas?: number | undefined
   begin(clusterId: string, topology: Topology): Promise<void>
 }
 
@@ -20,7 +22,10 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
   const { etcd } = founders[0]!
   if (founders.some((each) => each.etcd !== etcd))
     throw new RangeError('all nodes of a cluster use the same etcd, or none')
-  const first = firstTopology({ nodes: founders.map(({ self }) => self), partitions, etcd })
+  const settings = firstSettings(founders[0]!.replicas)
+  if (founders.some((each) => firstSettings(each.replicas).replicas !== settings.replicas))
+    throw new RangeError('all nodes that found a cluster need the same replication factor')
+  const first = firstTopology({ nodes: founders.map(({ self }) => self), partitions, etcd, settings })
   const members = founders.map(({ clientAddresses }, i) => ({
     ...first.members[i]!,
     ...(clientAddresses && { clientAddresses }),
@@ -30,8 +35,8 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
 }
 
 /** The topology with which each node of `founding` begins. */
-export function foundedTopology({ founders, terms: { partitions, etcd, protocol } }: Founding): Topology {
-  return firstTopology({ nodes: founders, partitions, etcd, protocol })
+export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: Founding): Topology {
+  return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
 }
 
 function firstTopology(cluster: NewCluster): Topology {

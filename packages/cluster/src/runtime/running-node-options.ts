@@ -56,6 +56,8 @@ export interface RunningNodeOptions {
   readonly ignoresCrashes?: boolean
   /** A node never starts in, or joins, a cluster with another number. */
   readonly partitions: number
+  /** The replication factor of a cluster that this node founds: 1, 3 or 5. Default 3. An existing cluster keeps its own. */
+  readonly replicas?: number | undefined
   /** Nodes with protocol 5, which cannot tell their number of partitions, are refused. */
   readonly needsHighestProtocol?: boolean | undefined
   /** Names of the machine and of its place: two owners of a partition should differ in them. */

@@ -13,7 +13,8 @@ import { clusterIdOf } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
 import { gates, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
-import type { ClientAddresses, Topology } from '../port/topology.js'
+import { replicationFactorRefusal } from '../port/replication-factor.js'
+import { type ClientAddresses, defaultSettings, firstSettings, type Settings, type Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
@@ -116,6 +117,8 @@ export class RunningNode extends NodeRequests {
 
   /** Resolves when the node is alone, or a member of a cluster. */
   static async open(options: RunningNodeOptions): Promise<RunningNode> {
+    const refusal = replicationFactorRefusal(firstSettings(options.replicas).replicas)
+    if (refusal !== undefined) throw new RangeError(refusal)
     const note = readNote(options.directory)
     const node = new RunningNode(
       note?.step === 'moved' ? { ...options, join: knownAddresses(options.join, note) } : options,
@@ -158,6 +161,11 @@ export class RunningNode extends NodeRequests {
   /** No other node has wanted to join yet. Changes between two turns of the event loop. */
   get isAlone(): boolean {
     return this.#isAlone
+  }
+
+  /** The settings of its cluster. A node that is alone has those with which it would begin one. */
+  get settings(): Settings {
+    return this.topology?.settings ?? firstSettings(this.#options.replicas)
   }
 
   /** The records of the strong partitions that this node has. */
@@ -324,6 +332,7 @@ export class RunningNode extends NodeRequests {
       self: this.#self,
       clientAddresses: this.#clientAddresses,
       etcd: this.#etcd?.name,
+      replicas: this.#options.replicas,
       begin: (clusterId, topology) => {
         this.#transport.clusterId = clusterId
         return this.#takePart(topology)
@@ -403,7 +412,8 @@ export class RunningNode extends NodeRequests {
     const labels = this.#self
     // A node of the release before may be the first that joins.
     const spoken = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // A catalog, collections, timelines and eviction each need a protocol, so a node without it is refused then.
+    // A catalog, collections, timelines, eviction and a replication factor each need a protocol, so a node without it is refused then.
+    const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
     const needed = isPlain
@@ -414,6 +424,7 @@ export class RunningNode extends NodeRequests {
     const protocol = Math.max(
       needed,
       catalog?.eviction ? gates.eviction.protocol : 0,
+      settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
       Math.min(highestProtocol, ...spoken),
     )
     const history = new ClusterHistory(this, store, groundOf(store.records).tasks, ({ message: reason }) =>
@@ -442,7 +453,15 @@ export class RunningNode extends NodeRequests {
       ...(this.#seeds.size === 0 && {
         create:
           first ??
-          createTopology({ nodes: [labels], partitions, strong: true, etcd: this.#etcd?.name, protocol, catalog }),
+          createTopology({
+            nodes: [labels],
+            partitions,
+            settings,
+            strong: true,
+            etcd: this.#etcd?.name,
+            protocol,
+            catalog,
+          }),
       }),
       sink: {
         send: (to, frame) => {

@@ -33,6 +33,30 @@ export const PlanAnswer = Type.Object({
 })
 export type Plan = Static<typeof PlanAnswer>
 
+export const ReplicasAnswer = Type.Object({
+  summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
+  replicas: Type.Integer({ description: 'The replication factor. A standalone node has that of its --replicas.' }),
+  copies: Type.Integer({ description: 'The copies that each partition should have: fewer if there are fewer nodes.' }),
+})
+export type ReplicasReport = Static<typeof ReplicasAnswer>
+
+export const ReplicasBody = Type.Object(
+  {
+    replicas: Type.Integer({ description: 'The new replication factor: 1, 3 or 5.' }),
+    dryRun: Type.Optional(Type.Boolean({ description: 'Only tell what would move.' })),
+    confirm: Type.Optional(Type.Boolean({ description: 'Needed to lower the replication factor.' })),
+  },
+  closed,
+)
+export type ReplicasChange = Static<typeof ReplicasBody>
+
+export const ReplicasPlanAnswer = Type.Object({
+  ...PlanAnswer.properties,
+  before: Type.Integer({ description: 'The replication factor before the change.' }),
+  replicas: Type.Integer({ description: 'The replication factor after the change.' }),
+})
+export type ReplicasPlan = Static<typeof ReplicasPlanAnswer>
+
 export const MaintenanceBody = Type.Object(
   {
     nodes: Type.Array(Type.Integer({ minimum: 1 })),

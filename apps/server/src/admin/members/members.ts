@@ -1,13 +1,35 @@
 import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
+import { gates, replicationFactorRefusal } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
+import { until } from '@caskade/engine/internal'
+import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText, countText } from '../../number-text.js'
+import { becomingMember } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
+import { requireGate } from '../../routing/protocol-gate.js'
 import { type SortingQuestion, whenSorted } from '../../routing/sorting-question.js'
 import { pairSentences } from '../cluster-summary.js'
 import { maintenanceSentence } from '../recopy-summary.js'
-import type { Join, Maintenance, MaintenanceReport, MemberChange, Moves, Plan } from './member-schema.js'
+import type {
+  Join,
+  Maintenance,
+  MaintenanceReport,
+  MemberChange,
+  Moves,
+  Plan,
+  ReplicasChange,
+  ReplicasPlan,
+  ReplicasReport,
+} from './member-schema.js'
+import {
+  copiesAfterSentence,
+  factorSentence,
+  fewerNodesSentences,
+  smallerBucketSentences,
+  standaloneSentence,
+} from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
 
 const changeMs = 15_000
@@ -18,14 +40,16 @@ interface SizeQuestion extends SortingQuestion {
   readonly about: 'size'
 }
 
-/** Changes which nodes the cluster has, and tells how far the partitions have followed. */
+/** Changes the nodes of the cluster and its replication factor, and tells how far the partitions have followed. */
 export class Members {
   readonly upgrade: Upgrade
   readonly #given: Partitions | undefined
   readonly #place: { host: string; zone: string }
+  readonly #configuredReplicas: number
 
-  /** Without `partitions`, the node can have no others. */
-  constructor(partitions: Partitions | undefined, place: { host: string; zone: string }) {
+  /** Without `partitions`, the node can have no others. `replicas`: its setting. */
+  constructor(partitions: Partitions | undefined, place: { host: string; zone: string }, replicas?: number) {
+    this.#configuredReplicas = replicationFactorOf(replicas)
     this.#given = partitions
     this.#place = place
     this.upgrade = new Upgrade(partitions)
@@ -44,29 +68,80 @@ export class Members {
 
   /** If one of the changes is not possible, none is made. */
   async change(wanted: MemberChange): Promise<Plan> {
-    const { joinsOf, loneTopology, planChanges } = await import('@caskade/cluster/changes')
+    const { joinsOf, loneTopology } = await import('@caskade/cluster/changes')
     const { dryRun = false, join = [], replaces } = wanted
     if (!dryRun && (join.length > 0 || replaces !== undefined))
       throw refusal('"join" and "replaces" need "dryRun": a new node joins with its own /api/v1/cluster/join')
     const { node, count } = this.#partitions
-    const topology = node.topology ?? loneTopology(this.#place, count)
+    const topology = node.topology ?? loneTopology(this.#place, count, node.settings)
     const changes = changesOf(wanted, topology, this.#dead, node.strong?.self)
     const joins = joinsOf(
       join.map(({ machine, zone }) => ({ host: machine, zone })),
       replaces,
     )
-    const plan = planChanges(topology, [...joins, ...changes], this.#dead)
+    const plan = await this.#plan(topology, [...joins, ...changes])
+    if (!dryRun && !node.isAlone) for (const change of changes) await this.#make(change)
+    return plan
+  }
+
+  replicas(): ReplicasReport {
+    const node = this.#given?.node
+    if (node === undefined || node.isAlone) {
+      const replicas = this.#configuredReplicas
+      return { summary: [factorSentence(replicas), standaloneSentence], replicas, copies: 1 }
+    }
+    if (node.topology === undefined) throw becomingMember()
+    const [{ replicas }, copies] = [node.settings, node.topology.target[0]!.length]
+    return { summary: [factorSentence(replicas), ...fewerNodesSentences(replicas, copies)], replicas, copies }
+  }
+
+  async changeReplicas({ replicas, dryRun = false, confirm = false }: ReplicasChange): Promise<ReplicasPlan> {
+    const problem = replicationFactorRefusal(replicas)
+    if (problem !== undefined) throw refusal(problem)
+    if (this.#given?.areShared !== true)
+      throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
+    const { node, runtime, count, buckets } = this.#given
+    const before = this.replicas().replicas
+    if (replicas !== before) requireGate(this.#given, gates.replicationFactor, 'changes of the replication factor')
+    const change: TopologyChange = { type: 'setSettings', settings: { replicas } }
+    const plan = await this.#plan(node.topology!, [change])
+    if (replicas < before) {
+      const dead = plan.nodes.find(({ node, after }) => after > 0 && this.#dead.includes(node))
+      if (dead !== undefined)
+        throw refusal(
+          `node ${dead.node} is dead, and would keep some of the remaining copies: start or remove it first`,
+        )
+      if (!dryRun && !confirm)
+        throw refusal(
+          `lowering the replication factor from ${before} to ${replicas} deletes copies: add "confirm": true`,
+        )
+    }
+    if (!dryRun) {
+      await this.#make(change)
+      // The next request to this node must see the moves that have begun.
+      await until(runtime, { timeoutMs: changeMs, everyMs: 20 }, () => node.settings.replicas === replicas)
+    }
+    const copies = sum(plan.nodes.map(({ after }) => after)) / count
+    const summary = [
+      factorSentence(replicas, before),
+      ...plan.summary,
+      ...fewerNodesSentences(replicas, copies),
+      ...smallerBucketSentences(replicas, buckets?.multiMaster ?? []),
+    ]
+    return { ...plan, summary, before, replicas }
+  }
+
+  async #plan(topology: Topology, changes: readonly TopologyChange[]): Promise<Plan> {
+    const { planChanges } = await import('@caskade/cluster/changes')
+    const plan = planChanges(topology, changes, this.#dead)
     if (plan.status === 'refused') throw refusal(plan.message)
     const copies = sum(plan.members.map(({ gets }) => gets))
     const bytes = Math.round(copies * (await this.#bytesPerPartition()))
-    if (!dryRun && !node.isAlone) for (const change of changes) await this.#make(change)
     const summary = [
       copies === 0
         ? 'This needs no new copies.'
         : `This needs ${countText(copies)} new copies of partitions, about ${bytesText(bytes)}.`,
-      plan.copies === 1
-        ? 'Afterwards only one node has the records.'
-        : `Afterwards each partition has ${plan.copies} copies.`,
+      copiesAfterSentence(plan.copies, plan.members.filter(({ after }) => after > 0).length),
       ...pairSentences(plan.pair),
     ]
     return { summary, copies, bytes, nodes: plan.members.map(({ number, ...counts }) => ({ node: number, ...counts })) }

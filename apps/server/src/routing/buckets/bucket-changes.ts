@@ -1,4 +1,4 @@
-import { defaultSettings, type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
+import { type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
 import { type Cancel, firstIn, inTurns } from '@caskade/engine/internal'
 import {
   changingError,
@@ -93,12 +93,8 @@ export class BucketChanges {
     return this.#partitions.buckets?.named(prefix)
   }
 
-  get #replicas(): number {
-    return (this.#partitions.node.topology?.settings ?? defaultSettings).replicas
-  }
-
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
-    const options = replicationOf(settings, this.#replicas)
+    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
     if (options !== undefined) {
       this.#refuseIndexed(prefix)
       await this.#refuseStrongKeys(prefix)
@@ -123,7 +119,7 @@ export class BucketChanges {
 
   async #alter(bucket: KeyBucket, wanted: BucketSettings): Promise<void> {
     const settings = changedSettings(bucket, wanted)
-    const options = replicationOf(settings, this.#replicas)
+    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
     const present = bucket.replication?.change ?? bucket.replication
     if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== present![name]))
       await this.#change({ type: 'alterBucket', name: bucket.multiMaster, options })

@@ -1,0 +1,14 @@
+import { createInterface } from 'node:readline'
+import type { CommandContext } from './command-context.js'
+
+export const canAsk = ({ input, err }: CommandContext): boolean =>
+  err.isTTY === true && 'isTTY' in input && input.isTTY === true
+
+/** Asks on the terminal whether to go on. The default is no. */
+export async function isConfirmed({ input, err }: CommandContext, warning: string): Promise<boolean> {
+  err.write(`${warning} Go on? [y/N] `)
+  const lines = createInterface({ input })
+  const { value = '' } = await lines[Symbol.asyncIterator]().next()
+  lines.close()
+  return /^y(es)?$/i.test(value.trim())
+}

@@ -1,0 +1,9 @@
+/** Why a cluster cannot be founded with this replication factor, or changed to it by an operator. `undefined`: it can. */
+export function replicationFactorRefusal(replicas: number): string | undefined {
+  if (replicas === 1 || replicas === 3 || replicas === 5) return undefined
+  const refusal = `the replication factor must be 1, 3 or 5, not ${replicas}`
+  if (!Number.isInteger(replicas) || replicas < 1) return refusal
+  return replicas > 5
+    ? `${refusal}: a cluster has at most five voters, so more replicas tolerate no more failures`
+    : `${refusal}: a write needs a majority, so ${replicas} replicas tolerate no more failures than ${replicas - 1}`
+}
