@@ -1,6 +1,7 @@
+import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from './fault.js'
 import { storeDamaged } from './faults/disk.js'
-import { grayFaults } from './faults/gray.js'
+import { grayFaults, wrongClock } from './faults/gray.js'
 import { operator } from './faults/operator.js'
 import type { Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
@@ -25,9 +26,19 @@ export function healthPlan(seed: number, nodes: number, healAtMs: number, faults
   return withBuckets(plan, (bucket) => ({ ...bucket, r: 2, w: 2 }))
 }
 
+/** A clock jump soon after `afterMs`: before the peers have answered about an earlier one, or after that. */
+function jumpAfter(random: SeededRandom, afterMs: number, nodes: number, victim: number): PlannedFault {
+  return {
+    kind: wrongClock.name,
+    atMs: afterMs + random.pick([0.2, 0.2, 2, 50, 1500]),
+    durationMs: random.pick([0.3, 1000, 3000]),
+    details: wrongClock.draw(random, { nodes, victim, second: undefined, intensity: 1 }),
+  }
+}
+
 /**
  * One node has a gray failure during a rolling restart. In half of the plans another node is away and gets new copies, and in
- * half the first one also has a damaged block.
+ * half the first one also has a damaged block. A wrong clock jumps a second time.
  */
 export function grayPlan(seed: number): Plan {
   const random = randomStream(seed, 'gray')
@@ -40,9 +51,12 @@ export function grayPlan(seed: number): Plan {
     durationMs,
     details: kind.draw(random, { nodes, victim, second: undefined, intensity: random.next() }),
   })
+  const restarts = planned(operator, random.pick([2000, 30_000]), 60_000)
+  const gray = planned(random.pick(grayFaults), random.between(3000, 10_000), random.pick([20_000, 60_000]))
   const faults = [
-    planned(operator, random.pick([2000, 30_000]), 60_000),
-    planned(random.pick(grayFaults), random.between(3000, 10_000), random.pick([20_000, 60_000])),
+    restarts,
+    gray,
+    ...(gray.kind === wrongClock.name ? [jumpAfter(randomStream(seed, 'second jump'), gray.atMs, nodes, victim)] : []),
     ...(random.chance(0.5) ? [planned(storeDamaged, random.between(3000, 10_000), 1000)] : []),
     ...(isRecopying ? [outageAt(1500, 60_000, { nodes: [(victim + 1) % nodes], how: 'stop' })] : []),
   ]

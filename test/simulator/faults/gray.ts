@@ -75,7 +75,7 @@ const crashLoop = defineFault<{ node: number; upMs: number }>({
 })
 
 /** The wall clock is far off, after a jump or from a start on. */
-const wrongClock = defineFault<{ node: number; byMs: number; restarts: boolean }>({
+export const wrongClock = defineFault<{ node: number; byMs: number; restarts: boolean }>({
   name: 'wrong-clock',
   durationMaxMs: 60_000,
   draw: (random, { victim }) => ({

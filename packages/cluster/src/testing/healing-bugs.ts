@@ -7,7 +7,7 @@ import { StrongHistory, type StrongHistoryOptions } from './strong-history.js'
 
 export const healedKeys: readonly string[] = Array.from({ length: 100 }, (_, i) => `key${100 + i}`)
 
-/** Members 1 to 3 own 100 records, which a pass reads one in each turn. */
+/** The owners, by default members 1 to 3, have 100 records, which a pass reads one in each turn. */
 export class HealingHistory extends StrongHistory {
   /** Of records and entries that were sent in `run`. */
   sentBytes = 0
@@ -16,7 +16,7 @@ export class HealingHistory extends StrongHistory {
     super({ owners: [1, 2, 3], scannedPerTurn: 1, ...options })
     for (const { node } of this.members) node.raiseVersion()
     for (const key of healedKeys) this.write(1, key)
-    this.work(100, [1, 2, 3])
+    this.work(100, this.rows[0]!.owners)
   }
 
   /** The member finds that it cannot read these keys, which may be deleted ones. */
@@ -50,7 +50,7 @@ export class HealingHistory extends StrongHistory {
     if (!healedKeys.every((key) => records[key]?.startsWith(key))) throw new Violation('a record is lost, or old')
     for (const { number, node, store } of this.members) {
       if (node.damagedPartitions > 0) throw new Violation(`member ${number} does not heal`)
-      if (!isDeepStrictEqual(store.contents(1), number <= 3 ? records : {}))
+      if (!isDeepStrictEqual(store.contents(1), this.rows[0]!.owners.includes(number) ? records : {}))
         throw new Violation(`member ${number} has wrong records`)
     }
   }

@@ -8,11 +8,12 @@ export class ModelBacklog implements BacklogStorage {
   /** Reads and writes throw. */
   isFailing = false
   readonly #chunks = new Map<number, Chunk>()
+  readonly #damagedPlaces = new Set<number>()
   #end = 0
   #syncedEnd = 0
 
   stored(): StoredChunk[] {
-    return [...this.#chunks].map(([place, chunk]) => ({ ...chunk, place }))
+    return [...this.#chunks].flatMap(([place, chunk]) => (this.#damagedPlaces.has(place) ? [] : { ...chunk, place }))
   }
 
   open(): boolean {
@@ -27,7 +28,14 @@ export class ModelBacklog implements BacklogStorage {
 
   read(place: number): Chunk {
     this.open()
+    if (this.#damagedPlaces.has(place)) throw new StoreError('CASKADE_CORRUPTION', `the chunk at ${place} is damaged`)
     return this.#chunks.get(place)!
+  }
+
+  /** Damages the chunk at this position, from 0 to 1. As in `LogBacklog`, reading it throws, and a start leaves it out. */
+  damage(at: number): void {
+    const place = [...this.#chunks.keys()][Math.floor(at * this.#chunks.size)]
+    if (place !== undefined) this.#damagedPlaces.add(place)
   }
 
   sync(): boolean {

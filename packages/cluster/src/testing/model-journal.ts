@@ -285,6 +285,8 @@ export class ModelStrongStore implements StrongStore {
   wasDamaged = false
   /** Keys whose records cannot be read. */
   readonly #rotten = new Set<string>()
+  /** The first and last keys of the damaged blocks. */
+  #rottenBlocks: { readonly gte: string; readonly lte: string }[] = []
   /** Ends the `discardDamaged` that is under way. */
   #endDiscarding: (() => void) | undefined
   /** What `borrowRange` has read: records, and bytes of all values but the last. */
@@ -364,12 +366,21 @@ export class ModelStrongStore implements StrongStore {
     this.wasDamaged = true
   }
 
+  /** Damages a table block with these sorted keys. `discardDamaged` reports it as one range. */
+  rotBlock(keys: readonly Uint8Array[]): void {
+    for (const key of keys) this.rotKey(key)
+    this.#rottenBlocks.push({ gte: textOf(keys[0]!), lte: textOf(keys.at(-1)!) })
+  }
+
   discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
     this.#endDiscarding = () => {
-      const keys = [...this.#rotten].sort().map((key) => Buffer.from(key, 'latin1'))
+      const blocks = this.#rottenBlocks
+      const single = [...this.#rotten].filter((key) => !blocks.some(({ gte, lte }) => gte <= key && key <= lte))
+      const ranges = [...blocks, ...single.map((key) => ({ gte: key, lte: key }))]
+        .sort((a, b) => (a.gte < b.gte ? -1 : 1))
+        .map(({ gte, lte }) => ({ gte: Buffer.from(gte, 'latin1'), lte: Buffer.from(lte, 'latin1') }))
       this.#discard()
-      const ranges = keys.map((key) => ({ gte: key, lte: key }))
-      done(checksAll || keys.length === 0 ? undefined : { gte: keys[0]!, lte: keys.at(-1)!, ranges })
+      done(checksAll || ranges.length === 0 ? undefined : { gte: ranges[0]!.gte, lte: ranges.at(-1)!.lte, ranges })
     }
     if (this.#storage.isQuick) this.#endDiscarding()
   }
@@ -392,6 +403,7 @@ export class ModelStrongStore implements StrongStore {
       )
     }
     this.#rotten.clear()
+    this.#rottenBlocks = []
     this.endProcess()
   }
 

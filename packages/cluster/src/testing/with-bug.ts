@@ -6,6 +6,7 @@ import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { planRecopy } from '../rebalance/recopy-policy.js'
 import type { Locks } from '../strong/journal/locks.js'
 import type { runStep } from '../strong/transactions/transaction-steps.js'
+import type { ClockModules } from './clock-history.js'
 import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { TransactionModules } from './transaction-world.js'
@@ -50,6 +51,9 @@ export const withStrongNodeBug = (bug: StrongBug): Promise<{ CoordinatedNode: ty
 
 export const withHealthBug = (bug: StrongBug): Promise<{ CoordinatedNode: typeof CoordinatedNode }> =>
   withBug(bug, ['node', 'health', 'rebalance', ...commandFolders], ['node/coordinated-node'])
+
+export const withClockBug = (bug: StrongBug): Promise<ClockModules> =>
+  withBug(bug, ['health'], ['health/health', 'health/cluster-clock'])
 
 export const withRecopyBug = (
   bug: StrongBug,

@@ -1,7 +1,8 @@
-import { cells } from '@caskade/engine/testing'
-import { expect, test } from 'vitest'
+import { cells, rounds } from '@caskade/engine/testing'
+import { describe, expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { Violation } from '../../testing/checked-partition.js'
+import { doubleFaults } from '../../testing/double-fault-bugs.js'
 import { healingBugs, healingHistories } from '../../testing/healing-bugs.js'
 import { repairBugs, repairHistories } from '../../testing/repair-bugs.js'
 import { strongBugs } from '../../testing/strong-bugs.js'
@@ -32,4 +33,17 @@ test.each(cells(others, 0))('random histories find that %s', async (name, bug) =
     for (let seed = 3301; seed <= 4300; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })
   }
   expect(runAll).toThrow(Violation)
+})
+
+describe.each(Object.entries(doubleFaults))('random histories with %s', (_, { run, bugs }) => {
+  test('show no violation', () => {
+    for (let seed = 1; seed <= rounds(100, 10); seed++) expect(() => run(seed), `seed ${seed}`).not.toThrow()
+  })
+
+  test.each(Object.entries(bugs))('find that %s', async (_, bug) => {
+    const modules = await withStrongBug(bug)
+    expect(() => {
+      for (let seed = 1; seed <= 20; seed++) run(seed, modules)
+    }).toThrow(Violation)
+  })
 })
